@@ -42,6 +42,7 @@ COMMANDS: Final = {
     "backup": "clusters",
     "restore": "clusters",
     "setup": "machines",
+    "examples": "machines",
     "envtest-assets": "machines",
     "chaos": "faults",
 }

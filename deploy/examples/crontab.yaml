@@ -1,3 +1,4 @@
+# An object of the kind that crontabs.yaml defines.
 apiVersion: stable.example.com/v1
 kind: CronTab
 metadata:

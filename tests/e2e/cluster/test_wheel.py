@@ -193,6 +193,11 @@ def test_what_it_puts_beside_other_packages(wheel: Path, sdk: Path) -> None:
     assert own == {"argosy", "argosy.pth", f"argosy-{version}.dist-info"}
 
 
+def test_the_examples_are_copied_out_of_it(sdk: Path, checkout: Path, tmp_path: Path) -> None:
+    outside([str(sdk / "argosy"), "examples", "examples"], tmp_path)
+    run(["diff", "-r", str(checkout / "deploy" / "examples"), str(tmp_path / "examples")])
+
+
 def test_the_sdk_needs_no_server(sdk: Path, tmp_path: Path) -> None:
     python = str(sdk / "python")
     program = f"""

@@ -1,0 +1,86 @@
+"""`argosy examples`: the files that the pages use, copied out of wherever Argosy is installed."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from argosy.cli.options import own_name
+from argosy.cli.startup.demo import EXAMPLES
+from argosy.cli.table import table
+
+_HEADING = re.compile(r"(?:# .*\n)+")
+
+
+def register(app: typer.Typer) -> None:
+    app.command("examples")(examples)
+
+
+def examples(
+    folder: Annotated[
+        Path | None, typer.Argument(metavar="[FOLDER]", help="Where to copy them; without it they are listed.")
+    ] = None,
+    names: Annotated[
+        list[str] | None, typer.Argument(metavar="[EXAMPLE]…", help="Only these, as the list has them.")
+    ] = None,
+    force: Annotated[bool, typer.Option("--force", help="Overwrite files that differ from the examples.")] = False,
+) -> None:
+    """List the example files that the pages use, or copy them into a folder."""
+    if folder is None:
+        table([("EXAMPLE", "WHAT IT IS"), *((_name(entry), _about(entry)) for entry in _entries())])
+        print(f"\n`{own_name()} examples FOLDER` copies all of them, `{own_name()} examples FOLDER web.yaml` one.")
+        return
+    if folder.suffix == ".yaml" and not folder.is_dir():
+        raise ValueError(f"the folder comes first: `{own_name()} examples . {folder}` copies it to this one")
+    files = {folder / file.relative_to(EXAMPLES): file.read_bytes() for file in _files(_chosen(names or ()))}
+    lacking = {path: content for path, content in files.items() if not _has(path, content)}
+    changed = [str(path) for path in lacking if path.exists() or path.is_symlink()]
+    if changed and not force:
+        raise ValueError(
+            f"nothing was copied, as it would overwrite {', '.join(changed)}: name another folder, or add --force"
+        )
+    for path, content in lacking.items():
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.unlink(missing_ok=True)  # a link is replaced, not followed
+        path.write_bytes(content)
+    there = f", {len(files) - len(lacking)} already there" if len(lacking) < len(files) else ""
+    print(f"{len(lacking)} file{'s' * (len(lacking) != 1)} copied to {folder}{there}.")
+
+
+def _has(path: Path, content: bytes) -> bool:
+    return path.is_file() and path.read_bytes() == content
+
+
+def _entries(folder: Path = EXAMPLES) -> list[Path]:
+    """Without what Python and pytest leave where an example was run."""
+    return sorted(entry for entry in folder.iterdir() if not entry.name.startswith((".", "__pycache__")))
+
+
+def _files(entries: Sequence[Path]) -> list[Path]:
+    return [file for entry in entries for file in (_files(_entries(entry)) if entry.is_dir() else [entry])]
+
+
+def _chosen(names: Sequence[str]) -> list[Path]:
+    """All, if none is named; `web` is `web.yaml`. Raises ValueError."""
+    known = {name: entry for entry in _entries() for name in (entry.stem, entry.name, _name(entry))}
+    known |= {str(file.relative_to(EXAMPLES)): file for file in _files(_entries())}
+    if unknown := [name for name in names if name.lower() not in known]:
+        raise ValueError(f"there is no example {', '.join(map(repr, unknown))}: `{own_name()} examples` lists them")
+    return [known[name.lower()] for name in names] or _entries()
+
+
+def _name(entry: Path) -> str:
+    return entry.name + "/" * entry.is_dir()
+
+
+def _about(entry: Path) -> str:
+    """The first sentence of a file's first comment, up to its details; what is in a folder."""
+    if entry.is_dir():
+        return ", ".join(map(_name, _entries(entry)))
+    heading = _HEADING.match(entry.read_text(encoding="utf-8"))
+    words = heading[0].replace("# ", "").split() if heading else []
+    return re.split(r"[.:;](?: |$)", " ".join(words))[0]
