@@ -5,7 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from argosy.testing import Cluster
-from tests.e2e.cluster import test_docs
+from tests.e2e.cluster.test_docs import SCALE
+from tests.pages.reader import environment, type_page
 
 NODES = ["--hollow-nodes", "3"]
 SOON = [
@@ -18,6 +19,6 @@ SOON = [
 def test_hollow_nodes_are_as_documented(cluster_kubectl: str, tmp_path: Path) -> None:
     cluster = Cluster.start(nodes=0, stores=1, flags=[*NODES, *SOON], kubectl=cluster_kubectl)
     try:
-        test_docs.type_page(cluster, test_docs.environment(cluster, tmp_path), test_docs.SCALE)
+        type_page(cluster, environment(cluster, tmp_path), SCALE)
     finally:
         cluster.stop()

@@ -1,0 +1,56 @@
+"""The console blocks of a page: commands with what they print, read from the page and written back into it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+
+FENCE = re.compile(r"```console( kubectl 1\.(?P<kubectl>\d+))?")
+CUT = "…"
+"""Alone on its line, where a long output is cut."""
+NEWEST = 1000
+"""A kubectl that knows every block."""
+
+
+@dataclass(frozen=True)
+class Step:
+    line: int
+    command: str
+    shown: tuple[str, ...]
+    shown_at: int
+    """How many lines of the page come before `shown`."""
+
+    @property
+    def is_draft(self) -> bool:
+        """Whether what it shows is not an output yet: a pattern, a cut alone, or nothing."""
+        lines = [line.strip() for line in self.shown if line.strip() not in ("", CUT)]
+        return not lines or any(CUT in line for line in lines)
+
+
+def steps(text: str, kubectl: int = NEWEST) -> Iterator[Step]:
+    """The commands of a page's console blocks that kubectl 1.`kubectl` knows."""
+    inside, number, command = False, 0, ""
+    shown: list[str] = []
+    for index, line in enumerate(text.split("\n"), start=1):
+        if not inside:
+            fence = FENCE.fullmatch(line)
+            inside = fence is not None and int(fence["kubectl"] or 0) <= kubectl
+            continue
+        if line.startswith("$ ") or line == "```":
+            if command:
+                yield Step(number, command, tuple(shown), index - 1 - len(shown))
+            number, command, shown = index, line.removeprefix("$ ") if line != "```" else "", []
+            inside = line != "```"
+        elif command.endswith("\\") and not shown:
+            command = command[:-1] + line.strip()
+        else:
+            shown.append(line)
+
+
+def pasted(text: str, outputs: Mapping[Step, Sequence[str]]) -> str:
+    """The page with these outputs in the place of what their steps showed."""
+    lines = text.split("\n")
+    for step in sorted(outputs, key=lambda step: step.line, reverse=True):
+        lines[step.shown_at : step.shown_at + len(step.shown)] = outputs[step]
+    return "\n".join(lines)

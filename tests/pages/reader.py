@@ -1,0 +1,79 @@
+"""Types the console blocks of a page on a cluster, as its reader would."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import sys
+import sysconfig
+from pathlib import Path
+
+from argosy.testing import BRIEF, Cluster, run
+from tests.e2e import clients
+from tests.pages import blocks, outputs
+from tests.pages.leeway import LEEWAY
+from tests.root import ROOT
+
+TIMEOUT_S = 90.0
+
+
+def environment(cluster: Cluster, folder: Path) -> dict[str, str]:
+    """Of whoever types: kubectl, helm and argosy mean this cluster, and `PWD`, in `folder`, has the examples."""
+    tools, home = folder / "bin", folder / "home"
+    tools.mkdir()
+    for name, program in (
+        ("kubectl", f'"{cluster.kubectl_binary}"'),
+        ("argosy", f'"{sys.executable}" -u -m argosy.cli'),  # unbuffered, as on a terminal
+        ("python", f'"{sys.executable}"'),
+        ("helm", f'"{sysconfig.get_path("scripts")}/helm"'),
+    ):
+        (tools / name).write_text(f'#!/bin/sh\nexec {program} "$@"\n')
+        (tools / name).chmod(0o755)
+    run([str(tools / "argosy"), "examples", str(home / "examples")])
+    (home / "deploy").symlink_to(ROOT / "deploy")
+    own = {"KUBECONFIG": str(cluster.kubeconfig), "ARGOSY_CLUSTER": cluster.name, "PWD": str(home)}
+    return {**os.environ, **BRIEF, **own, "PATH": f"{tools}:{os.environ['PATH']}"}
+
+
+def type_page(cluster: Cluster, typed: dict[str, str], page: Path) -> None:
+    """Raises AssertionError at the first command that does not do as the page says. PASTE=1 changes the page."""
+    text = page.read_text(encoding="utf-8")
+    seen: dict[blocks.Step, list[str]] = {}
+    try:
+        for step in blocks.steps(text, clients.minor(cluster.kubectl_binary)):
+            printed = _type(cluster, typed, page, step)
+            if step.is_draft:
+                seen[step] = [line.expandtabs().rstrip() for line in printed.strip("\n").splitlines()]
+    finally:
+        if os.environ.get("PASTE") and seen:
+            page.write_text(blocks.pasted(text, seen), encoding="utf-8")
+
+
+def _type(cluster: Cluster, typed: dict[str, str], page: Path, step: blocks.Step) -> str:
+    """Until it prints what the page shows; gives that."""
+    said: list[str] = []
+
+    def once() -> bool:
+        done = subprocess.run(
+            ["bash", "-c", step.command], cwd=typed["PWD"], env=typed, stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=TIMEOUT_S, check=False,
+        )  # fmt: skip
+        said.append(as_a_reader_sees(done.stdout, cluster.name, typed["PWD"]))
+        # What cannot be done twice complains of that from then on, which hides why the first time would not do.
+        told = said[-1] if said[0] == said[-1] else f"{said[-1]}\nand at first:\n{said[0]}"
+        lacking = outputs.missing(step.shown, said[-1], step.command, LEEWAY.get(page.stem, ()))
+        assert lacking is None, f"no line like\n{lacking}\nin:\n{told}"
+        says_something = any(line.strip(f" {blocks.CUT}") for line in step.shown)
+        assert done.returncode == 0 or says_something, f"exit code {done.returncode}:\n{told}"
+        return True
+
+    cluster.eventually(once, timeout_s=TIMEOUT_S, poll_s=0.5, what=f"{page.name}:{step.line}: {step.command}")
+    return said[-1]
+
+
+def as_a_reader_sees(printed: str, cluster: str, folder: str) -> str:
+    """Whose cluster has the default name, and who types in root's home."""
+    name = rf"{re.escape(cluster)}\b"
+    printed = re.sub(rf" --name[ =]{name}", "", printed.replace(folder, "/root"))
+    return re.sub(rf"\b(?:argosy-)?{name}", "argosy", printed)

@@ -1,0 +1,20 @@
+"""Console blocks are read as tests/e2e/cluster/test_docs.py describes them, and outputs are pasted into them."""
+
+from tests.pages.blocks import pasted, steps
+
+PAGE = (
+    "x\n```console\n$ one \\\n  more\nsaid\n…\n$ two\n```\n$ not this\n```console\n$ three\na…\n…\n```\n"
+    "```console kubectl 1.32\n$ four\n…\n```\n```console kubectl 1.33\n$ not four\n```\n"
+)
+
+
+def test_commands_and_what_they_print() -> None:
+    assert [(step.command, step.shown, step.is_draft) for step in steps(PAGE, 32)] == [
+        ("one more", ("said", "…"), False), ("two", (), True), ("three", ("a…", "…"), True), ("four", ("…",), True),
+    ]  # fmt: skip
+
+
+def test_outputs_take_the_place_of_what_was_shown() -> None:
+    one, two, three, *_ = steps(PAGE)
+    changed = pasted(PAGE, {one: [], two: ["2", "II"], three: ["3"]})
+    assert changed == PAGE.replace("said\n…\n$ two\n", "$ two\n2\nII\n").replace("a…\n…\n", "3\n")
