@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final
 
-from argosy.control_plane.apiserver.pipeline.crd import json_paths
+from argosy import json_paths
 from argosy.kinds.kind import Column
 from argosy.objects import durations
 from argosy.objects.types import JsonObject

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from argosy.control_plane.apiserver.pipeline.crd import cel_rules, json_paths
+from argosy import json_paths
+from argosy.control_plane.apiserver.pipeline.crd import cel_rules
 from argosy.control_plane.apiserver.pipeline.crd.rule_validation import rule_forms
 from argosy.control_plane.apiserver.types.schema.patterns import PatternError, compile_pattern
 from argosy.control_plane.apiserver.types.schema.structural import shape, values

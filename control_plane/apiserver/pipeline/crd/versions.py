@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from argosy.control_plane.apiserver.pipeline.crd import json_paths
+from argosy import json_paths
 from argosy.control_plane.apiserver.pipeline.crd.columns import columns
 from argosy.control_plane.apiserver.pipeline.crd.rule_evaluator import Evaluator
 from argosy.control_plane.apiserver.types.schema.structural import embedded, shape, values

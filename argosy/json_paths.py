@@ -1,6 +1,6 @@
-"""Simple paths (`.spec.replicas`) and the JSONPath of printer columns, compiled to functions of an object.
+"""Simple paths (`.spec.replicas`) and the JSONPath of printer columns and of `wait`, as functions of an object.
 
-What printer columns use of kubectl's JSONPath: fields (`.a`, `['a']`, `.a\\.b`), list elements by index or slice,
+What these use of kubectl's JSONPath: fields (`.a`, `['a']`, `.a\\.b`), list elements by index or slice,
 `[*]`, `..name` and filters such as `[?(@.type=="Ready")]`. Upstream: client-go `util/jsonpath`.
 """
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.control_plane.apiserver.pipeline.crd import json_paths
+from argosy import json_paths
 
 OBJ = {
     "metadata": {"name": "n", "annotations": {"a.b/c": "v"}},
