@@ -15,6 +15,7 @@ from functools import partial
 from typing import Final
 
 from argosy.client import Client
+from argosy.deploy.images import local_registry
 from argosy.deploy.lifecycle import bring_up, control_socket, launch
 from argosy.deploy.lifecycle.host_access import published_ports
 from argosy.deploy.linux import netns
@@ -48,7 +49,7 @@ def check(addon: Addon, config: ClusterConfig) -> None:
     if not config.has_control_plane:
         raise AddonError(f"{there} has its control plane on another machine: ask there")
     if addon.needs_lan and not config.is_on_lan:
-        raise AddonError(f"{there} is one of several machines, where a controller of your own does it")
+        raise AddonError(f"{there} is one of several machines, where you run your own")
     if addon.program and shutil.which(addon.program) is None:
         raise AddonError(f"add-on {addon.name}: {addon.program} is not installed; `argosy setup` installs it")
 
@@ -69,6 +70,7 @@ def add(layout: Layout, wanted: Sequence[Addon]) -> ClusterConfig:
         launch.reload(config, layout)
     asyncio.run(_await_kinds(layout, config, [kind for item in wanted for kind in item.kinds]))
     launch.await_well(layout)
+    local_registry.await_answer(layout, config)
     topology = topology_of(layout, config)
     for item in wanted:
         for group in topology.control if item.port else ():
@@ -82,7 +84,7 @@ def add(layout: Layout, wanted: Sequence[Addon]) -> ClusterConfig:
 def remove(layout: Layout, unwanted: Sequence[Addon]) -> list[str]:
     """Gives what stays, as it is the users' own. Raises ConfigError, ControlError, NotUp."""
     config = before = _running(layout)
-    gone = [item for item in unwanted if item.switch.is_on(before)]
+    gone = [item for item in unwanted if item.is_added(before)]
     for item in gone:
         config = item.switch.turned(config, on=False)
     if not gone:

@@ -163,7 +163,8 @@ async def ensure_objects(api: Client, layout: Layout, config: ClusterConfig, tim
     topology = topology_of(layout, config)
     wanted = dns_objects(topology.dns, config.cluster_dns) if topology.dns is not None else []
     authority = await asyncio.to_thread(Path(f"{layout.pki}/ca.crt").read_text, "ascii")
-    wanted += addon_objects.metrics([item.ip for item in topology.control])
+    if config.metrics:
+        wanted += addon_objects.metrics([item.ip for item in topology.control])
     if config.ingress:
         wanted.append(addon_objects.ingress_class())
         clients = [item.ingress_client_ip for item in topology.control]

@@ -83,6 +83,7 @@ def is_running(layout: Layout) -> bool:
 
 def prepare(config: ClusterConfig, layout: Layout) -> None:
     """Everything that is on disk before the first process starts: configuration, certificates, bytecode."""
+    from argosy.deploy.images import local_registry
     from argosy.deploy.lifecycle import cleanup
     from argosy.deploy.lifecycle.credentials import certificates
     from argosy.deploy.network.network import topology_of
@@ -93,6 +94,7 @@ def prepare(config: ClusterConfig, layout: Layout) -> None:
         os.makedirs(folder, mode=mode, exist_ok=True)
     cluster.save(config, layout)
     certificates.ensure(layout, config, topology_of(layout, config), real_host())
+    local_registry.prepare(layout, config)
     node.compile_packages()
 
 

@@ -58,6 +58,8 @@ NODES: Final = (
 UPLINK: Final = ("slirp4netns",)
 OPTIONAL: Final = ("mkfs.ext4", "nginx")
 """For disks of their own (`--node-disk`) and for `--ingress`."""
+OPTIONAL_ON_DEBIAN: Final = ("docker-registry",)
+"""For `--local-registry`; other distributions call the program otherwise."""
 TESTS: Final = ("runc", "docker-registry", "etcd", "etcdctl", "h2load")
 """For this project's own tests; Debian's names only."""
 SERVICES: Final = {
@@ -97,7 +99,8 @@ def distribution(path: str = OS_RELEASE) -> Distribution:
 def missing(*, uplink: bool = True, optional: bool = False, tests: bool = False) -> list[str]:
     """What this machine lacks, by the keys of NAMES."""
     wanted = (*NODES, *(UPLINK if uplink else ()), *(OPTIONAL if optional else ()), *(TESTS if tests else ()))
-    result = [name for name in wanted if not is_there(name)]
+    further = OPTIONAL_ON_DEBIAN if optional and distribution().family == "debian" else ()
+    result = [name for name in dict.fromkeys((*wanted, *further)) if not is_there(name)]
     if not any(map(is_there, RUNTIMES)):
         result.insert(0, RUNTIMES[0])
     return result

@@ -1,7 +1,7 @@
 """What a cluster can be given while it runs, and what it has of each: a line a piece. Pure.
 
-`argosy.deploy.lifecycle.addons` adds and removes them. An add-on is a part of the configuration that `argosy up` also
-has a flag for, so whatever keeps the configuration, such as a backup, keeps the add-ons.
+`argosy.deploy.lifecycle.addons` adds and removes them. An add-on is a part of the cluster's configuration, so
+whatever keeps that, such as a backup, keeps the add-ons.
 """
 
 from __future__ import annotations
@@ -10,8 +10,10 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final, Protocol
 
-from argosy.deploy.spec.addon_objects import NAMESPACE
+from argosy.deploy.spec.addon_objects import METRICS_SERVICE, NAMESPACE
 from argosy.deploy.spec.cluster import ClusterConfig
+from argosy.deploy.spec.layout import LOCAL_REGISTRY_PORT
+from argosy.deploy.spec.processes import REGISTRY_PROGRAM
 from argosy.objects.endpoint_slice import INGRESS_SLICE
 
 Reference = tuple[str, str, str, str, str]
@@ -32,12 +34,14 @@ class Setting:
     """A field of the configuration."""
 
     name: str
+    on: int = True
+    off: int = False
 
     def is_on(self, config: ClusterConfig) -> bool:
         return bool(getattr(config, self.name))
 
     def turned(self, config: ClusterConfig, *, on: bool) -> ClusterConfig:
-        change: dict[str, Any] = {self.name: on}
+        change: dict[str, Any] = {self.name: self.on if on else self.off}
         return replace(config, **change)
 
 
@@ -87,6 +91,10 @@ class Addon:
     finalizer: str = ""
     """Which its objects have, and nobody would take away after it."""
 
+    def is_added(self, config: ClusterConfig) -> bool:
+        """Add-ons run beside a control plane of several processes; other clusters have none, not even the usual."""
+        return config.has_control_plane and not config.api_only and self.switch.is_on(config)
+
 
 INGRESS: Final = Addon(
     "ingress",
@@ -100,6 +108,22 @@ INGRESS: Final = Addon(
         ("discovery.k8s.io", "v1", "endpointslices", INGRESS_SLICE, NAMESPACE),
         ("coordination.k8s.io", "v1", "leases", "argosy-ingress", NAMESPACE),
     ),
+)
+METRICS: Final = Addon(
+    "metrics",
+    "serves the metrics APIs, for kubectl top and autoscalers",
+    Setting("metrics"),
+    objects=(
+        ("", "v1", "services", METRICS_SERVICE, NAMESPACE),
+        ("discovery.k8s.io", "v1", "endpointslices", f"{METRICS_SERVICE}-argosy", NAMESPACE),
+    ),
+)
+REGISTRY: Final = Addon(
+    "registry",
+    "takes images that are pushed to localhost",
+    Setting("local_registry_port", on=LOCAL_REGISTRY_PORT, off=0),
+    needs_lan=True,
+    program=REGISTRY_PROGRAM,
 )
 ALL: Final = (
     INGRESS,
@@ -115,6 +139,8 @@ ALL: Final = (
         ),
         finalizer="finalizer.keda.sh",
     ),
+    METRICS,
+    REGISTRY,
     Addon(
         "scaled-objects",
         "serves Argosy's own ScaledObjects",
@@ -132,6 +158,8 @@ ALL: Final = (
         kinds=("verticalpodautoscalers.autoscaling.k8s.io", "verticalpodautoscalercheckpoints.autoscaling.k8s.io"),
     ),
 )
+ALIASES: Final = {"metrics-server": "metrics", "local-registry": "registry", "ingress-nginx": "ingress"}
+"""As minikube, the flags of `argosy up` and charts call them."""
 
 
 def named(names: Iterable[str]) -> Sequence[Addon]:
@@ -139,9 +167,10 @@ def named(names: Iterable[str]) -> Sequence[Addon]:
     known = {item.name: item for item in ALL}
     found = {}
     for name in names:
-        if name.lower() not in known:
+        own = ALIASES.get(name.lower(), name.lower())
+        if own not in known:
             raise ValueError(f"there is no add-on {name!r}; there are: {', '.join(known)}")
-        found[name.lower()] = known[name.lower()]
+        found[own] = known[own]
     return list(found.values())
 
 

@@ -31,6 +31,7 @@ YEAR_S: Final = 365 * 86400.0
 _NODE_NAME: Final = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
 _TAKEN_NAME: Final = re.compile(
     r"(etcd|cp|apiserver|controllers|scheduler|metrics|autoscaler|ingress|dns)-\d+|lan|uplink|hollow-nodes|.*-relay"
+    r"|local-registry"
 )
 """Of other parts of a cluster, which `argosy status` shows beside its nodes."""
 
@@ -143,6 +144,10 @@ class ClusterConfig:
     """An ingress controller with its nginx beside each API server."""
     ingress_port: int = 0
     """HTTP of the ingress on 127.0.0.1 of the host; 0: not there."""
+    metrics: bool = True
+    """A metrics server beside each API server."""
+    local_registry_port: int = 0
+    """Of the cluster's own registry on 127.0.0.1 of the host; 0: it has none."""
     port_mappings: tuple[PortMapping, ...] = ()
     """Ports of the host that lead to ports of nodes."""
     etcd_servers: tuple[str, ...] = ()
@@ -231,7 +236,8 @@ def save(config: ClusterConfig, layout: Layout) -> None:
     """Write it, whole or not at all."""
     os.makedirs(layout.state, mode=0o700, exist_ok=True)
     written = asdict(config)
-    for name, usual in (("store_members", ()), ("certificate_life_s", YEAR_S)):
+    later = (("store_members", ()), ("certificate_life_s", YEAR_S), ("metrics", True), ("local_registry_port", 0))
+    for name, usual in later:
         if written[name] == usual:
             del written[name]  # an older release reads the rest
     temporary = layout.config_file + ".new"

@@ -44,6 +44,8 @@ SCHEDULER_PORT: Final = 10259
 """Where these two tell of themselves."""
 DNS_PORT: Final = 53
 DNS_METRICS_PORT: Final = 9153
+LOCAL_REGISTRY_PORT: Final = 5001
+"""On the host, as kind's guide has it."""
 
 MAX_MEMBERS: Final = 250
 """Stores, API servers or nodes of one cluster: the last byte of an address counts them."""
@@ -177,6 +179,15 @@ class Layout:
     def loaded_images(self) -> str:
         """Archives that were loaded by hand."""
         return f"{self.images}/loaded"
+
+    @property
+    def registry(self) -> str:
+        """What was pushed to the cluster's own registry."""
+        return f"{self.state}/registry"
+
+    def registry_config(self, port: int) -> str:
+        """Named by the port, so that another port is another command line, which restarts the registry."""
+        return f"{self.run}/registry-{port}.yml"
 
     def api_socket(self, number: int = 1) -> str:
         return f"{self.run}/api.sock" if number == 1 else f"{self.run}/api-{number}.sock"

@@ -41,6 +41,8 @@ NODE_PORT_RANGE: Final = "30000-32767"
 HTTP_PORT: Final = 80
 HTTPS_PORT: Final = 443
 """Of the ingress."""
+REGISTRY: Final = "local-registry"
+REGISTRY_PROGRAM: Final = "docker-registry"
 
 
 @dataclass(frozen=True)
@@ -107,14 +109,15 @@ def control_plane(layout: Layout, config: ClusterConfig, topology: Topology) -> 
     for number, item in groups:
         result.append(_controllers(layout, config, topology, item, number))
         result.append(_scheduler(layout, config, topology, item, number))
-        result.append(_metrics(layout, config, topology, item, number))
+        if config.metrics:
+            result.append(_metrics(layout, config, topology, item, number))
         result.append(_autoscaler(layout, config, topology, item, number))
         result += _ingress(layout, config, topology, item, number)
     if config.hollow_nodes:
         result.append(_hollow_nodes(layout, config, topology))
     if topology.dns is not None:
         result.append(_dns(layout, config, topology, topology.dns))
-    return result + _published(layout, config, topology) + _uplink(layout, config)
+    return result + _published(layout, config, topology) + _registry(layout, config) + _uplink(layout, config)
 
 
 def etcd_addresses(config: ClusterConfig, topology: Topology) -> list[str]:
@@ -365,6 +368,14 @@ def _dns(layout: Layout, config: ClusterConfig, topology: Topology, item: DnsPla
         *_client(layout, config, topology, topology.control[0], name, "dns"),
     )
     return Process(name, "dns", arguments, namespace=item.namespace, stop_order=2)
+
+
+def _registry(layout: Layout, config: ClusterConfig) -> list[Process]:
+    """In the host's network, where images are pushed from."""
+    if not config.local_registry_port:
+        return []
+    arguments = (REGISTRY_PROGRAM, "serve", layout.registry_config(config.local_registry_port))
+    return [Process(REGISTRY, "registry", arguments, rotates=False)]
 
 
 def _uplink(layout: Layout, config: ClusterConfig) -> list[Process]:

@@ -34,7 +34,7 @@ def applied(existing: ClusterConfig, layout: Layout, options: Options, wanted: F
     result = existing
     if options.publish:
         result = replace(result, port_mappings=tuple(map(port_mapping.parse, options.publish)))
-    result = _with_ingress(result, options)
+    result = _with_registry(_with_ingress(result, options), options)
     if result != existing:
         published_ports.check_change(existing, result)
     if options.registry:
@@ -58,6 +58,18 @@ def _with_ingress(existing: ClusterConfig, options: Options) -> ClusterConfig:
     return published_ports.with_ingress_port(
         replace(existing, ingress=True, ingress_port=options.ingress_port or existing.ingress_port)
     )
+
+
+def _with_registry(existing: ClusterConfig, options: Options) -> ClusterConfig:
+    """The same for `argosy addons add registry`."""
+    from argosy.deploy.lifecycle import addons
+    from argosy.deploy.spec.addon_list import REGISTRY
+
+    asked = (options.local_registry, options.local_registry_port)
+    if any(asked):
+        addons.check(REGISTRY, existing)
+    port = flag_values.local_registry_port(*asked, existing.local_registry_port)
+    return replace(existing, local_registry_port=port)
 
 
 def _check_counts(existing: ClusterConfig, options: Options, wanted: FileSettings) -> None:

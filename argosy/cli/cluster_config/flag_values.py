@@ -61,6 +61,19 @@ def check_ingress(ingress: bool, port: int) -> None:
         raise ValueError(f"--ingress-port {port}: between 1 and 65535")
 
 
+def local_registry_port(is_asked: bool, port: int, present: int = 0) -> int:
+    """0: no registry. `present` is the port of the one that the cluster has. Raises ValueError, RegistryError."""
+    from argosy.deploy.images import local_registry
+    from argosy.deploy.spec.layout import LOCAL_REGISTRY_PORT
+
+    if not is_asked and not port:
+        return present
+    if not 0 <= port < 1 << 16:
+        raise ValueError(f"--local-registry-port {port}: between 1 and 65535")
+    local_registry.check_installed()
+    return port or present or LOCAL_REGISTRY_PORT
+
+
 def check_registries(registries: tuple[str, ...]) -> None:
     """Raises ValueError."""
     from argosy.deploy.config.registry_hosts import endpoint, host_name
@@ -73,7 +86,7 @@ def check_registries(registries: tuple[str, ...]) -> None:
             host_name(host)
             endpoint(url)
         except ValueError:
-            example = "HOST=URL, such as registry.example=http://10.77.0.9:5000"
+            example = "HOST=URL, such as registry.example=http://localhost:5001"
             raise ValueError(f"--registry {item}: {example}") from None
 
 

@@ -56,6 +56,7 @@ def config(options: Options, wanted: FileSettings, *, uplink: bool) -> ClusterCo
         proxy_mode=proxy_mode,
         ingress=ingress,
         ingress_port=options.ingress_port,
+        local_registry_port=flag_values.local_registry_port(options.local_registry, options.local_registry_port),
         uplink=uplink,
         etcd_servers=external,
         etcd_identity=bool(options.etcd_certificate),

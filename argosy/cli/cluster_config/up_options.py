@@ -58,6 +58,10 @@ class Options:
     port: Annotated[int, typer.Option(help="The API's port on 127.0.0.1; 0: the first free from 6443.")] = 0
     registry: Annotated[list[str] | None, typer.Option(help="HOST=URL: where images of HOST come from.")] = None
     registries: Annotated[str, typer.Option(help="File with mirrors and passwords, as k3s' registries.yaml.")] = ""
+    local_registry: Annotated[
+        bool, typer.Option("--local-registry", help="A registry on 127.0.0.1 of this machine, to push images to.")
+    ] = False
+    local_registry_port: Annotated[int, typer.Option(help="And its port; 0: 5001.")] = 0
     manifests: Annotated[
         list[str] | None, typer.Option(help="File or folder whose objects are applied; more than once.")
     ] = None

@@ -22,6 +22,8 @@ def register(app: typer.Typer) -> None:
     group.command("list")(list_)
     group.command("add")(add)
     group.command("remove")(remove)
+    for theirs, command in (("enable", add), ("disable", remove)):  # minikube's words
+        group.command(theirs, hidden=True)(command)
     app.add_typer(group, name="addons")
 
 
@@ -31,7 +33,7 @@ def list_(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> Non
     from argosy.deploy.spec.layout import Layout
 
     as_json, config = check_output(output), cluster.current(Layout(name))
-    found = [{"name": item.name, "added": item.switch.is_on(config), "does": item.does} for item in addon_list.ALL]
+    found = [{"name": item.name, "added": item.is_added(config), "does": item.does} for item in addon_list.ALL]
     if as_json:
         print(json.dumps(found, indent=1))
         return
@@ -43,13 +45,13 @@ def add(names: NamesArgument, name: NameOption = DEFAULT_NAME) -> None:
     """Add them, and wait until they work. One that is there already is fine."""
     from argosy.deploy.lifecycle import addons, launch
     from argosy.deploy.lifecycle.host_access import reachability
-    from argosy.deploy.spec.addon_list import INGRESS, named
+    from argosy.deploy.spec.addon_list import INGRESS, REGISTRY, named
     from argosy.deploy.spec.layout import Layout
 
     wanted, layout, progress = named(names), Layout(name), Progress()
     with launch.changing(layout), progress.step(f"{', '.join(item.name for item in wanted)} added"):
         config = addons.add(layout, wanted)
-    if INGRESS in wanted:
+    if INGRESS in wanted or REGISTRY in wanted:
         reachability.tell(layout, config)
 
 

@@ -81,6 +81,7 @@ def wait(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
     import threading
     from concurrent.futures import ThreadPoolExecutor
 
+    from argosy.deploy.images import local_registry
     from argosy.deploy.lifecycle import image_loading, launch
     from argosy.deploy.lifecycle.host_access import reachability
 
@@ -98,6 +99,7 @@ def wait(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
             loading.result()
     with progress.step("every process runs"):
         launch.await_well(layout)
+        local_registry.await_answer(layout, config)
     reachability.tell(layout, config)
 
 

@@ -32,6 +32,9 @@ def files(layout: Layout, config: ClusterConfig) -> Iterator[tuple[str, str]]:
     if os.path.isdir(layout.loaded_images):
         folder = os.path.relpath(layout.loaded_images, layout.state)
         names += [f"{folder}/{name}" for name in sorted(os.listdir(layout.loaded_images))]
+    for folder, _, inside in os.walk(layout.registry):
+        if "/_uploads" not in folder:  # of pushes that are under way
+            names += [os.path.relpath(f"{folder}/{name}", layout.state) for name in sorted(inside)]
     for name in names:
         if os.path.isfile(f"{layout.state}/{name}"):
             yield name, f"{layout.state}/{name}"

@@ -14,6 +14,7 @@ from dataclasses import replace
 from typing import Final
 
 from argosy.daemon.flags import parse
+from argosy.deploy.images import local_registry
 from argosy.deploy.lifecycle import bring_up, cleanup, launch
 from argosy.deploy.lifecycle.backup import archive, cluster_files
 from argosy.deploy.lifecycle.backup.archive import BackupError, Reader
@@ -96,6 +97,7 @@ def _configuration(backup: Reader, layout: Layout) -> ClusterConfig:
         cluster.save(config, layout)
         return config
     config = replace(config, ingress_port=0, port_mappings=free_mappings(config.port_mappings))
+    config = replace(config, local_registry_port=_free_registry_port(config))
     return launch.reserve_port(config, layout, 0, config.port)
 
 
@@ -118,6 +120,15 @@ async def await_agents(layout: Layout, config: ClusterConfig, since: float) -> N
         await bring_up.until(attempt, "not every node has spoken", AGENTS_S)
     finally:
         await api.close()
+
+
+def _free_registry_port(config: ClusterConfig) -> int:
+    """Its own if that is free. Otherwise pods still pull from whoever has that one, as their images name it."""
+    port = config.local_registry_port
+    if not port:
+        return 0
+    local_registry.check_installed()
+    return free_mappings((*config.port_mappings, PortMapping(port, port)))[-1].host_port
 
 
 def free_mappings(mappings: tuple[PortMapping, ...]) -> tuple[PortMapping, ...]:

@@ -23,6 +23,10 @@ from argosy.deploy.spec.topology import LOOPBACK
 FIRST_INGRESS_PORT: Final = 8080
 PORTS_TRIED: Final = 100
 ANYWHERE: Final = "0.0.0.0"  # noqa: S104  # compared with, not listened on
+_OTHER_REGISTRY: Final = (
+    ". If that is a registry, a cluster needs none of its own: nodes pull localhost:{port}/… from it, and"
+    " `argosy up --registry localhost:{port}=http://localhost:{port}` announces it to Tilt"
+)
 
 
 @dataclass(frozen=True)
@@ -34,6 +38,8 @@ class Published:
     address: str
     port: int
     protocol: str = "TCP"
+    hint: str = ""
+    """What else helps where it is in use."""
 
     def meets(self, other: Published) -> bool:
         """Whether only one of them can be there."""
@@ -92,12 +98,14 @@ def check_ports(config: ClusterConfig, advice: str = "choose another", held: Col
         seen.append(item)
         problem = "" if item in held else _problem(item)
         if problem:
-            raise ConfigError(f"{item.flag}: {problem}; {advice}")
+            raise ConfigError(f"{item.flag}: {problem}; {advice}{item.hint}")
 
 
 def _published(config: ClusterConfig) -> Iterator[Published]:
     if config.ingress_port:
         yield Published(f"--ingress-port {config.ingress_port}", LOOPBACK, config.ingress_port)
+    if port := config.local_registry_port:
+        yield Published(f"--local-registry-port {port}", LOOPBACK, port, hint=_OTHER_REGISTRY.format(port=port))
     for item in config.port_mappings:
         yield Published(f"-p {item}", item.address, item.host_port, item.protocol)
 

@@ -11,11 +11,13 @@ from argosy.deploy.spec.processes import local_domain
 
 
 def tell(layout: Layout, config: ClusterConfig) -> None:
-    """Print, of a cluster that has started, what nobody can know: the ingress's port, and what does not work."""
+    """Print what nobody can know of a cluster that has started: its ports, and what does not work."""
     if config.ingress_port:
         print(
             f"Ingresses answer at http://HOST.{local_domain(config)}:{config.ingress_port} for each HOST of theirs."
         )
+    if config.local_registry_port:
+        print(f"Push images to localhost:{config.local_registry_port}/NAME:TAG; pods use them by the same name.")
     found = limits(layout, config)
     if found:
         print(f"Note: {found}.", file=sys.stderr)

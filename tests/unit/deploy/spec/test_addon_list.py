@@ -19,11 +19,11 @@ FLAGS = {"autoscaler": ["--scan-interval=1"], "etcd": ["--log-level=debug"]}
 
 @pytest.mark.parametrize("addon", ALL, ids=lambda item: item.name)
 def test_each_comes_and_goes_without_a_trace(addon: Addon) -> None:
-    config = ClusterConfig("demo", flags=FLAGS)
+    config = ClusterConfig("demo", metrics=False, flags=FLAGS)
     added = addon.switch.turned(config, on=True)
     assert [item for item in ALL if item.switch.is_on(added)] == [addon]
     assert addon.switch.turned(added, on=False) == config
-    bare = ClusterConfig("demo")
+    bare = ClusterConfig("demo", metrics=False)
     assert addon.switch.turned(addon.switch.turned(bare, on=True), on=False) == bare
 
 
@@ -43,8 +43,10 @@ def test_a_flag_counts_as_its_process_takes_it() -> None:
 
 def test_names_are_taken_in_any_case_and_once() -> None:
     assert [item.name for item in named(["KEDA", "Ingress", "keda"])] == ["keda", "ingress"]
+    assert [item.name for item in named(["metrics-server", "metrics"])] == ["metrics"], "as minikube calls it"
     with pytest.raises(
-        ValueError, match="there is no add-on 'metallb'; there are: ingress, keda, scaled-objects, vpa"
+        ValueError,
+        match="there is no add-on 'metallb'; there are: ingress, keda, metrics, registry, scaled-objects, vpa",
     ):
         named(["ingress", "metallb"])
 

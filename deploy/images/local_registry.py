@@ -1,0 +1,53 @@
+"""A cluster's own registry (`argosy up --local-registry`): Debian's docker-registry on this machine's loopback.
+
+The supervisor runs it (`argosy.deploy.spec.processes`); nodes reach it as they reach any registry there.
+"""
+
+from __future__ import annotations
+
+import json
+from typing import Final
+
+from argosy.deploy.linux import netns, programs
+from argosy.deploy.linux.files import write_private
+from argosy.deploy.linux.polling import wait_until
+from argosy.deploy.spec.cluster import LOOPBACK, ClusterConfig
+from argosy.deploy.spec.layout import Layout
+from argosy.deploy.spec.processes import REGISTRY, REGISTRY_PROGRAM
+from argosy.errors import UserError
+from argosy.places import which
+
+READY_S: Final = 30.0
+
+
+class RegistryError(UserError):
+    """It cannot run; the message says why."""
+
+
+def check_installed() -> None:
+    """Raises RegistryError."""
+    if programs.find(REGISTRY_PROGRAM) is None:
+        raise RegistryError(
+            f"--local-registry: {REGISTRY_PROGRAM} is not installed; `argosy setup` installs it on Debian and Ubuntu"
+        )
+
+
+def prepare(layout: Layout, config: ClusterConfig) -> None:
+    """Write its configuration, if the cluster has one. Raises OSError."""
+    if not config.local_registry_port:
+        return
+    settings = {
+        "version": "0.1",
+        "log": {"level": "warn", "accesslog": {"disabled": True}},
+        "storage": {"filesystem": {"rootdirectory": layout.registry}, "delete": {"enabled": True}},
+        "http": {"addr": f"{LOOPBACK}:{config.local_registry_port}"},
+    }
+    write_private(layout.registry_config(config.local_registry_port), json.dumps(settings, indent=1))
+
+
+def await_answer(layout: Layout, config: ClusterConfig) -> None:
+    """Until it takes images, if the cluster has one. Raises RegistryError."""
+    port = config.local_registry_port
+    if port and not wait_until(lambda: netns.accepts("", LOOPBACK, port), READY_S):
+        logs = f"`argosy logs {REGISTRY}{which(layout.name)}`"
+        raise RegistryError(f"the local registry does not answer: {logs} may say why")
