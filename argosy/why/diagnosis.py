@@ -1,0 +1,162 @@
+"""Gives each object to the rules of its kind, and puts what they find in order: the likely root cause first."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Final
+
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+from argosy.why.explanation import Explanation, Finding, Reason
+from argosy.why.rules import claim, custom, deletion, node, pod, workload
+from argosy.why.rules.phrases import Verdict, count, hint, named, nearest, subject
+from argosy.why.snapshot import EVERY_KIND, Snapshot, event_time, kind_name, kind_of, seconds
+
+MAX_FINDINGS: Final = 5
+MAX_EVENTS: Final = 3
+MAX_DEPTH: Final = 5
+"""Of owners below owners. References may go round in a circle."""
+RULES: Final[Mapping[str, Callable[[Snapshot, JsonObject], Verdict]]] = {
+    "Node": node.judge,
+    "PersistentVolumeClaim": claim.judge,
+    "Deployment": workload.judge,
+    "StatefulSet": workload.judge,
+    "DaemonSet": workload.judge,
+    "ReplicaSet": workload.judge,
+    "ReplicationController": workload.judge,
+    "CronJob": workload.judge_cron_job,
+    "Job": workload.judge_job,
+    "Pod": pod.judge,
+}
+"""Of two objects with the same trouble, the one whose kind stands first here tells it."""
+_RANKS: Final = {reason: rank for rank, reason in enumerate(Reason)}
+_KIND_RANKS: Final = {kind: rank for rank, kind in enumerate(RULES)}
+
+
+def explain(snapshot: Snapshot, obj: JsonObject) -> Explanation:
+    """Whether `obj`, which carries `apiVersion` and `kind`, is as asked for, and if not, why."""
+    told = _explanation(obj, _judge(snapshot, obj))
+    return told if told.is_well else replace(told, events=_last_events(snapshot, obj, told.findings))
+
+
+def absent(snapshot: Snapshot, kind: str, namespace: str, name: str) -> Explanation:
+    """Of an object that does not exist."""
+    evidence = (hint(name, snapshot.names(kind, namespace)),)
+    words = ("get", kind.lower(), "-A") if namespace else ("get", kind.lower())
+    next_step = "see which there are", snapshot.kubectl("", *words)
+    if near := nearest(name, snapshot.names(kind, namespace)):
+        next_step = "ask about that one", snapshot.why(namespace, named(kind, near))
+    finding = Finding(Reason.MISSING, named(kind, name), "it does not exist", evidence, *next_step)
+    return Explanation(finding.subject, namespace, False, "", (finding,))
+
+
+def unwell(snapshot: Snapshot, namespace: str | None = None) -> list[Explanation]:
+    """All that is not well in a namespace, or in all, with the nodes; the likely root cause first.
+
+    What has an owner is told by that, like pods are told once, and so is the evidence of a cause that several share.
+    """
+    found = list(_troubles(snapshot, namespace or ""))
+    found.sort(key=lambda each: (_RANKS[each[1].findings[0].reason], _KIND_RANKS.get(each[0], len(RULES))))
+    told: set[tuple[str, str, str]] = set()
+    result = []
+    for _, each in found:
+        findings = []
+        for finding in each.findings:
+            key = ("" if finding.reason is Reason.NODE else each.namespace, finding.subject, finding.cause)
+            again = replace(finding, cause=f"{finding.cause} (see above)", evidence=(), advice="", command="")
+            findings.append(again if key in told else finding)
+            told.add(key)
+        result.append(replace(each, findings=tuple(findings)))
+    return result
+
+
+def _troubles(snapshot: Snapshot, namespace: str) -> Iterator[tuple[str, Explanation]]:
+    objects = snapshot.all(EVERY_KIND, namespace)
+    if namespace:
+        own = snapshot.get("Namespace", "", namespace)
+        objects = [*objects, *snapshot.all("Node"), *([own] if own else [])]
+    pods = []
+    for obj in sorted(objects, key=meta.key):
+        kind = kind_of(obj)
+        if _is_told_by_owner(snapshot, obj) or deletion.is_in_time(snapshot, obj):
+            continue
+        if kind == "Pod":
+            pods.append(obj)
+        elif kind != "Namespace" or meta.is_deleting(obj):
+            verdict = _judge(snapshot, obj)
+            if verdict.findings:
+                yield kind, _explanation(obj, verdict)
+    for group in pod.alike(snapshot, pods):
+        verdict = pod.judge(snapshot, group[0])
+        more = f"; {count(len(group) - 1, 'more pod')} like it" if group[1:] else ""
+        yield "Pod", _explanation(group[0], Verdict(verdict.summary + more, pod.of_group(snapshot, group)))
+
+
+def _is_told_by_owner(snapshot: Snapshot, obj: JsonObject) -> bool:
+    """Workloads speak for their ReplicaSets, Jobs and pods, unless one of the two is being deleted."""
+    ref = meta.controller_of(obj)
+    if ref is None or kind_of(obj) not in ("Pod", "ReplicaSet", "Job"):
+        return False
+    kind = kind_name(ref.get("apiVersion", ""), ref.get("kind", ""))
+    owner = snapshot.get(kind, meta.namespace(obj), ref.get("name", "")) if kind in RULES else None
+    is_owner = owner is not None and meta.uid(owner) == ref.get("uid") and not meta.is_deleting(owner)
+    return is_owner and not (meta.is_deleting(obj) and meta.finalizers(obj))
+
+
+def _judge(snapshot: Snapshot, obj: JsonObject, above: tuple[str, ...] = ()) -> Verdict:
+    kind = kind_of(obj)
+    if meta.is_deleting(obj) and kind != "Pod":
+        own, below = deletion.findings(snapshot, obj), _below(snapshot, obj, deletion.awaited(snapshot, obj), above)
+        kept = [each for each in own if not below or each.reason is not Reason.IN_PROGRESS]
+        return Verdict(deletion.summary(snapshot, obj), [*below, *kept])
+    if kind in RULES:
+        return RULES[kind](snapshot, obj)
+    if kind == "Namespace":
+        inside = [told for _, told in _troubles(snapshot, meta.name(obj)) if told.namespace]
+        summary = f"{count(len(inside), 'object')} in it not well" if inside else "so is all that is in it"
+        return Verdict(summary, [finding for told in inside for finding in told.findings])
+    verdict = custom.judge(snapshot, obj)
+    owned = snapshot.owned(obj) if "." in kind else []
+    return Verdict(verdict.summary, [*verdict.findings, *_below(snapshot, obj, owned, above)])
+
+
+def _below(
+    snapshot: Snapshot, obj: JsonObject, others: Sequence[JsonObject], above: tuple[str, ...]
+) -> list[Finding]:
+    """What is wrong with objects that `obj` owns or waits for."""
+    path = (*above, meta.uid(obj))
+    if len(path) > MAX_DEPTH:
+        return []
+    found = pod.of_many(snapshot, (each for each in others if kind_of(each) == "Pod"))
+    for each in others:
+        if kind_of(each) != "Pod" and meta.uid(each) not in path:
+            found += _judge(snapshot, each, path).findings
+    return found
+
+
+def _explanation(obj: JsonObject, verdict: Verdict) -> Explanation:
+    distinct = {(each.subject, each.cause): each for each in verdict.findings}
+    findings = sorted(distinct.values(), key=lambda each: _RANKS[each.reason])
+    # That something else is still under way says nothing beside a real fault.
+    findings = [each for each in findings if each.reason is not Reason.IN_PROGRESS] or findings
+    more = len(findings) - MAX_FINDINGS
+    summary = verdict.summary + (f" ({count(more, 'more cause')} not shown)" if more > 0 else "")
+    return Explanation(subject(obj), meta.namespace(obj), not findings, summary, tuple(findings[:MAX_FINDINGS]))
+
+
+def _last_events(snapshot: Snapshot, obj: JsonObject, findings: Iterable[Finding]) -> tuple[str, ...]:
+    """Of the object and of the pods that findings are about."""
+    names = [each.subject.removeprefix("pod/") for each in findings if each.subject.startswith("pod/")]
+    pods = [snapshot.get("Pod", meta.namespace(obj), name) for name in names[:1] if meta.namespace(obj)]
+    events = snapshot.events(pods[0] if pods and pods[0] else obj)
+    quoted = [line for each in findings for line in each.evidence if len(line) > 20]
+    events = [each for each in events if not any(line in str(each.get("message")) for line in quoted)]
+    lines = []
+    for event in sorted(events, key=lambda each: seconds(event_time(each)))[-MAX_EVENTS:]:
+        times = (event.get("series") or event).get("count") or 1
+        again = f" (x{times})" if times > 1 else ""
+        lines.append(
+            f"{snapshot.age(event_time(event))} ago, {event.get('reason')}{again}: {event.get('message', '')}"
+        )
+    return tuple(lines)

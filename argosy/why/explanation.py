@@ -1,0 +1,122 @@
+"""What is found out about an object, as plain data and as text.
+
+Logs and messages are written by others, so every text is made harmless for a terminal as it comes in.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from enum import StrEnum, auto
+from typing import Final
+
+MAX_LINE_CHARS: Final = 400
+_COLOUR: Final = re.compile(r"\x1b\[[0-9;]*m")
+
+
+class Reason(StrEnum):
+    """What kind of trouble a finding is. One that can cause another stands before it."""
+
+    NODE = auto()
+    WEBHOOK = auto()
+    QUOTA = auto()
+    POD_SECURITY = auto()
+    REFUSED = auto()
+    MISSING = auto()
+    STORAGE = auto()
+    UNSCHEDULABLE = auto()
+    IMAGE = auto()
+    CANNOT_START = auto()
+    OUT_OF_MEMORY = auto()
+    EVICTED = auto()
+    SELECTOR = auto()
+    PORT = auto()
+    NETWORK_POLICY = auto()
+    CRASH = auto()
+    PROBE = auto()
+    FINALIZER = auto()
+    NO_CONTROLLER = auto()
+    SUSPENDED = auto()
+    FAILED = auto()
+    CONDITION = auto()
+    NO_ENDPOINTS = auto()
+    IN_PROGRESS = auto()
+
+
+def plain(text: str, max_chars: int = MAX_LINE_CHARS) -> str:
+    """One line that cannot steer a terminal: colours are dropped, other control characters are spelt out."""
+    if not text.isprintable():
+        text = _COLOUR.sub("", text).rstrip().replace("\r\n", " ").replace("\n", " ").replace("\t", " ")
+        text = "".join(each if each.isprintable() else ascii(each)[1:-1] for each in text[: max_chars + 1])
+    return text if len(text) <= max_chars else f"{text[:max_chars]} [cut]"
+
+
+def _make_plain(data: object, *names: str) -> None:
+    for name in names:
+        value = getattr(data, name)
+        object.__setattr__(
+            data, name, plain(value) if isinstance(value, str) else tuple(map(plain, filter(None, value)))
+        )
+
+
+@dataclass(frozen=True)
+class Finding:
+    """One thing that is wrong, with the object that was asked about or with one that it depends on."""
+
+    reason: Reason
+    subject: str
+    """As kubectl names it: `pod/web-0`."""
+    cause: str
+    evidence: tuple[str, ...] = ()
+    advice: str = ""
+    """What to do next, in words."""
+    command: str = ""
+    """For a shell. Words in capitals are to be filled in."""
+    alike: int = 0
+    """How many more pods have the same trouble."""
+
+    def __post_init__(self) -> None:
+        _make_plain(self, "subject", "cause", "evidence", "advice")
+        object.__setattr__(self, "command", plain(self.command, 10 * MAX_LINE_CHARS))
+
+    def lines(self, about: str = "") -> list[str]:
+        """`about` is the subject that the reader has in mind already."""
+        more = f" and {self.alike} more like it" if self.alike else ""
+        lines = [f"Cause: {self.cause}" if self.subject == about else f"Cause: {self.subject}{more}: {self.cause}"]
+        lines += [f"  {line}" for line in self.evidence]
+        if self.advice:
+            lines.append(f"Next: {self.advice}")
+        if self.command:
+            lines.append(f"  {self.command}")
+        return lines
+
+
+@dataclass(frozen=True)
+class Explanation:
+    """One that is not well and has no findings could not be judged; `gaps` says why."""
+
+    subject: str
+    """As kubectl names it: `deployment/web`."""
+    namespace: str
+    is_well: bool
+    summary: str
+    """Its state in a few words: `0 of 3 pods are ready`."""
+    findings: tuple[Finding, ...] = ()
+    """The likely root cause first."""
+    events: tuple[str, ...] = ()
+    """The last ones that the findings do not quote, oldest first."""
+    gaps: tuple[str, ...] = ()
+    """What could not be looked up, and why."""
+
+    def __post_init__(self) -> None:
+        _make_plain(self, "subject", "namespace", "summary", "events", "gaps")
+
+    def __str__(self) -> str:
+        where = f" in {self.namespace}" if self.namespace not in ("", "default") else ""
+        verdict = "is well" if self.is_well else "is not well" if self.findings else "could not be judged"
+        lines = [line for finding in self.findings for line in finding.lines(self.subject)]
+        if self.events:
+            lines += ["Last events:", *(f"  {event}" for event in self.events)]
+        lines += [f"Could not look up {gap}" for gap in self.gaps]
+        head = f"{self.subject}{where} {verdict}{': ' if self.summary else ''}{self.summary}"
+        return "\n".join([head, *(f"  {line}" for line in lines)])

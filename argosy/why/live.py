@@ -1,0 +1,214 @@
+"""Explanations of a cluster that runs.
+
+    print(await why(client, pod))
+    for each in await unwell(client, "shop"): print(each)
+
+The rules are run on what is known, what they asked for in vain is fetched, and so on until they ask for no more. Both
+functions return within `timeout_s`, and say in `gaps` what they could not look up instead of raising.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import Callable, Iterable
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final, TypeVar
+
+from argosy import discovery, places
+from argosy.host import Clock, real_host
+from argosy.objects import meta
+from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
+from argosy.why import diagnosis
+from argosy.why.explanation import Explanation
+from argosy.why.rules.container import LOG_LINES
+from argosy.why.rules.phrases import listed, named, subject
+from argosy.why.snapshot import EVERY_KIND, LogKey, Lookup, Snapshot, kind_name, kind_of
+
+if TYPE_CHECKING:
+    from argosy.client import Client
+
+TIMEOUT_S: Final = 5.0
+LOG_SHARE: Final = 0.4
+"""Of the time, what a node may take for a log: one that is dead shall not use up all."""
+MAX_ROUNDS: Final = 10
+MAX_CALLS: Final = 16
+"""At once."""
+MAX_LOGS: Final = 40
+MAX_LOG_BYTES: Final = 256 << 10
+MAX_SINGLE: Final = 8
+"""More lookups of one kind in one namespace become one list."""
+_WITH_DATA: Final = ("Secret", "ConfigMap")
+_ONLY_METADATA: Final = (*_WITH_DATA, "ControllerRevision", "Endpoints", "Lease", "Role", "ClusterRole")
+"""Kinds that are large, and of whose lists the rules read only the metadata."""
+
+T = TypeVar("T")
+
+
+async def why(
+    client: Client,
+    obj: JsonObject,
+    *,
+    timeout_s: float = TIMEOUT_S,
+    cluster: str = places.DEFAULT_NAME,
+    context: str = "",
+    clock: Clock | None = None,
+) -> Explanation:
+    """Of `obj` as it is now: `apiVersion`, `kind` and the name and namespace in `metadata` are enough. That it does
+    not exist is a finding. `cluster` and `context` go into suggested commands as `--name` and `--context`."""
+    kind, namespace, name = kind_of(obj), meta.namespace(obj), meta.name(obj)
+
+    def ask(snapshot: Snapshot) -> Explanation:
+        if snapshot.lacks(kind, namespace, name):
+            return diagnosis.absent(snapshot, kind, namespace, name)
+        known = snapshot.get(kind, namespace, name)
+        if known is None and not (inquiry.gaps and meta.uid(obj)):
+            return Explanation(subject(obj), namespace, False, "")
+        return diagnosis.explain(snapshot, known or obj)
+
+    inquiry = _Inquiry(client, timeout_s, cluster, context, clock)
+    told = await inquiry.run(ask)
+    return replace(told, is_well=told.is_well and not inquiry.gaps, gaps=inquiry.gap_lines())
+
+
+async def unwell(
+    client: Client,
+    namespace: str | None,
+    *,
+    timeout_s: float = TIMEOUT_S,
+    cluster: str = places.DEFAULT_NAME,
+    context: str = "",
+    clock: Clock | None = None,
+) -> list[Explanation]:
+    """Of a namespace, or with None of all. What could not be looked up is a last explanation without findings."""
+    inquiry = _Inquiry(client, timeout_s, cluster, context, clock)
+    found = await inquiry.run(lambda snapshot: diagnosis.unwell(snapshot, namespace))
+    if inquiry.gaps:
+        whole = named("Namespace", namespace) if namespace else "the cluster"
+        found.append(Explanation(whole, "", False, "something may be left out", gaps=inquiry.gap_lines()))
+    return found
+
+
+class _Inquiry:
+    """What has been fetched for one question."""
+
+    def __init__(self, client: Client, timeout_s: float, cluster: str, context: str, clock: Clock | None) -> None:
+        self._client, self._timeout_s = client, timeout_s
+        self._cluster, self._context = cluster, context
+        self._clock = clock or real_host().clock
+        self._end_s = asyncio.get_running_loop().time() + timeout_s
+        self._calls = asyncio.Semaphore(MAX_CALLS)
+        self._resources: dict[str, discovery.ApiResource] = {}
+        self._objects: dict[tuple[str, str], JsonObject] = {}
+        self._logs: dict[LogKey, list[str]] = {}
+        self._complete: set[Lookup] = set()
+        self._tried: set[Lookup | LogKey] = set()
+        self.gaps: dict[str, list[str]] = {}
+        """By why it could not be looked up."""
+
+    def gap_lines(self) -> tuple[str, ...]:
+        return tuple(f"{listed(dict.fromkeys(what))}: {why}" for why, what in self.gaps.items())[:5]
+
+    async def run(self, ask: Callable[[Snapshot], T]) -> T:
+        try:
+            async with asyncio.timeout_at(self._end_s):
+                for each in reversed((await discovery.discover(self._client)).resources):
+                    self._resources[kind_name(each.api_version, each.kind)] = each
+        except (ApiError, TimeoutError) as error:
+            self._note("anything", error)
+            return ask(self._snapshot())
+        for _ in range(MAX_ROUNDS):
+            snapshot = self._snapshot()
+            answer = ask(snapshot)
+            wanted = [each for each in snapshot.wanted if each not in self._tried]
+            if not wanted:
+                return answer
+            self._tried.update(wanted)
+            room = MAX_LOGS - sum(isinstance(each, LogKey) for each in self._tried.difference(wanted))
+            logs = [each for each in wanted if isinstance(each, LogKey)][: max(0, room)]
+            lookups = self._bundled([each for each in wanted if isinstance(each, Lookup)])
+            await asyncio.gather(*map(self._fetch, lookups), *map(self._fetch_log, logs))
+        return ask(self._snapshot())
+
+    def _snapshot(self) -> Snapshot:
+        return Snapshot(
+            self._objects.values(),
+            now=self._clock.now(),
+            logs=self._logs,
+            complete=self._complete,
+            cluster=self._cluster,
+            context=self._context,
+        )
+
+    def _bundled(self, lookups: list[Lookup]) -> Iterable[Lookup]:
+        many = Counter(each[:2] for each in lookups if each.kind not in _WITH_DATA)
+        found: dict[Lookup, None] = {}
+        for each in lookups:
+            if each.kind != EVERY_KIND:
+                found[Lookup(*each[:2]) if many[each[:2]] > MAX_SINGLE else each] = None
+                continue
+            self._complete.add(Lookup(EVERY_KIND, each.namespace))
+            for kind, resource in self._resources.items():
+                # What cannot be deleted is computed on request, as metrics are.
+                is_stored = {"list", "delete"} <= resource.verbs and kind != "Event"
+                if is_stored and (resource.namespaced or not each.namespace):
+                    found[Lookup(kind, each.namespace)] = None
+        self._tried.update(found)
+        return [each for each in found if each not in self._complete]
+
+    async def _fetch(self, lookup: Lookup) -> None:
+        served = self._resources.get(lookup.kind)
+        if served is None:
+            self._complete.add(lookup)
+            return
+        resource = self._client.resource(served.group, served.version, served.plural)
+        namespace = lookup.namespace if served.namespaced else ""
+        try:
+            async with asyncio.timeout_at(self._end_s), self._calls:
+                if lookup.name:
+                    items = [await resource.get(lookup.name, namespace=namespace)]
+                else:
+                    resource = resource.outlines() if lookup.kind in _ONLY_METADATA else resource
+                    items = (
+                        await resource.list(namespace=namespace, labels=lookup.labels, fields=lookup.fields)
+                    ).items
+        except (ApiError, TimeoutError) as error:
+            if not isinstance(error, ApiError) or error.code != 404:
+                self._note(named(lookup.kind, lookup.name) if lookup.name else served.plural, error)
+                return
+            items = []
+        self._complete.add(lookup)
+        for item in items:
+            item |= {"apiVersion": served.api_version, "kind": served.kind}
+            key = (lookup.kind, meta.key(item))
+            if lookup.name and lookup.kind in _WITH_DATA:
+                keys = [*(item.get("data") or ()), *(item.get("binaryData") or ())]
+                self._objects[key] = {**meta.outline(item), "data": dict.fromkeys(keys, "")}
+            else:
+                # The first stays, so that the logs and events that were fetched for it belong to it.
+                self._objects.setdefault(key, item)
+
+    async def _fetch_log(self, key: LogKey) -> None:
+        end_s = min(self._end_s, asyncio.get_running_loop().time() + LOG_SHARE * self._timeout_s)
+        lines = self._client.pods.logs(
+            key.pod,
+            namespace=key.namespace,
+            container=key.container,
+            previous=key.previous,
+            tail_lines=2 * LOG_LINES,
+            limit_bytes=MAX_LOG_BYTES,
+        )
+        try:
+            async with asyncio.timeout_at(end_s), self._calls:
+                self._logs[key] = [line async for line in lines if line.strip()]
+        except (ApiError, TimeoutError) as error:
+            # A run that was cleared away meanwhile has no log, and that is no failure.
+            if not isinstance(error, ApiError) or error.code not in (400, 404):
+                self._note(f"the log of pod/{key.pod}", error)
+
+    def _note(self, what: str, error: ApiError | TimeoutError) -> None:
+        why = "no answer in time"
+        if isinstance(error, ApiError):
+            why = "you are not allowed to" if error.code == 403 else error.message
+        self.gaps.setdefault(why, []).append(what)

@@ -1,0 +1,121 @@
+"""Why a PersistentVolumeClaim has no volume, and which claims keep a pod from starting."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+
+from argosy.objects import meta, storage
+from argosy.objects.types import JsonObject
+from argosy.scheduling import volume_binding
+from argosy.why.explanation import Finding, Reason
+from argosy.why.rules.phrases import Verdict, about, hint, listed, nearest, subject
+from argosy.why.snapshot import Snapshot
+
+KIND = "PersistentVolumeClaim"
+
+
+def likeness(snapshot: Snapshot, pod: JsonObject, name: str) -> Hashable:
+    """Equal for the claims of a set's pods that have the same trouble."""
+    claim = snapshot.get(KIND, meta.namespace(pod), name)
+    return name if claim is None else (storage.claim_class(claim), meta.status(claim).get("phase"))
+
+
+def of_pod(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
+    namespace, found = meta.namespace(pod), list[Finding]()
+    for name in storage.pod_claim_names(pod):
+        claim = snapshot.get(KIND, namespace, name)
+        if claim is not None and meta.is_deleting(claim):
+            next_step = (
+                "delete the pod, so that the claim can go; then make both anew",
+                about(snapshot, "delete", pod),
+            )
+            found.append(Finding(Reason.STORAGE, subject(pod), f"its claim {name} is being deleted", (), *next_step))
+        elif claim is not None:
+            found += judge(snapshot, claim).findings
+        elif snapshot.lacks(KIND, namespace, name):
+            evidence = (hint(name, snapshot.names(KIND, namespace)),)
+            next_step = "create it, or correct claimName", snapshot.kubectl(namespace, "get", "pvc")
+            found.append(
+                Finding(Reason.MISSING, subject(pod), f"its claim {name} does not exist", evidence, *next_step)
+            )
+    return found
+
+
+def judge(snapshot: Snapshot, claim: JsonObject) -> Verdict:
+    phase, volume = meta.status(claim).get("phase") or "Pending", meta.spec(claim).get("volumeName", "")
+    if phase == "Bound":
+        return Verdict(f"Bound to the volume {volume}")
+    if phase == "Lost" or snapshot.lacks("PersistentVolume", "", volume):
+        next_step = "create that volume, or make the claim anew without it", snapshot.kubectl("", "get", "pv")
+        cause = f"its volume {volume} {'is gone' if phase == 'Lost' else 'does not exist'}"
+        return Verdict(phase, [Finding(Reason.STORAGE, subject(claim), cause, (), *next_step)])
+    name = storage.claim_class(claim)
+    class_ = snapshot.get("StorageClass", "", name)
+    if not volume and snapshot.lacks("StorageClass", "", name):
+        return Verdict(phase, [_no_class(snapshot, claim, name)])
+    provisioner = (class_ or {}).get("provisioner")
+    if volume or not name or provisioner == storage.NO_PROVISIONER:
+        return _by_hand(snapshot, claim, class_)
+    events = [each for each in snapshot.events(claim) if each.get("type") == "Warning"]
+    if events:
+        evidence = (str(events[-1].get("message") or ""),)
+        next_step = (
+            "correct what the message names; delete the claim and apply it again",
+            about(snapshot, "delete", claim),
+        )
+        cause = f"{provisioner or 'its provisioner'} cannot make a volume for it"
+        return Verdict(phase, [Finding(Reason.STORAGE, subject(claim), cause, evidence, *next_step)])
+    if class_ and storage.waits_for_consumer(class_) and not storage.selected_node(claim):
+        return Verdict(f"Pending until a pod that uses it has a node, as is usual in the class {name}")
+    age = (f"it was created {snapshot.age(meta.metadata(claim).get('creationTimestamp'))} ago",)
+    if class_ is None or provisioner == storage.LOCAL_PATH_PROVISIONER:
+        next_step = "wait for it", about(snapshot, "wait", claim, "--for=jsonpath={.status.phase}=Bound")
+        return Verdict(phase, [Finding(Reason.IN_PROGRESS, subject(claim), "it has no volume yet", age, *next_step)])
+    cause = f"the provisioner {provisioner} of its class {name} has made no volume"
+    next_step = "run that provisioner, or use another class", snapshot.kubectl("", "get", "storageclasses")
+    return Verdict(phase, [Finding(Reason.STORAGE, subject(claim), cause, age, *next_step)])
+
+
+def _no_class(snapshot: Snapshot, claim: JsonObject, name: str) -> Finding:
+    names = snapshot.names("StorageClass")
+    advice = (
+        f"a claim's class cannot be changed: delete it, and apply it with {nearest(name, names) or 'one of those'}"
+    )
+    if not names:
+        advice = "create the class; or delete the claim, and apply it without one"
+    cause = f"its StorageClass {name} does not exist"
+    return Finding(
+        Reason.STORAGE, subject(claim), cause, (hint(name, names),), advice, about(snapshot, "delete", claim)
+    )
+
+
+def _by_hand(snapshot: Snapshot, claim: JsonObject, class_: JsonObject | None) -> Verdict:
+    """Of a claim for which nobody makes a volume."""
+    name, asked = storage.claim_class(claim), meta.spec(claim).get("volumeName")
+    volumes = [
+        each
+        for each in snapshot.all("PersistentVolume")
+        if (meta.name(each) == asked if asked else storage.volume_class(each) == name)
+    ]
+    misfits = [f"{subject(each)}: {why}" for each in volumes if (why := _misfit(each, claim))]
+    if class_ and storage.waits_for_consumer(class_) and len(misfits) < len(volumes):
+        return Verdict(f"Pending until a pod that uses it has a node, as is usual in the class {name}")
+    size = ((meta.spec(claim).get("resources") or {}).get("requests") or {}).get("storage")
+    why = f"the class {name} makes no volumes" if name else "it has no class, so no volume is made for it"
+    evidence = (
+        f"it asks for {size}, {listed(meta.spec(claim).get('accessModes') or ())}",
+        "" if asked else why,
+        *misfits[:3],
+    )
+    advice = "create a volume that fits, or apply the claim anew with a class that makes volumes"
+    command = snapshot.kubectl("", "get", "pv,storageclasses")
+    return Verdict(
+        "Pending", [Finding(Reason.STORAGE, subject(claim), "no volume fits it", evidence, advice, command)]
+    )
+
+
+def _misfit(volume: JsonObject, claim: JsonObject) -> str:
+    holder = volume_binding.claim_reference(volume)
+    if holder and not volume_binding.is_bound_to(volume, claim):
+        return f"{meta.status(volume).get('phase')}, for the claim {holder.get('namespace')}/{holder.get('name')}"
+    return volume_binding.mismatch(volume, claim)

@@ -1,0 +1,195 @@
+"""Why one container does not run, or is not ready: how it ended, its probes, and the end of its log."""
+
+from __future__ import annotations
+
+import signal
+from typing import Final
+
+from argosy.objects import meta, quantity
+from argosy.objects.types import JsonObject
+from argosy.why.explanation import Finding, Reason
+from argosy.why.rules.phrases import about, change, count, subject
+from argosy.why.snapshot import Snapshot, event_time, seconds
+
+LOG_LINES: Final = 5
+SETTLED_S: Final = 60.0
+"""A container that was restarted several times counts as crashing until it has run for so long."""
+_EXIT_CODES: Final = {
+    0: "success",
+    1: "a general error",
+    2: "often wrong arguments",
+    126: "the command is not executable",
+    127: "command not found",
+    134: "aborted, SIGABRT",
+    137: "killed, SIGKILL",
+    139: "segmentation fault, SIGSEGV",
+    143: "told to stop, SIGTERM",
+}
+_SIGNALS: Final = {128 + each.value: each.name for each in signal.Signals if each.value < 32}
+_NOT_STARTED: Final = ("StartError", "ContainerCannotRun")
+
+
+def exit_text(ended: JsonObject) -> str:
+    """`exit code 127 (command not found)`."""
+    code = ended.get("exitCode", 0)
+    meaning = "out of memory" if ended.get("reason") == "OOMKilled" else _EXIT_CODES.get(code) or _SIGNALS.get(code)
+    return f"exit code {code} ({meaning})" if meaning else f"exit code {code}"
+
+
+def state_of(status: JsonObject, name: str, field: str = "state") -> JsonObject | None:
+    found: JsonObject | None = (status.get(field) or {}).get(name)
+    return found
+
+
+def bad_end(status: JsonObject, now: float) -> JsonObject | None:
+    """How its last run ended, if that is what is wrong with it. A crash loop shows three states by turns."""
+    ended, running = state_of(status, "terminated"), state_of(status, "running")
+    before = state_of(status, "terminated", "lastState")
+    if ended is not None:
+        return ended
+    if running is None:
+        reason = (state_of(status, "waiting") or {}).get("reason")
+        return before if reason in ("CrashLoopBackOff", "RunContainerError") else None
+    is_young = now - seconds(running.get("startedAt")) < SETTLED_S
+    return before if is_young and (not status.get("ready") or status.get("restartCount", 0) > 1) else None
+
+
+class Container:
+    """One container of a pod, with its status."""
+
+    def __init__(
+        self, snapshot: Snapshot, pod: JsonObject, spec: JsonObject, status: JsonObject, is_init: bool
+    ) -> None:
+        self.snapshot, self.pod, self.spec, self.status = snapshot, pod, spec, status
+        self.name = str(spec.get("name", ""))
+        self.title = f"{'init ' if is_init else ''}container {self.name}"
+        self.runs_once = is_init and spec.get("restartPolicy") != "Always"
+        self.waiting = state_of(status, "waiting") or {}
+
+    def state(self) -> str:
+        """As kubectl has it, in one line."""
+        restarts = self.status.get("restartCount", 0)
+        if (ended := state_of(self.status, "terminated")) is not None:
+            state = f"terminated ({ended.get('reason') or 'no reason given'})"
+        elif state_of(self.status, "running") is not None:
+            state = "running" if self.status.get("ready") else "running, not ready"
+        else:
+            state = f"waiting ({self.waiting.get('reason') or 'no reason given'})"
+        return f"{state}, {count(restarts, 'restart')}" if restarts else state
+
+    def finding(self, reason: Reason, cause: str, evidence: list[str], next_step: tuple[str, str]) -> Finding:
+        return Finding(reason, subject(self.pod), f"{self.title} {cause}", tuple(evidence), *next_step)
+
+    def has_succeeded(self) -> bool:
+        ended = state_of(self.status, "terminated")
+        may_end = self.runs_once or meta.spec(self.pod).get("restartPolicy", "Always") != "Always"
+        return may_end and ended is not None and ended.get("exitCode", 0) == 0
+
+    def crash(self, ended: JsonObject) -> Finding:
+        """`ended` is the run that `bad_end` gave."""
+        snapshot, pod = self.snapshot, self.pod
+        is_previous = state_of(self.status, "terminated") is None
+        state = f"state: {self.state()}"
+        message = str(ended.get("message") or "")
+        if ended.get("reason") in _NOT_STARTED:
+            said = message.rpartition("unable to start container process: ")[2].removesuffix(": unknown")
+            next_step = change(snapshot, pod, "correct its command, or use an image that has it")
+            return self.finding(Reason.CANNOT_START, "cannot be started", [said, state], next_step)
+        if ended.get("reason") == "OOMKilled":
+            return self._out_of_memory([f"{state}; last {exit_text(ended)}", *self._logs()])
+        for probe in ("liveness", "startup"):
+            if self._was_killed_by(probe, ended):
+                return self._probe(probe, f"is restarted because its {probe} probe fails")
+        evidence = [state, f"its last message: {message}" if message else "", *self._logs()]
+        if ended.get("exitCode", 0) == 0:
+            cause = "keeps ending with exit code 0, and is restarted because it is expected to run on"
+            next_step = change(snapshot, pod, "give it a command that keeps running, or make it a Job")
+            return self.finding(Reason.CRASH, cause, evidence, next_step)
+        verb = "failed" if meta.spec(pod).get("restartPolicy") == "Never" else "crashes"
+        return self.finding(Reason.CRASH, f"{verb} with {exit_text(ended)}", evidence, self._read_log(is_previous))
+
+    def unready(self) -> Finding:
+        """Of one that runs."""
+        since = self.snapshot.age((state_of(self.status, "running") or {}).get("startedAt"))
+        if self.runs_once:
+            evidence = [f"it has run for {since}, and the other containers wait for it", *self._logs()]
+            return self.finding(Reason.IN_PROGRESS, "has not finished", evidence, self._read_log(False))
+        probe = "startup" if self.spec.get("startupProbe") and not self.status.get("started") else "readiness"
+        if self._failure(probe):
+            return self._probe(probe, f"runs, but its {probe} probe fails")
+        evidence = [f"it has run for {since}", self._probe_text(probe), *self._logs()]
+        cause = f"runs, but has not passed its {probe} probe yet"
+        return self.finding(Reason.IN_PROGRESS, cause, evidence, self._read_log(False))
+
+    def _out_of_memory(self, evidence: list[str]) -> Finding:
+        limit = ((self.spec.get("resources") or {}).get("limits") or {}).get("memory")
+        if not limit:
+            next_step = change(self.snapshot, self.pod, "request the memory that it needs")
+            cause = "was killed: its pod or its node ran out of memory"
+            return self.finding(Reason.OUT_OF_MEMORY, cause, evidence, next_step)
+        more = f"--limits=memory={quantity.add(limit, limit)}"
+        next_step = change(self.snapshot, self.pod, "raise the limit", "set resources", "-c", self.name, more)
+        cause = f"was killed for using more memory than its limit of {limit}"
+        return self.finding(Reason.OUT_OF_MEMORY, cause, evidence, next_step)
+
+    def _events(self, reason: str) -> list[JsonObject]:
+        return [
+            event
+            for event in self.snapshot.events(self.pod, reason)
+            if str(event["involvedObject"].get("fieldPath", "")).endswith(f"{{{self.name}}}")
+        ]
+
+    def _was_killed_by(self, probe: str, ended: JsonObject) -> bool:
+        # Repeated events are written late or not at all, so a run that ended by a signal needs no event of its own.
+        by_signal = ended.get("exitCode") in (137, 143)
+        return bool(self.spec.get(f"{probe}Probe")) and any(
+            f"failed {probe} probe" in str(event.get("message"))
+            and (by_signal or seconds(event_time(event)) >= seconds(ended.get("startedAt")))
+            for event in self._events("Killing")
+        )
+
+    def _failure(self, probe: str) -> str:
+        messages = [str(event.get("message") or "") for event in self._events("Unhealthy")]
+        return next((each for each in reversed(messages) if each.lower().startswith(probe)), "")
+
+    def _probe(self, probe: str, cause: str) -> Finding:
+        evidence = [self._probe_text(probe), self._failure(probe), f"state: {self.state()}", *self._logs()]
+        advice = f"see whether the program is at fault, or the {probe}Probe"
+        is_previous = probe != "readiness" and state_of(self.status, "terminated", "lastState") is not None
+        return self.finding(Reason.PROBE, cause, evidence, (advice, self._read_log(is_previous)[1]))
+
+    def _probe_text(self, probe: str) -> str:
+        spec = self.spec.get(f"{probe}Probe") or {}
+        if http := spec.get("httpGet"):
+            return f"the probe asks for {http.get('path', '/')} on port {http.get('port')}"
+        if socket := spec.get("tcpSocket") or spec.get("grpc"):
+            return f"the probe connects to port {socket.get('port')}"
+        # Arguments may hold a password.
+        command = (spec.get("exec") or {}).get("command")
+        return f"the probe runs {command[0]}" if command else ""
+
+    def _read_log(self, previous: bool) -> tuple[str, str]:
+        flags = ["--previous"] if previous else []
+        return "read its whole log", about(self.snapshot, "logs", self.pod, "-c", self.name, *flags)
+
+    def _logs(self) -> list[str]:
+        """Of this run and of the one before; what both say is shown once."""
+        has_run_before = state_of(self.status, "terminated", "lastState") is not None
+        now = self.snapshot.log(self.pod, self.name)
+        before = self.snapshot.log(self.pod, self.name, previous=True) if has_run_before else None
+        lines: list[str] = []
+        if before and before != now:
+            lines += ["log of the previous run:", *(f"| {line}" for line in before[-LOG_LINES:])]
+        if now:
+            lines += ["log:", *(f"| {line}" for line in now[-LOG_LINES:])]
+        return lines if lines or now is None else ["its log is empty"]
+
+
+def containers_of(snapshot: Snapshot, pod: JsonObject) -> list[Container]:
+    """In the order in which they start."""
+    found = []
+    for specs, statuses in (("initContainers", "initContainerStatuses"), ("containers", "containerStatuses")):
+        by_name = {each.get("name"): each for each in meta.status(pod).get(statuses) or ()}
+        for spec in meta.spec(pod).get(specs) or ():
+            found.append(Container(snapshot, pod, spec, by_name.get(spec.get("name"), {}), specs != "containers"))
+    return found

@@ -1,0 +1,72 @@
+"""Any kind without rules of its own, by what the API's conventions say of `status`.
+
+A custom resource's status may have any shape, so nothing is taken for granted here.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+from argosy.why.explanation import Finding, Reason
+from argosy.why.rules.phrases import Verdict, about, listed, subject
+from argosy.why.snapshot import Snapshot, kind_of
+
+_GOOD: Final = (
+    *("Ready", "Available", "Healthy", "Synced", "Reconciled", "Succeeded", "Established", "Accepted"),
+    *("Programmed", "ResolvedRefs", "AbleToScale", "ScalingActive"),
+)
+"""Ends of types of conditions that ought to be True."""
+_BAD: Final = ("Failed", "Failure", "Error", "Degraded", "Stalled", "Denied", "Invalid", "NotReady", "Unhealthy")
+"""And of those that ought not to be."""
+_BAD_PHASES: Final = ("failed", "error", "degraded", "lost")
+
+
+def _is_wrong(condition: JsonObject) -> bool:
+    type_, is_true = str(condition.get("type")), str(condition.get("status")).lower() == "true"
+    if type_.endswith(_BAD):
+        return is_true
+    return type_.endswith(_GOOD) and not is_true and condition.get("reason") != "ScalingDisabled"
+
+
+def judge(snapshot: Snapshot, obj: JsonObject) -> Verdict:
+    status = obj["status"] if isinstance(obj.get("status"), dict) else {}
+    given = status.get("conditions")
+    conditions = [each for each in given if isinstance(each, dict)] if isinstance(given, list) else []
+    describe = about(snapshot, "describe", obj)
+    found = []
+    for each in filter(_is_wrong, conditions):
+        cause = f"{each.get('type')} is {each.get('status')}" + (f": {each['reason']}" if each.get("reason") else "")
+        evidence = (str(each.get("message") or ""),)
+        found.append(Finding(Reason.CONDITION, subject(obj), cause, evidence, "see all that it reports", describe))
+    phase = str(status.get("phase") or "")
+    if phase.lower() in _BAD_PHASES and not found:
+        evidence = (str(status.get("message") or ""),)
+        found.append(
+            Finding(
+                Reason.FAILED, subject(obj), f"its phase is {phase}", evidence, "see all that it reports", describe
+            )
+        )
+    seen = [each.get("observedGeneration") for each in (status, *conditions)]
+    newest = max((each for each in seen if isinstance(each, int)), default=None)
+    if newest is not None and newest < meta.generation(obj):
+        evidence = (f"its generation is {meta.generation(obj)}, its status is of generation {newest}",)
+        next_step = "see whether its controller runs", snapshot.why("", "-A")
+        cause = "its controller has not acted on its last change"
+        found.append(Finding(Reason.NO_CONTROLLER, subject(obj), cause, evidence, *next_step))
+    summary = listed(f"{each.get('type')}={each.get('status')}" for each in conditions) if conditions else phase
+    if not status and "." in kind_of(obj):
+        return _without_status(snapshot, obj)
+    return Verdict(summary or "it exists, and reports no trouble", found)
+
+
+def _without_status(snapshot: Snapshot, obj: JsonObject) -> Verdict:
+    """Events are all that its controller may have left."""
+    events = snapshot.events(obj)
+    if events and events[-1].get("type") == "Warning":
+        evidence = (str(events[-1].get("message") or ""),)
+        next_step = "see all its events", about(snapshot, "describe", obj)
+        cause = f"its last event is a warning: {events[-1].get('reason')}"
+        return Verdict("it has no status", [Finding(Reason.CONDITION, subject(obj), cause, evidence, *next_step)])
+    return Verdict("it exists, but has no status; if it should have one, its controller has not seen it")

@@ -1,0 +1,79 @@
+"""Why something that was deleted is still there."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from argosy.objects import meta, storage
+from argosy.objects.types import JsonObject
+from argosy.why.explanation import Finding, Reason
+from argosy.why.rules.phrases import about, listed, merge_patch, subject
+from argosy.why.snapshot import EVERY_KIND, Snapshot, kind_of, seconds
+
+SLACK_S: Final = 5.0
+"""What controllers and nodes may take beyond the time of deletion."""
+_DEPENDENTS: Final = "foregroundDeletion"
+_DEFINITION: Final = "customresourcecleanup.apiextensions.k8s.io"
+
+
+def is_in_time(snapshot: Snapshot, obj: JsonObject) -> bool:
+    """Whether it is being deleted and not overdue. A pod's time stamp is the end of its grace period."""
+    return meta.is_deleting(obj) and snapshot.now < seconds(meta.metadata(obj)["deletionTimestamp"]) + SLACK_S
+
+
+def summary(snapshot: Snapshot, obj: JsonObject) -> str:
+    since = snapshot.age(meta.metadata(obj).get("deletionTimestamp"))
+    return f"it was deleted {since} ago and is still there"
+
+
+def awaited(snapshot: Snapshot, obj: JsonObject) -> list[JsonObject]:
+    """What has to go before it can, and is being deleted, too."""
+    held, found = meta.finalizers(obj), list[JsonObject]()
+    if kind_of(obj) == "Namespace":
+        found = snapshot.all(EVERY_KIND, meta.name(obj))
+    elif _DEPENDENTS in held:
+        found = snapshot.owned(obj)
+    elif _DEFINITION in held:
+        found = snapshot.all(f"{(meta.spec(obj).get('names') or {}).get('kind')}.{meta.spec(obj).get('group')}")
+    return [each for each in found if meta.is_deleting(each)]
+
+
+def findings(snapshot: Snapshot, obj: JsonObject) -> list[Finding]:
+    """What holds the object itself."""
+    held = meta.finalizers(obj)
+    wait = "wait for it", about(snapshot, "wait", obj, "--for=delete")
+    if storage.PVC_PROTECTION in held:
+        pods = snapshot.all("Pod", meta.namespace(obj))
+        if users := [pod for pod in pods if meta.name(obj) in storage.pod_claim_names(pod)]:
+            next_step = "it goes when its pods have gone", about(snapshot, "delete", users[0])
+            cause = f"it is still used by {listed(map(subject, users))}"
+            return [
+                Finding(Reason.FINALIZER, subject(obj), cause, (f"finalizer {storage.PVC_PROTECTION}",), *next_step)
+            ]
+    if storage.PV_PROTECTION in held and (ref := meta.spec(obj).get("claimRef")):
+        command = snapshot.kubectl(ref.get("namespace", ""), "delete", f"pvc/{ref.get('name')}")
+        cause = f"it is still bound to the claim {ref.get('namespace')}/{ref.get('name')}"
+        return [
+            Finding(
+                Reason.FINALIZER, subject(obj), cause, (), "it goes with its claim, and so does its data", command
+            )
+        ]
+    is_stopping = kind_of(obj) == "Pod" and meta.status(obj).get("phase") == "Running"
+    if is_stopping and is_in_time(snapshot, obj):
+        grace_s = meta.metadata(obj).get("deletionGracePeriodSeconds")
+        evidence = (f"they have {grace_s}s to end after SIGTERM, and are killed then",)
+        return [Finding(Reason.IN_PROGRESS, subject(obj), "its containers are being stopped", evidence, *wait)]
+    if others := [each for each in held if each not in (_DEPENDENTS, _DEFINITION)]:
+        rest = [each for each in held if each != others[0]]
+        advice = "start the controller that removes it; or remove it yourself, which skips that controller's clean-up"
+        command = merge_patch(snapshot, obj, {"metadata": {"finalizers": rest or None}})
+        evidence = (f"then there is {listed(others[1:])}" if others[1:] else "",)
+        return [
+            Finding(Reason.FINALIZER, subject(obj), f"the finalizer {others[0]} holds it", evidence, advice, command)
+        ]
+    said = [each for each in meta.status(obj).get("conditions") or () if each.get("status") == "True"]
+    messages = tuple(str(each.get("message") or "") for each in said) if kind_of(obj) == "Namespace" else ()
+    if any("Failure" in str(each.get("type")) for each in said) and messages:
+        next_step = "see which API does not answer", snapshot.kubectl("", "get", "apiservices")
+        return [Finding(Reason.FINALIZER, subject(obj), "not all that is in it can be deleted", messages, *next_step)]
+    return [Finding(Reason.IN_PROGRESS, subject(obj), "it is being cleaned up", messages, *wait)]

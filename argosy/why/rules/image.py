@@ -1,0 +1,79 @@
+"""Why a container's image is not on its node."""
+
+from __future__ import annotations
+
+import shlex
+from typing import Final
+
+from argosy.objects import meta
+from argosy.why.explanation import Finding, Reason
+from argosy.why.rules.container import Container
+from argosy.why.rules.phrases import about, change, nearest, source_of
+from argosy.why.snapshot import kind_of
+
+WAITING: Final = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName", "ImageInspectError")
+_DENIED: Final = ("unauthorized", "authorization failed", "access denied", "403 forbidden", "no basic auth")
+
+
+def _short(image: str) -> str:
+    return image.removeprefix("docker.io/").removeprefix("library/")
+
+
+def _on_node(container: Container) -> list[str]:
+    node = container.snapshot.get("Node", "", meta.spec(container.pod).get("nodeName", "")) or {}
+    names = (name for image in meta.status(node).get("images") or () for name in image.get("names") or ())
+    return [_short(name) for name in names if "@" not in name]
+
+
+def _set_image(container: Container, advice: str, image: str) -> tuple[str, str]:
+    """An image is the one thing that a pod lets change."""
+    source = source_of(container.snapshot, container.pod)
+    source = container.pod if kind_of(source) == "Job" else source
+    return advice, about(container.snapshot, "set image", source, f"{container.name}={image}")
+
+
+def finding(container: Container) -> Finding:
+    """Of a container that waits for a reason of `WAITING`."""
+    snapshot, pod = container.snapshot, container.pod
+    image, reason = str(container.spec.get("image", "")), container.waiting.get("reason")
+    # The runtime wraps the registry's answer in clauses that each repeat the image's name.
+    said = str(container.waiting.get("message") or "")
+    said = said.rpartition("ErrImagePull: ")[2].rpartition(f'{image}": ')[2]
+    evidence = [f"state: {container.state()}", said]
+    if reason == "InvalidImageName":
+        next_step = _set_image(container, "correct it; names of images are in lower case", "IMAGE")
+        return container.finding(Reason.IMAGE, f"names an invalid image: {image}", evidence, next_step)
+    cause = f"cannot pull its image {image}"
+    if reason == "ErrImageNeverPull":
+        cause, evidence = f"needs the image {image}, which is not on its node", evidence[:1]
+        evidence.append("imagePullPolicy is Never")
+    there = _on_node(container)
+    tagged = _short(image if ":" in image.rpartition("/")[2] else f"{image}:latest")
+    if tagged in there and container.spec.get("imagePullPolicy") == "Always":
+        evidence.append("the node has this image, but imagePullPolicy is Always, which is the default for :latest")
+        next_step = change(snapshot, pod, "set imagePullPolicy: IfNotPresent")
+    elif any(word in said.lower() for word in _DENIED):
+        secrets = [each.get("name", "") for each in meta.spec(pod).get("imagePullSecrets") or ()]
+        absent = [name for name in secrets if snapshot.lacks("Secret", meta.namespace(pod), name)]
+        evidence += [f"its imagePullSecret {name} does not exist" for name in absent]
+        evidence += [] if secrets else ["the pod has no imagePullSecrets"]
+        first, slash, _ = image.partition("/")
+        server = first if slash and ("." in first or ":" in first or first == "localhost") else "docker.io"
+        words = ["create", "secret", "docker-registry", [*absent, "NAME"][0], f"--docker-server={server}"]
+        command = snapshot.kubectl(
+            meta.namespace(pod), *words, "--docker-username=USER", "--docker-password=PASSWORD"
+        )
+        next_step = "check the image's name; a private one needs a Secret that imagePullSecrets names", command
+    elif near := _meant(tagged, there):
+        evidence.append(f"the node has {near}")
+        next_step = _set_image(container, "if that was meant, use it", near)
+    else:
+        command = f"docker save {shlex.quote(image)} | {snapshot.argosy('image', 'load', '-')}"
+        next_step = "check the name and the tag; if you built the image yourself, load it", command
+    return container.finding(Reason.IMAGE, cause, evidence, next_step)
+
+
+def _meant(image: str, there: list[str]) -> str:
+    others = [each for each in there if each != image]
+    repository = image.rpartition(":")[0]
+    return nearest(image, others) or next((each for each in others if each.rpartition(":")[0] == repository), "")

@@ -1,0 +1,67 @@
+"""Why a node takes no pods, or does not run those it has."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from argosy.objects import conditions, meta
+from argosy.objects.types import JsonObject
+from argosy.why.explanation import Finding, Reason
+from argosy.why.rules.phrases import Verdict, count, last_message, named, subject
+from argosy.why.snapshot import Snapshot
+
+_PRESSURES: Final = {
+    "MemoryPressure": "it is short of memory",
+    "DiskPressure": "it is short of disk space",
+    "PIDPressure": "it is short of process ids",
+    "NetworkUnavailable": "its network is not set up",
+}
+
+
+def is_lost(snapshot: Snapshot, name: str) -> bool:
+    node = snapshot.get("Node", "", name)
+    return snapshot.lacks("Node", "", name) if node is None else not conditions.is_true(node, "Ready")
+
+
+def lost(snapshot: Snapshot, name: str) -> Finding | None:
+    """What keeps the node of that name from running pods at all."""
+    if not is_lost(snapshot, name):
+        return None
+    node = snapshot.get("Node", "", name)
+    if node is None:
+        next_step = "see which nodes there are", snapshot.kubectl("", "get", "nodes")
+        return Finding(Reason.NODE, named("Node", name), "it does not exist", (), *next_step)
+    ready = conditions.get(node, "Ready") or {}
+    since = snapshot.age(ready.get("lastTransitionTime"))
+    evidence = (f"Ready has been {ready.get('status')} for {since}: {ready.get('message', '')}" if ready else "",)
+    if ready.get("status") == "False":
+        next_step = "read its agent's log", snapshot.argosy("logs", f"{name}/agent", "--tail", "20")
+        return Finding(Reason.NODE, subject(node), "its agent says that it is not ready", evidence, *next_step)
+    advice = f"see whether it crashed or is cut off; `{snapshot.argosy('node', 'start', name)}` starts it again"
+    cause = "it has stopped reporting" if ready else "it has never reported"
+    return Finding(Reason.NODE, subject(node), cause, evidence, advice, snapshot.argosy("status"))
+
+
+def judge(snapshot: Snapshot, node: JsonObject) -> Verdict:
+    name = meta.name(node)
+    if gone := lost(snapshot, name):
+        pods = [pod for pod in snapshot.pods_on(name) if meta.status(pod).get("phase") not in ("Succeeded", "Failed")]
+        return Verdict(f"NotReady, with {count(len(pods), 'pod')} on it" if pods else "NotReady", [gone])
+    found = []
+    for kind, cause in _PRESSURES.items():
+        if conditions.is_true(node, kind):
+            condition = conditions.get(node, kind) or {}
+            since = snapshot.age(condition.get("lastTransitionTime"))
+            evidence = (
+                f"{kind} has been True for {since}: {condition.get('message', '')}",
+                last_message(snapshot, node, "EvictionThresholdMet"),
+            )
+            command = snapshot.kubectl("", "get", "pods", "-A", f"--field-selector=spec.nodeName={name}")
+            advice = "it keeps new pods away and may evict others; see what runs on it"
+            found.append(Finding(Reason.NODE, subject(node), cause, evidence, advice, command))
+    if meta.spec(node).get("unschedulable"):
+        next_step = "when it shall take pods again", snapshot.kubectl("", "uncordon", name)
+        found.append(
+            Finding(Reason.SUSPENDED, subject(node), "it is cordoned, and takes no new pods", (), *next_step)
+        )
+    return Verdict("Ready", found)

@@ -1,0 +1,145 @@
+"""Why a pod is on no node: which of the scheduler's filters turned down how many nodes, and what it compared."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from argosy.objects import conditions, meta, quantity
+from argosy.objects.types import JsonObject
+from argosy.scheduling import fit, node_affinity, ports, resources, taints
+from argosy.why.explanation import Finding, Reason
+from argosy.why.rules import node as node_rules
+from argosy.why.rules.phrases import about, change, count, listed, pairs, subject
+from argosy.why.snapshot import Snapshot
+
+_REFUSAL: Final = re.compile(r"0/(\d+) nodes are available: (.*?)\.?(?: no new claims.*| preemption: .*)?", re.DOTALL)
+_FILTER: Final = re.compile(r"(?:^|, )(\d+) (.*?)(?=, \d+ |$)")
+_DEFAULT_SCHEDULER: Final = "default-scheduler"
+
+Detail = tuple[str, tuple[str, str]]
+"""What a filter compared, and (advice, command)."""
+
+
+def finding(snapshot: Snapshot, pod: JsonObject) -> Finding:
+    if gates := meta.spec(pod).get("schedulingGates"):
+        cause = f"it is held back by the scheduling gate {listed(gate.get('name') for gate in gates)}"
+        command = about(snapshot, "patch", pod, "--type=merge", "-p", '{"spec":{"schedulingGates":null}}')
+        return Finding(Reason.SUSPENDED, subject(pod), cause, (), "wait for who set it, or remove it", command)
+    nodes = snapshot.all("Node")
+    if not nodes and snapshot.knows("Node"):
+        evidence = ("a cluster that was started with --api-only runs no pods",)
+        next_step = "for pods that run, start a cluster with nodes", "argosy up --name NAME"
+        return Finding(Reason.UNSCHEDULABLE, subject(pod), "the cluster has no nodes", evidence, *next_step)
+    said = str((conditions.get(pod, "PodScheduled") or {}).get("message") or "")
+    if not said:
+        return _unseen(snapshot, pod)
+    refusal = _REFUSAL.fullmatch(said)
+    lines, steps = [], []
+    for number, text in _FILTER.findall(refusal[2]) if refusal else ():
+        detail, step = _detail(snapshot, pod, nodes, text)
+        lines.append(
+            f"{count(int(number), 'node')}: {text.removeprefix('node(s) ')}{f' ({detail})' if detail else ''}"
+        )
+        steps.append(step)
+    cause = f"no node fits it, of {refusal[1]}" if refusal else "no node fits it"
+    step = steps[0] if steps else ("see what it asks for", about(snapshot, "describe", pod))
+    return Finding(
+        Reason.UNSCHEDULABLE, subject(pod), cause, tuple(lines or [refusal[2] if refusal else said]), *step
+    )
+
+
+def _unseen(snapshot: Snapshot, pod: JsonObject) -> Finding:
+    scheduler = meta.spec(pod).get("schedulerName") or _DEFAULT_SCHEDULER
+    evidence = (f"it was created {snapshot.age(meta.metadata(pod).get('creationTimestamp'))} ago",)
+    if scheduler != _DEFAULT_SCHEDULER:
+        cause = f"it asks for the scheduler {scheduler}, which has not looked at it"
+        next_step = change(snapshot, pod, "start that scheduler, or leave schedulerName out")
+        return Finding(Reason.NO_CONTROLLER, subject(pod), cause, evidence, *next_step)
+    next_step = "if this lasts, see whether the scheduler runs", snapshot.argosy("status")
+    return Finding(Reason.IN_PROGRESS, subject(pod), "the scheduler has not looked at it yet", evidence, *next_step)
+
+
+def _detail(snapshot: Snapshot, pod: JsonObject, nodes: list[JsonObject], text: str) -> Detail:
+    if text.startswith(prefix := fit.insufficient("")):
+        return _room(snapshot, pod, nodes, text.removeprefix(prefix))
+    if text == fit.NODE_AFFINITY:
+        return _labels(snapshot, pod, nodes)
+    if text.startswith("node(s) had untolerated taint"):
+        return _taints(snapshot, pod, nodes)
+    if text == fit.UNSCHEDULABLE:
+        cordoned = [meta.name(each) for each in nodes if meta.spec(each).get("unschedulable")]
+        command = snapshot.kubectl("", "uncordon", [*cordoned, "NODE"][0])
+        return f"cordoned: {listed(cordoned)}", ("let a node take pods again", command)
+    if text == fit.NODE_PORTS:
+        asked = listed(each.port for each in ports.host_ports(pod))
+        return f"hostPort {asked}", change(snapshot, pod, "a hostPort fits once on a node: use a Service instead")
+    if text == fit.TOO_MANY_PODS or "anti-affinity" in text:
+        return "", ("add a node, or run fewer pods", snapshot.argosy("node", "add"))
+    command = snapshot.kubectl("", "get", "nodes", "--show-labels")
+    return "", ("compare the pod's rules with the nodes", command)
+
+
+def _room(snapshot: Snapshot, pod: JsonObject, nodes: list[JsonObject], resource: str) -> Detail:
+    show = {resources.CPU: quantity.of_milli, resources.MEMORY: _bytes, "ephemeral-storage": _bytes}.get(
+        resource, str
+    )
+    asked = resources.pod_requests(pod).get(resource, 0)
+    largest = max((resources.allocatable(each).get(resource, 0) for each in nodes), default=0)
+    if nodes and asked > largest:
+        detail = f"it requests {show(asked)}, " + (f"the largest has {show(largest)}" if largest else "none has any")
+        return detail, change(snapshot, pod, f"request less {resource}")
+    detail = f"it requests {show(asked)}, more than other pods' requests have left"
+    return detail, ("request less, or add a node", snapshot.argosy("node", "add"))
+
+
+def _bytes(number: int) -> str:
+    return quantity.of_bytes(number - number % (1 << 20) or number)
+
+
+def _labels(snapshot: Snapshot, pod: JsonObject, nodes: list[JsonObject]) -> Detail:
+    wanted = meta.spec(pod).get("nodeSelector") or {}
+    if wanted and nodes and node_affinity.required_selector(pod) is None:
+        fitting = [meta.name(each) for each in nodes if wanted.items() <= meta.labels(each).items()]
+        if fitting:
+            return f"only {listed(fitting)} has {pairs(wanted)}", change(snapshot, pod, "widen its nodeSelector")
+        there = sorted(
+            {f"{key}={meta.labels(each)[key]}" for each in nodes for key in wanted if key in meta.labels(each)}
+        )
+        detail = f"none has {pairs(wanted)}" + (f"; there is {listed(there)}" if there else "")
+        if there:
+            return detail, change(snapshot, pod, "correct its nodeSelector")
+        command = snapshot.kubectl("", "label", "node", meta.name(nodes[0]), *pairs(wanted).split(","))
+        return detail, ("correct its nodeSelector, or label a node", command)
+    terms = (node_affinity.required_selector(pod) or {}).get("nodeSelectorTerms") or ()
+    rules = [
+        rule for term in terms for field in ("matchExpressions", "matchFields") for rule in term.get(field) or ()
+    ]
+    asked = [
+        f"{rule.get('key')} {rule.get('operator')} {'|'.join(rule.get('values') or ())}".strip() for rule in rules
+    ]
+    command = snapshot.kubectl("", "get", "nodes", "--show-labels")
+    return f"it asks for {listed(filter(None, [pairs(wanted), *asked]))}", (
+        "compare that with the nodes' labels",
+        command,
+    )
+
+
+def _taints(snapshot: Snapshot, pod: JsonObject, nodes: list[JsonObject]) -> Detail:
+    tolerations = meta.spec(pod).get("tolerations") or ()
+    tainted: dict[str, list[str]] = {}
+    for each in nodes:
+        for taint in meta.spec(each).get("taints") or ():
+            is_hard = taint.get("effect") in taints.HARD and taint.get("key") != taints.UNSCHEDULABLE
+            if is_hard and not taints.tolerated(taint, tolerations):
+                value = f"={taint['value']}" if taint.get("value") else ""
+                tainted.setdefault(f"{taint.get('key')}{value}:{taint['effect']}", []).append(meta.name(each))
+                break
+    detail = "; ".join(f"{taint} on {listed(names)}" for taint, names in tainted.items())
+    for taint, names in tainted.items():
+        if taint.startswith("node.kubernetes.io/") and (node := snapshot.get("Node", "", names[0])):
+            for trouble in node_rules.judge(snapshot, node).findings:
+                return detail, (f"{trouble.subject}: {trouble.cause}; {trouble.advice}", trouble.command)
+        command = snapshot.kubectl("", "taint", "node", names[0], f"{taint}-")
+        return detail, ("give the pod a toleration, or take the taint off", command)
+    return detail, change(snapshot, pod, "give the pod a toleration")

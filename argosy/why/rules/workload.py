@@ -1,0 +1,143 @@
+"""Why a Deployment, ReplicaSet, StatefulSet, DaemonSet, Job or CronJob has not the pods that it asks for."""
+
+from __future__ import annotations
+
+from argosy.objects import conditions, meta, selectors
+from argosy.objects.types import JsonObject
+from argosy.why.explanation import Finding, Reason
+from argosy.why.rules import creation
+from argosy.why.rules import pod as pod_rules
+from argosy.why.rules.phrases import Verdict, about, count, last_message, merge_patch, pairs, subject
+from argosy.why.snapshot import Snapshot, kind_of
+
+
+def _labels(workload: JsonObject) -> str:
+    selector = meta.spec(workload).get("selector")
+    is_plain = kind_of(workload) == "ReplicationController"
+    return str(selectors.from_labels(selector) if is_plain else selectors.from_object(selector))
+
+
+def _refusal(snapshot: Snapshot, workload: JsonObject, creators: list[JsonObject]) -> list[Finding]:
+    """Of a workload that lacks pods. `creators` are who makes them: itself, or its ReplicaSets."""
+    for each in creators:
+        message = (conditions.get(each, "ReplicaFailure") or {}).get("message")
+        if not message and kind_of(each) != "ReplicaSet":
+            events = snapshot.events(each, "FailedCreate", "SuccessfulCreate")
+            # Pods are created side by side, so the refusal of one may stand before the success of another.
+            newest = [event for event in events if event.get("lastTimestamp") == events[-1].get("lastTimestamp")]
+            message = next((event.get("message") for event in newest if event["reason"] == "FailedCreate"), "")
+        if message:
+            return [creation.finding(snapshot, workload, str(message))]
+    return []
+
+
+def _unattended(snapshot: Snapshot, workload: JsonObject) -> Finding:
+    evidence = (f"it was created {snapshot.age(meta.metadata(workload).get('creationTimestamp'))} ago",)
+    next_step = "if this lasts, see whether the controllers run", snapshot.argosy("status")
+    return Finding(
+        Reason.IN_PROGRESS, subject(workload), "its controller has not acted on it yet", evidence, *next_step
+    )
+
+
+def judge(snapshot: Snapshot, workload: JsonObject) -> Verdict:
+    """Of what keeps a number of pods running."""
+    kind, status, labels = kind_of(workload), meta.status(workload), _labels(workload)
+    creators = snapshot.owned(workload, "ReplicaSet", labels) if kind == "Deployment" else [workload]
+    pods = [pod for each in creators for pod in snapshot.owned(each, "Pod", labels)]
+    is_daemon = kind == "DaemonSet"
+    wanted = status.get("desiredNumberScheduled", 0) if is_daemon else meta.spec(workload).get("replicas", 1)
+    live = [pod for pod in pods if not pod_rules.is_over(pod)]
+    ready = sum(map(pod_rules.is_ready, live))
+    updated = status.get("updatedNumberScheduled" if is_daemon else "updatedReplicas", 0)
+    is_rolling = _rolls_by_itself(workload) and (updated < wanted or status.get("replicas", 0) > updated)
+    summary = f"{ready} of {count(wanted, 'pod')} ready" if wanted or ready else "it asks for no pods"
+    # Pods that ended were replaced, or are about to be: they matter only while some are lacking.
+    found = pod_rules.of_many(snapshot, live if len(live) >= wanted else pods)
+    if len(live) < wanted or is_rolling:
+        found = [*_refusal(snapshot, workload, creators), *found]
+    if is_rolling and ready and status.get("replicas", 0) > updated:
+        summary += f", but the rollout is not done: {count(status['replicas'] - updated, 'old pod')} left"
+    if (conditions.get(workload, "Progressing") or {}).get("reason") == "ProgressDeadlineExceeded":
+        summary += "; its progress deadline has passed"
+    if meta.spec(workload).get("paused") and (is_rolling or ready < wanted):
+        next_step = "let it go on", about(snapshot, "rollout resume", workload)
+        found.append(Finding(Reason.SUSPENDED, subject(workload), "its rollout is paused", (), *next_step))
+    if found:
+        return Verdict(summary, found)
+    if status.get("observedGeneration", 0) < meta.generation(workload):
+        return Verdict(summary, [_unattended(snapshot, workload)])
+    if ready < wanted or is_rolling:
+        next_step = (
+            "watch its pods",
+            snapshot.kubectl(meta.namespace(workload), "get", "pods", "-l", labels, "--watch"),
+        )
+        cause = (
+            "its pods are still being replaced" if ready >= wanted else "not all of its pods have been created yet"
+        )
+        return Verdict(summary, [Finding(Reason.IN_PROGRESS, subject(workload), cause, (), *next_step)])
+    if is_daemon and not wanted:
+        return Verdict("it has no pods", [_no_node(snapshot, workload)])
+    return Verdict(summary)
+
+
+def _rolls_by_itself(workload: JsonObject) -> bool:
+    strategy = meta.spec(workload).get("updateStrategy") or {}
+    is_held = strategy.get("type") == "OnDelete" or (strategy.get("rollingUpdate") or {}).get("partition")
+    return kind_of(workload) in ("Deployment", "StatefulSet", "DaemonSet") and not is_held
+
+
+def _no_node(snapshot: Snapshot, daemon_set: JsonObject) -> Finding:
+    wanted = meta.spec(meta.spec(daemon_set).get("template") or {}).get("nodeSelector")
+    evidence = (f"its nodeSelector is {pairs(wanted)}" if wanted else "",)
+    advice = "compare its nodeSelector, affinity and tolerations with the nodes"
+    command = snapshot.kubectl("", "get", "nodes", "--show-labels")
+    return Finding(Reason.UNSCHEDULABLE, subject(daemon_set), "no node is eligible for it", evidence, advice, command)
+
+
+def _suspended(snapshot: Snapshot, obj: JsonObject) -> Finding:
+    command = merge_patch(snapshot, obj, {"spec": {"suspend": False}})
+    return Finding(Reason.SUSPENDED, subject(obj), "it is suspended", (), "let it run", command)
+
+
+def judge_job(snapshot: Snapshot, job: JsonObject) -> Verdict:
+    status = meta.status(job)
+    if conditions.is_true(job, "Complete") or conditions.is_true(job, "SuccessCriteriaMet"):
+        return Verdict("it is complete")
+    pods = snapshot.owned(job, "Pod", _labels(job))
+    for type_ in ("Failed", "FailureTarget"):
+        if conditions.is_true(job, type_):
+            end = conditions.get(job, type_) or {}
+            next_step = (
+                "a Job that failed does not run again: delete it and apply it anew",
+                about(snapshot, "delete", job),
+            )
+            evidence = (str(end.get("message") or ""),)
+            gave_up = Finding(
+                Reason.FAILED, subject(job), f"it has given up: {end.get('reason')}", evidence, *next_step
+            )
+            return Verdict(f"it failed: {end.get('reason')}", pod_rules.of_many(snapshot, pods) or [gave_up])
+    if meta.spec(job).get("suspend"):
+        return Verdict("it does not run", [_suspended(snapshot, job)])
+    live = [pod for pod in pods if not pod_rules.is_over(pod)]
+    summary = f"{len(live)} active, {status.get('succeeded', 0)} succeeded, {status.get('failed', 0)} failed"
+    is_running = bool(live) and all(pod_rules.is_well(pod, snapshot.now) for pod in live)
+    found = [] if is_running else pod_rules.of_many(snapshot, pods)
+    if not live:
+        found = [*_refusal(snapshot, job, [job]), *found]
+    return Verdict(summary, found if found or pods else [_unattended(snapshot, job)])
+
+
+def judge_cron_job(snapshot: Snapshot, cron_job: JsonObject) -> Verdict:
+    if meta.spec(cron_job).get("suspend"):
+        return Verdict("it starts no Jobs", [_suspended(snapshot, cron_job)])
+    if found := _refusal(snapshot, cron_job, [cron_job]):
+        return Verdict("it cannot start its Job", found)
+    jobs = sorted(snapshot.owned(cron_job, "Job"), key=lambda job: meta.metadata(job).get("creationTimestamp", ""))
+    if not jobs:
+        if said := last_message(snapshot, cron_job, "InvalidSchedule", "UnparseableSchedule", "UnknownTimeZone"):
+            next_step = "correct it", about(snapshot, "edit", cron_job)
+            unusable = Finding(Reason.FAILED, subject(cron_job), "its schedule cannot be used", (said,), *next_step)
+            return Verdict("it starts no Jobs", [unusable])
+        return Verdict(f"it has no Job at present; its schedule is {meta.spec(cron_job).get('schedule')}")
+    last = judge_job(snapshot, jobs[-1])
+    return Verdict(f"its last Job is {meta.name(jobs[-1])}: {last.summary}", last.findings)

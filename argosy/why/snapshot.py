@@ -1,0 +1,208 @@
+"""What is known of a cluster at one time, indexed for the rules.
+
+A snapshot tells what is not there from what nobody looked for, so no rule calls something missing that was merely not
+fetched. It also notes what rules asked for in vain: `argosy.why.live` fetches just that and asks again, and so needs
+to know nothing of the rules.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Final, NamedTuple
+
+from argosy import places
+from argosy.objects import durations, meta
+from argosy.objects.selectors import Selector
+from argosy.objects.times import parse_rfc3339
+from argosy.objects.types import JsonObject
+
+EVERY_KIND: Final = "*"
+_BUILT_IN_GROUPS: Final = ("", "apps", "batch", "autoscaling", "policy")
+
+
+class LogKey(NamedTuple):
+    namespace: str
+    pod: str
+    container: str
+    previous: bool = False
+
+
+class Lookup(NamedTuple):
+    """One object, or a list. An empty namespace is all of them."""
+
+    kind: str
+    namespace: str = ""
+    name: str = ""
+    labels: str = ""
+    fields: str = ""
+
+
+def kind_name(api_version: str, kind: str) -> str:
+    """`Service` for Kubernetes' own, `Service.serving.knative.dev` for others'."""
+    group = api_version.rpartition("/")[0]
+    return kind if group in _BUILT_IN_GROUPS or group.endswith(".k8s.io") else f"{kind}.{group}"
+
+
+def kind_of(obj: JsonObject) -> str:
+    return kind_name(str(obj.get("apiVersion", "")), str(obj.get("kind", "")))
+
+
+def seconds(timestamp: object) -> float:
+    """Unix seconds; 0 for what is no time stamp."""
+    try:
+        return parse_rfc3339(timestamp) if isinstance(timestamp, str) else 0.0
+    except ValueError:
+        return 0.0
+
+
+def event_time(event: JsonObject) -> str:
+    """When it last happened."""
+    last = (event.get("series") or {}).get("lastObservedTime") or event.get("lastTimestamp") or event.get("eventTime")
+    return str(last or meta.metadata(event).get("creationTimestamp") or "")
+
+
+class Snapshot:
+    """`objects` carry `apiVersion` and `kind`; `events` are of core/v1; `logs` are the ends of containers' logs;
+    `now` is in Unix seconds.
+
+    `complete` names the kinds (`ConfigMap`), or lookups, of which `objects` has all that there are; left out, it is
+    every kind of which there is an object. `cluster` and `context` go into commands as `--name` and `--context`.
+    """
+
+    def __init__(
+        self,
+        objects: Iterable[JsonObject],
+        *,
+        now: float,
+        events: Iterable[JsonObject] = (),
+        logs: Mapping[LogKey, Sequence[str]] | None = None,
+        complete: Iterable[str | Lookup] | None = None,
+        cluster: str = places.DEFAULT_NAME,
+        context: str = "",
+    ) -> None:
+        self.now = now
+        self.wanted: dict[Lookup | LogKey, None] = {}
+        """What was asked for and is not known, in the order of asking."""
+        self._logs = logs or {}
+        self._cluster, self._context = cluster, context
+        self._objects: dict[tuple[str, str], dict[str, JsonObject]] = defaultdict(dict)
+        """By kind and namespace, then by `namespace/name`; each is there under the empty namespace, too."""
+        self._owned: dict[str, list[JsonObject]] = defaultdict(list)
+        self._labelled: dict[tuple[str, str, str], list[JsonObject]] = defaultdict(list)
+        self._on_node: dict[str, list[JsonObject]] = defaultdict(list)
+        self._events: dict[tuple[str, str, str], list[JsonObject]] = defaultdict(list)
+        for obj in objects:
+            self._add(obj)
+        for event in events:
+            self._add_event(event)
+        whole = {kind for kind, _ in self._objects} if complete is None else complete
+        self._complete = {Lookup(each) if isinstance(each, str) else each for each in whole}
+
+    def _add(self, obj: JsonObject) -> None:
+        kind, namespace = kind_of(obj), meta.namespace(obj)
+        if kind == "Event":
+            self._add_event(obj)
+            return
+        self._objects[kind, namespace][meta.key(obj)] = self._objects[kind, ""][meta.key(obj)] = obj
+        for owner in meta.owner_references(obj):
+            self._owned[owner.get("uid", "")].append(obj)
+        if kind == "Pod":
+            self._on_node[meta.spec(obj).get("nodeName", "")].append(obj)
+            for key, value in meta.labels(obj).items():
+                self._labelled[namespace, key, value].append(obj)
+
+    def _add_event(self, event: JsonObject) -> None:
+        about = event.get("involvedObject") or {}
+        self._events[about.get("kind", ""), about.get("namespace", ""), about.get("name", "")].append(event)
+
+    def knows(self, kind: str, namespace: str = "", name: str = "", *, labels: str = "", fields: str = "") -> bool:
+        """Whether all of that is here; if not, it is noted as wanted."""
+        lookup = Lookup(kind, namespace, name, labels, fields)
+        if self._complete.isdisjoint((lookup, Lookup(kind, namespace), Lookup(kind))):
+            self.wanted[lookup] = None
+            return False
+        return True
+
+    def get(self, kind: str, namespace: str, name: str) -> JsonObject | None:
+        found = self._objects.get((kind, namespace), {}).get(f"{namespace}/{name}" if namespace else name)
+        if found is None and name:
+            self.knows(kind, namespace, name)
+        return found
+
+    def lacks(self, kind: str, namespace: str, name: str) -> bool:
+        """Whether it is known not to exist."""
+        return self.get(kind, namespace, name) is None and bool(name) and self.knows(kind, namespace, name)
+
+    def keys(self, kind: str, namespace: str, name: str) -> list[str] | None:
+        """Of a ConfigMap or Secret; None where they are not known, as lists bring these without their data."""
+        obj = self.get(kind, namespace, name) or {}
+        if "data" not in obj and "binaryData" not in obj:
+            self.wanted[Lookup(kind, namespace, name)] = None
+            return None
+        return sorted({*(obj.get("data") or ()), *(obj.get("binaryData") or ())})
+
+    def all(self, kind: str, namespace: str = "") -> list[JsonObject]:
+        self.knows(kind, namespace)
+        if kind == EVERY_KIND:
+            return [obj for (_, space), some in self._objects.items() if space == namespace for obj in some.values()]
+        return list(self._objects.get((kind, namespace), {}).values())
+
+    def names(self, kind: str, namespace: str = "") -> list[str]:
+        return sorted(meta.name(obj) for obj in self.all(kind, namespace))
+
+    def pods(self, namespace: str, selector: Selector) -> list[JsonObject]:
+        self.knows("Pod", namespace, labels=str(selector))
+        candidates: Iterable[JsonObject] = self._objects.get(("Pod", namespace), {}).values()
+        if selector.exact:
+            fewest = min((self._labelled.get((namespace, *label), []) for label in selector.exact), key=len)
+            candidates = fewest
+        return [pod for pod in candidates if selector.matches(meta.labels(pod))]
+
+    def pods_on(self, node: str) -> list[JsonObject]:
+        self.knows("Pod", fields=f"spec.nodeName={node}")
+        return self._on_node.get(node, [])
+
+    def owned(self, owner: JsonObject, kind: str = EVERY_KIND, labels: str = "") -> list[JsonObject]:
+        """`labels` is a selector that all of them match: it spares fetching others."""
+        self.knows(kind, meta.namespace(owner), labels=labels)
+        return [obj for obj in self._owned.get(meta.uid(owner), ()) if kind in (EVERY_KIND, kind_of(obj))]
+
+    def events(self, obj: JsonObject, *reasons: str) -> list[JsonObject]:
+        """Oldest first, without those of an earlier object of the same name; all, or those of these reasons."""
+        kind, namespace, name = str(obj.get("kind", "")), meta.namespace(obj), meta.name(obj)
+        self.knows("Event", namespace, fields=f"involvedObject.name={name}")
+        found = [
+            event
+            for event in self._events.get((kind, namespace, name), ())
+            # A node's agent gives the node's name for its uid.
+            if event["involvedObject"].get("uid") in (None, "", meta.uid(obj), name)
+            and (not reasons or event.get("reason") in reasons)
+        ]
+        return sorted(found, key=lambda event: (seconds(event_time(event)), meta.resource_version(event).zfill(20)))
+
+    def log(self, pod: JsonObject, container: str, *, previous: bool = False) -> Sequence[str] | None:
+        key = LogKey(meta.namespace(pod), meta.name(pod), container, previous)
+        if key not in self._logs:
+            self.wanted[key] = None
+        return self._logs.get(key)
+
+    def age(self, timestamp: object) -> str:
+        """`3m20s`."""
+        return durations.human(max(0.0, self.now - seconds(timestamp))) if seconds(timestamp) else "an unknown time"
+
+    def kubectl(self, namespace: str, *words: str) -> str:
+        """The command line; flags stand before a `--`."""
+        flags = ["-n", namespace] if namespace else []
+        flags += ["--context", self._context] if self._context else []
+        at = words.index("--") if "--" in words else len(words)
+        return shlex.join(["kubectl", *words[:at], *flags, *words[at:]])
+
+    def argosy(self, *words: str) -> str:
+        """The command line, for this cluster."""
+        return shlex.join(["argosy", *words]) + places.which(shlex.quote(self._cluster))
+
+    def why(self, namespace: str, subject: str) -> str:
+        """The command line that asks about another object."""
+        return self.kubectl(namespace, subject).replace("kubectl", "argosy why", 1)

@@ -1,0 +1,98 @@
+"""Objects as a cluster would hold them, for the tests of `argosy.why`."""
+
+from __future__ import annotations
+
+from argosy.objects.times import rfc3339
+from argosy.why import Explanation, Snapshot, explain
+
+NOW = 1_800_000_000.0
+VERSIONS = {
+    **dict.fromkeys(("Deployment", "ReplicaSet", "StatefulSet", "DaemonSet"), "apps/v1"),
+    **dict.fromkeys(("Job", "CronJob"), "batch/v1"),
+    **dict.fromkeys(("Ingress", "IngressClass", "NetworkPolicy"), "networking.k8s.io/v1"),
+    "StorageClass": "storage.k8s.io/v1",
+    "EndpointSlice": "discovery.k8s.io/v1",
+    "ValidatingWebhookConfiguration": "admissionregistration.k8s.io/v1",
+    "Database": "example.com/v1",
+}
+OF_THE_CLUSTER = ("Node", "Namespace", "StorageClass", "IngressClass", "PersistentVolume")
+
+
+def ago(seconds: float) -> str:
+    return rfc3339(NOW - seconds)
+
+
+def make(kind: str, name: str, *, owner: dict | None = None, metadata: dict | None = None, **fields) -> dict:
+    found = {"name": name, "uid": f"{kind}-{name}", "creationTimestamp": ago(100)}
+    if kind not in OF_THE_CLUSTER:
+        found["namespace"] = "shop"
+    if owner:
+        reference = {"apiVersion": owner["apiVersion"], "kind": owner["kind"], "controller": True}
+        found["ownerReferences"] = [{**reference, "name": owner["metadata"]["name"], "uid": owner["metadata"]["uid"]}]
+    return {"apiVersion": VERSIONS.get(kind, "v1"), "kind": kind, "metadata": found | (metadata or {}), **fields}
+
+
+def condition(type_: str, status: str = "True", **more) -> dict:
+    return {"type": type_, "status": status, "lastTransitionTime": ago(30), **more}
+
+
+def running(ready: bool = True, since_s: float = 90, **more) -> dict:
+    return {"ready": ready, "state": {"running": {"startedAt": ago(since_s)}}, **more}
+
+
+def waiting(reason: str, message: str = "", **more) -> dict:
+    return {"state": {"waiting": {"reason": reason, "message": message}}, **more}
+
+
+def ended(code: int, reason: str = "Error", **more) -> dict:
+    return {"terminated": {"exitCode": code, "reason": reason, "startedAt": ago(9), "finishedAt": ago(8), **more}}
+
+
+def crashing(code: int, reason: str = "Error") -> dict:
+    return waiting("CrashLoopBackOff", lastState=ended(code, reason), restartCount=3)
+
+
+def pod(name: str = "web", state: dict | None = None, *, container: dict | None = None, spec=None, **more) -> dict:
+    """With one container, `app`, on node-1; well unless `state` says otherwise."""
+    state = state or running()
+    ready = condition("Ready", str(bool(state.get("ready"))))
+    is_pending = "waiting" in state["state"] and "lastState" not in state
+    status = {"phase": "Pending" if is_pending else "Running", "conditions": [ready]}
+    status |= {"containerStatuses": [{"name": "app", **state}], **more.pop("status", {})}
+    containers = [{"name": "app", "image": "shop:1", **(container or {})}]
+    more["metadata"] = {"labels": {"app": "web"}, **more.get("metadata", {})}
+    return make(
+        "Pod", name, spec={"nodeName": "node-1", "containers": containers, **(spec or {})}, status=status, **more
+    )
+
+
+def node(name: str = "node-1", ready: str = "True", *conditions: dict, **more) -> dict:
+    status = {"conditions": [condition("Ready", ready), *conditions], **more.pop("status", {})}
+    return make("Node", name, status={"allocatable": {"cpu": "2", "memory": "4Gi"}, **status}, **more)
+
+
+def deployment(*states: dict, name: str = "web", replicas: int | None = None, **status) -> list[dict]:
+    """With its ReplicaSet, and a pod for each state."""
+    wanted = len(states) if replicas is None else replicas
+    spec = {"replicas": wanted, "selector": {"matchLabels": {"app": name}}}
+    top = make(
+        "Deployment", name, spec=spec, status={"replicas": len(states), "updatedReplicas": len(states), **status}
+    )
+    below = make("ReplicaSet", f"{name}-1", owner=top, spec=spec)
+    labels = {"labels": {"app": name}}
+    return [
+        top,
+        below,
+        *(pod(f"{name}-1-{at}", each, owner=below, metadata=labels) for at, each in enumerate(states)),
+    ]
+
+
+def event(about: dict, reason: str, message: str, age_s: float = 5, **more) -> dict:
+    involved = {"kind": about["kind"], **about["metadata"], "fieldPath": "spec.containers{app}"}
+    said = {"reason": reason, "message": message, "type": "Warning", "lastTimestamp": ago(age_s), **more}
+    return make("Event", f"{reason}-{age_s}", involvedObject=involved, **said)
+
+
+def told(first: dict, *others: dict, **more) -> Explanation:
+    """Of the first, in a cluster that has just these."""
+    return explain(Snapshot([first, *others], now=NOW, **more), first)
