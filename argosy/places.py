@@ -18,6 +18,7 @@ PACKAGES: Final = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 SAFE: Final = {"PYTHONSAFEPATH": "1"}
 """Variables for `python -m argosy.…`: modules in the folder that it is started in are a user's, not ours."""
 DEFAULT_NAME: Final = "argosy"
+NAME_VARIABLE: Final = "ARGOSY_CLUSTER"
 RELEASE: Final = (1, 36)
 """The Kubernetes whose API this is: /version and nodes say so, and the schemas are its, whatever newer ones are
 installed."""
@@ -48,8 +49,9 @@ def context_name(cluster: str) -> str:
 
 
 def which(cluster: str) -> str:
-    """What is added to commands for a cluster that has not the default name."""
-    return "" if cluster == DEFAULT_NAME else f" --name {cluster}"
+    """What is added to commands for a cluster that has not the default name, or where the variable names another."""
+    is_meant = cluster == DEFAULT_NAME == (os.environ.get(NAME_VARIABLE) or DEFAULT_NAME)
+    return "" if is_meant else f" --name {cluster}"
 
 
 def anew(cluster: str) -> str:

@@ -11,9 +11,9 @@ from typing import Annotated, Any, TypeVar
 
 import typer
 
-Flags = TypeVar("Flags")
+from argosy.places import NAME_VARIABLE as NAME_VARIABLE
 
-NAME_VARIABLE = "ARGOSY_CLUSTER"
+Flags = TypeVar("Flags")
 
 
 def known_clusters() -> list[str]:

@@ -46,7 +46,9 @@ def of_cluster(name: str) -> ClusterAccess:
     """As the administrator. Raises ApiError 503 when no such cluster runs here, PermissionError."""
     sockets = places.api_sockets(name)
     if not sockets:
-        raise errors.unavailable(f"no cluster {name!r} runs on this machine (argosy up starts one)")
+        raise errors.unavailable(
+            f"no cluster {name!r} runs on this machine (`argosy up{places.which(name)}` starts one)"
+        )
     pki = places.state(name) / "pki"
     tls = Tls.load(str(pki / "ca.crt"), str(pki / "admin.crt"), str(pki / "admin.key"), "localhost")
     return ClusterAccess([f"unix:{path}" for path in sockets], tls)

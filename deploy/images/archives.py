@@ -17,12 +17,10 @@ import tarfile
 from collections.abc import Callable
 from typing import IO, Any, Final
 
+from argosy.places import DEFAULT_NAME, which
+
 PART_BYTES: Final = 1 << 20
 HEAD_BYTES: Final = 6
-WAYS: Final = (
-    "an image gets onto nodes as an archive (`docker save IMAGE | argosy image load -`), made of Debian packages "
-    "(`argosy image from-packages`), or from a registry when a pod asks for it"
-)
 ENGINES: Final = ("docker", "podman")
 _PACKED: Final[dict[bytes, Callable[[IO[bytes]], Any]]] = {
     b"\x1f\x8b": gzip.open,
@@ -32,7 +30,7 @@ _PACKED: Final[dict[bytes, Callable[[IO[bytes]], Any]]] = {
 _ZSTD: Final = b"\x28\xb5\x2f\xfd"
 
 
-def keep(source: str, folder: str) -> str:
+def keep(source: str, folder: str, cluster: str = DEFAULT_NAME) -> str:
     """The path in `folder` of what `source` is: a file, a folder in OCI layout, `-`, or an image's name.
 
     Raises FileNotFoundError, ValueError and OSError, all naming the source.
@@ -41,7 +39,7 @@ def keep(source: str, folder: str) -> str:
     part = f"{folder}/.part-{os.getpid()}"
     try:
         with open(part, "wb") as file:
-            _write(source, file)
+            _write(source, file, cluster)
         kept = f"{folder}/{_digest(part)}.tar"
         os.replace(part, kept)
     finally:
@@ -57,7 +55,7 @@ def kept(folder: str) -> list[str]:
     return [f"{folder}/{name}" for name in sorted(os.listdir(folder)) if name.endswith(".tar")]
 
 
-def _write(source: str, file: IO[bytes]) -> None:
+def _write(source: str, file: IO[bytes], cluster: str) -> None:
     if source == "-":
         _unpack(source, sys.stdin.buffer, file)
     elif os.path.isdir(source):
@@ -67,7 +65,7 @@ def _write(source: str, file: IO[bytes]) -> None:
         with open(source, "rb") as given:
             _unpack(source, given, file)
     else:
-        _save(source, file)
+        _save(source, file, cluster)
 
 
 def _unpack(source: str, given: IO[bytes], file: IO[bytes]) -> None:
@@ -98,15 +96,20 @@ class _Whole:
         return head + self._rest.read(size - len(head) if size >= 0 else -1)
 
 
-def _save(image: str, file: IO[bytes]) -> None:
+def _save(image: str, file: IO[bytes], cluster: str) -> None:
     """An image that an engine of this machine has."""
+    ways = (
+        f"an image gets onto nodes as an archive (`docker save IMAGE | argosy image load -{which(cluster)}`), made "
+        f"of Debian packages (`argosy image from-packages{which(cluster)}`), or from a registry when a pod "
+        "asks for it"
+    )
     engine = next((name for name in ENGINES if shutil.which(name)), None)
     if engine is None:
-        raise FileNotFoundError(f"{image}: there is no such file, and neither Docker nor Podman is here; {WAYS}")
+        raise FileNotFoundError(f"{image}: there is no such file, and neither Docker nor Podman is here; {ways}")
     done = subprocess.run([engine, "save", image], stdout=file, stderr=subprocess.PIPE, check=False)
     if done.returncode:
         said = done.stderr.decode(errors="replace").strip()
-        raise FileNotFoundError(f"{image}: there is no such file, and {engine} has no such image ({said}); {WAYS}")
+        raise FileNotFoundError(f"{image}: there is no such file, and {engine} has no such image ({said}); {ways}")
 
 
 def _digest(path: str) -> str:

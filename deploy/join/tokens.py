@@ -18,6 +18,7 @@ from argosy.host import Host, Rng
 from argosy.objects.errors import ApiError
 from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
+from argosy.places import DEFAULT_NAME, which
 
 NAMESPACE: Final = "kube-system"
 TYPE: Final = "bootstrap.kubernetes.io/token"
@@ -131,7 +132,7 @@ def _describe(obj: JsonObject) -> TokenInfo:
     return TokenInfo(obj["metadata"]["name"].removeprefix(PREFIX), expires_s, data.get("description", ""))
 
 
-async def delete(api: Client, token: str) -> None:
+async def delete(api: Client, token: str, cluster: str = DEFAULT_NAME) -> None:
     """By ID, or a whole token. Raises TokenError, ApiError."""
     token_id = token.partition(".")[0]
     try:
@@ -139,4 +140,4 @@ async def delete(api: Client, token: str) -> None:
     except ApiError as error:
         if error.code != 404:
             raise
-        raise TokenError(f"there is no token {token_id!r}; `argosy token list` shows them") from None
+        raise TokenError(f"there is no token {token_id!r}; `argosy token list{which(cluster)}` shows them") from None

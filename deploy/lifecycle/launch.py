@@ -22,6 +22,7 @@ from argosy.deploy.spec.cluster import current as current
 from argosy.deploy.spec.layout import Layout
 from argosy.errors import UserError
 from argosy.host import real_host
+from argosy.places import which
 
 SUPERVISOR_UP_S: Final = 20.0
 STOP_S: Final = 40.0
@@ -156,7 +157,7 @@ def _is_well(layout: Layout) -> bool:
 def await_well(layout: Layout) -> None:
     """Until every process is well, but for what faults keep from it. Raises LaunchError."""
     if not os.path.isdir(layout.chaos) and not wait_until(lambda: _is_well(layout), WELL_S, FRUGAL_POLL_S):
-        raise LaunchError("not every process is well; `argosy status` tells which")
+        raise LaunchError(f"not every process is well; `argosy status{which(layout.name)}` tells which")
 
 
 def _answers(layout: Layout) -> bool:

@@ -18,6 +18,7 @@ from argosy.deploy.machine.installation import BOOTED
 from argosy.deploy.spec import cluster, node_stop
 from argosy.deploy.spec.layout import Layout
 from argosy.errors import UserError
+from argosy.places import which
 
 FOLDER: Final = "/etc/systemd/system"
 TIMEOUT_S: Final = 900.0
@@ -86,7 +87,9 @@ def install(layout: Layout, kubeconfig: str) -> str:
     What runs goes on. Raises SystemdError, ControlError, ConfigError, OSError.
     """
     if not os.path.isdir(BOOTED):
-        raise SystemdError("this machine's init is not systemd: have yours run `argosy up` at boot")
+        raise SystemdError(
+            f"this machine's init is not systemd: have yours run `argosy up{which(layout.name)}` at boot"
+        )
     path = f"{FOLDER}/{unit_name(layout)}"
     with open(path, "w", encoding="utf-8") as file:
         file.write(unit_text(layout, kubeconfig))

@@ -359,5 +359,5 @@ def _remedy(name: str) -> str:
     return (
         f"What {name} acknowledged before may be missing here, so it must not take part. Put its last folder back in "
         f"place of this one, whole, and no older copy. If that is lost, replace {name}: "
-        f"`argosy store replace {name}` does, or `etcdctl member remove` and `member add`"
+        f"`argosy store replace {name}` with the cluster's --name does, or `etcdctl member remove` and `member add`"
     )

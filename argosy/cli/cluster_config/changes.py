@@ -92,7 +92,8 @@ def _check_counts(existing: ClusterConfig, options: Options, wanted: FileSetting
     }
     for key, value in asked.items():
         if value is not None and value != there[key]:
-            how = "`argosy node add|remove` changes it" if key == "nodes" else anew(existing.name)
+            change = f"`argosy node add|remove{which(existing.name)}` changes it"
+            how = change if key == "nodes" else anew(existing.name)
             raise ValueError(f"cluster {existing.name!r} is there with --{key} {there[key]}, not {value}; {how}")
 
 
@@ -149,9 +150,8 @@ def _with_nodes(config: ClusterConfig, options: Options, wanted: FileSettings) -
     for at, node in enumerate(wanted.nodes or ()):
         found = next((item for item in there if item.name == node.name), None) if node.name else there[at]
         if found is None:
-            raise ValueError(
-                f"cluster {config.name!r} has no node {node.name!r}: `argosy node add {node.name}` makes it"
-            )
+            how = f"`argosy node add {node.name}{which(config.name)}` makes it"
+            raise ValueError(f"cluster {config.name!r} has no node {node.name!r}: {how}")
         for what, is_same in _parts(found, node, options, len(there)).items():
             if not is_same:
                 hint = "`kubectl taint` changes them" if what == "taints" else anew(config.name)

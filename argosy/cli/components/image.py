@@ -50,7 +50,7 @@ def load(
     _check_nodes(name)
     with progress.step(f"{len(sources)} archive(s) loaded"):
         for source in sources:
-            _load(layout, archives.keep(source, layout.loaded_images), source, node or ())
+            _load(layout, archives.keep(source, layout.loaded_images, name), source, node or ())
 
 
 def list_(

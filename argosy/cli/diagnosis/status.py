@@ -55,7 +55,7 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
         _say_what_ends(report["ending_certificates"])
         if faults:
             print()
-            show(faults)
+            show(faults, name)
 
 
 def _add_store(report: dict[str, Any], problems: Sequence[Problem]) -> None:

@@ -11,6 +11,7 @@ import typer
 
 from argosy.cli.faults.report import as_report, show
 from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, check_output, seconds
+from argosy.places import which
 
 if TYPE_CHECKING:
     from argosy.deploy.chaos.schedule import Step
@@ -241,7 +242,7 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
     if as_json:
         print(json.dumps({"faults": [as_report(fault) for fault in found]}, indent=1))
     elif found:
-        show(found)
+        show(found, name)
     else:
         print("No fault is in force.")
 
@@ -280,4 +281,4 @@ def _inject(name: str, kind: str, targets: list[str], settings: dict[str, Any], 
     fault = inject.inject(cluster, fault, for_s)
     print(f"{f'Fault {fault.id}: ' if fault.id else ''}{kind_of(kind).describe(fault)}.")
     if fault.id:
-        print(f"It heals after {for_s:g} s." if for_s else f"`argosy chaos heal {fault.id}` heals it.")
+        print(f"It heals after {for_s:g} s." if for_s else f"`argosy chaos heal {fault.id}{which(name)}` heals it.")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from argosy.cli.table import table
+from argosy.places import which
 
 if TYPE_CHECKING:
     from argosy.deploy.chaos.fault import Fault
@@ -26,10 +27,10 @@ def as_report(fault: Fault) -> dict[str, Any]:
     }
 
 
-def show(faults: list[Fault]) -> None:
+def show(faults: list[Fault], cluster: str) -> None:
     lines = [("FAULT", "KIND", "SINCE", "HEALS", "WHAT")]
     for item in map(as_report, faults):
         left_s = item["heals_in_s"]
-        heals = f"`argosy chaos heal {item['id']}`" if left_s is None else f"in {left_s:.0f} s"
+        heals = f"`argosy chaos heal {item['id']}{which(cluster)}`" if left_s is None else f"in {left_s:.0f} s"
         lines.append((item["id"], item["kind"], item["since"], heals, item["what"]))
     table(lines)

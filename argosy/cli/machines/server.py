@@ -102,7 +102,9 @@ def _check_same(existing: ClusterConfig, address: str, *, stores: int | None, po
     """A control plane that is there is not changed by other flags. Raises ValueError saying how it can be."""
     its_flag = which(existing.name)
     if existing.is_on_lan:
-        raise ValueError(f"`argosy up` made a cluster {existing.name!r} on this machine; {anew(existing.name)}")
+        raise ValueError(
+            f"`argosy up{its_flag}` made a cluster {existing.name!r} on this machine; {anew(existing.name)}"
+        )
     if not existing.has_control_plane:
         raise ValueError(
             f"this machine is node {existing.nodes[0].name} of a cluster that it calls {existing.name!r}; "
@@ -112,7 +114,7 @@ def _check_same(existing: ClusterConfig, address: str, *, stores: int | None, po
     there = {"advertise-address": existing.address, "stores": existing.stores, "port": existing.port}
     for key, value in asked.items():
         if value is not None and value != there[key]:
-            change = "`argosy store add|remove` changes it"
+            change = f"`argosy store add|remove{its_flag}` changes it"
             how = change if key == "stores" else f"`argosy down{its_flag}` deletes it with all its data"
             raise ValueError(
                 f"cluster {existing.name!r} is there with --{key} {there[key]}, not {value}; {how}, "

@@ -87,7 +87,7 @@ def delete(
     async def act() -> None:
         api = bring_up.client(layout, config)
         try:
-            await tokens.delete(api, token)
+            await tokens.delete(api, token, name)
         finally:
             await api.close()
 

@@ -14,6 +14,7 @@ from dataclasses import replace
 from argosy.deploy.chaos import journal
 from argosy.deploy.chaos.components import SUPERVISOR, LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError, words
+from argosy.places import which
 
 HOLD = "hold"
 
@@ -29,7 +30,8 @@ class Kill:
             cluster.process(name)
         hold = bool(fault.settings.get(HOLD)) or bool(fault.until_s)
         if hold and SUPERVISOR in names:
-            raise FaultError("the supervisor is not started again by itself: `argosy up` does that")
+            how = f"`argosy up{which(cluster.config.name)}` does that"
+            raise FaultError(f"the supervisor is not started again by itself: {how}")
         return replace(fault, targets=names, settings={HOLD: hold})
 
     def lasts(self, fault: Fault) -> bool:

@@ -8,6 +8,7 @@ from argosy.deploy.network import machine_link, ranges
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import local_domain
+from argosy.places import which
 
 
 def tell(layout: Layout, config: ClusterConfig) -> None:
@@ -32,6 +33,6 @@ def limits(layout: Layout, config: ClusterConfig) -> str:
     except ranges.TakenError as error:
         return (
             f"this machine does not reach the cluster's addresses: {error}. The cluster itself works; published ports"
-            " (-p) and `argosy service url` lead into it"
+            f" (-p) and `argosy service url{which(layout.name)}` lead into it"
         )
     return "this machine does not reach the cluster's addresses; the supervisor's log says why"

@@ -17,6 +17,7 @@ from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import etcd_addresses
 from argosy.pb import etcd_pb2 as pb
+from argosy.places import DEFAULT_NAME, which
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import RpcError, Tls
 
@@ -49,10 +50,12 @@ def problems(layout: Layout, config: ClusterConfig) -> list[Problem]:
         answers = netns.inside(namespace, ask) if namespace else ask()
     except FileNotFoundError:
         return []
-    return list(tell(dict(zip(names, answers, strict=True)), is_own=not config.etcd_servers))
+    return list(tell(dict(zip(names, answers, strict=True)), is_own=not config.etcd_servers, cluster=layout.name))
 
 
-def tell(found: Mapping[str, pb.StatusResponse | None], *, is_own: bool) -> Iterator[Problem]:
+def tell(
+    found: Mapping[str, pb.StatusResponse | None], *, is_own: bool, cluster: str = DEFAULT_NAME
+) -> Iterator[Problem]:
     """Of what each member says, by its name; None of one that does not answer. `is_own`: the store is Argosy's."""
     answers = {name: answer for name, answer in found.items() if answer is not None}
     alone = tuple(name for name, answer in answers.items() if not answer.leader)
@@ -69,14 +72,14 @@ def tell(found: Mapping[str, pb.StatusResponse | None], *, is_own: bool) -> Iter
     for alarm, having in sorted(raised.items()):
         members = tuple(sorted(having))
         full = max((answers[name] for name in members if name in answers), key=_over_quota, default=None)
-        text = _own(alarm, members, full) if is_own else _of_etcd(alarm, members)
+        text = _own(alarm, members, full, cluster) if is_own else _of_etcd(alarm, members)
         yield Problem(members, f"the store takes no writes: {text}")
 
 
-def _own(alarm: str, members: Sequence[str], full: pb.StatusResponse | None) -> str:
+def _own(alarm: str, members: Sequence[str], full: pb.StatusResponse | None, cluster: str) -> str:
     shown = ", ".join(members)
     if alarm != "NOSPACE":
-        return f"{shown} has the alarm {alarm}. `argosy store replace` gives it the others' data"
+        return f"{shown} has the alarm {alarm}. `argosy store replace{which(cluster)}` gives it the others' data"
     if full is None or _over_quota(full) <= 0:
         return f"no space on the disk of {shown}. Once there is some, it takes them again"
     return (

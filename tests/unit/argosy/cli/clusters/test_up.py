@@ -241,7 +241,7 @@ def test_a_file_changes_what_can_change(
         ("cpus: 1", "cpus: 2", "node front is there with other cpus"),
         ("1Gi", "2Gi", "node front is there with other memory"),
         ("a=b", "a=c", "node front is there with other taints; `kubectl taint`"),
-        ("front,", "back,", "has no node 'back': `argosy node add back` makes it"),
+        ("front,", "back,", "has no node 'back': `argosy node add back --name unit` makes it"),
         ("count: 2", "count: 3", "is there with --nodes 3, not 4; `argosy node add"),
         ("stores: 1", "podSubnet: 10.9.0.0/16", "cluster cidr cannot change"),
     ):

@@ -1,0 +1,80 @@
+"""A message that advises a command says which cluster that is for: without `--name` it would act on another one."""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Iterator
+
+import pytest
+
+from argosy import places
+from tests.root import ROOT
+
+ADVICE = re.compile(
+    r"(?:argosy|\{own_name\(\)\}) (?:up|down|stop|start|status|logs|backup|why"
+    r"|(?:node|addons|store|image|export|chaos|token|service) [a-z]+)(?P<rest>[^`\n]*)"
+)
+NAMED = re.compile(r"--name|\{(\w+\.)?(_?which|its_flag)\b")
+OF_NO_CLUSTER = {
+    "argosy/cli/clusters/clusters.py": "there is none",
+    "argosy/cli/machines/setup.py": "there is none",
+    "deploy/machine/preflight.py": "there is none",
+    "deploy/lifecycle/backup/archive.py": "says what makes backups",
+    "deploy/chaos/components.py": "says what makes such clusters",
+    "deploy/chaos/kinds/fill_disk.py": "is about a new cluster",
+    "deploy/config/argosy_format.py": "describes fields",
+    "deploy/join/bootstrap.py": "is about the server's machine, and the name there is not known",
+    "deploy/join/tokens.py": "is about the server's machine, and the name there is not known",
+    "etcd/consensus/admission.py": "a member does not know the name",
+}
+"""Files whose messages name commands without a cluster, and why."""
+
+
+def texts(node: ast.AST) -> Iterator[str]:
+    """Strings with their `{expressions}`, but for docstrings and the help of flags."""
+    if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
+        return
+    if isinstance(node, ast.keyword) and node.arg == "help":
+        return
+    if isinstance(node, ast.Constant) and isinstance(node.value, str):
+        yield node.value
+    elif isinstance(node, ast.JoinedStr):
+        parts = (
+            f"{{{ast.unparse(part.value)}}}" if isinstance(part, ast.FormattedValue) else part.value
+            for part in node.values
+        )
+        yield "".join(parts)
+    else:
+        for child in ast.iter_child_nodes(node):
+            yield from texts(child)
+
+
+def unnamed(source: str) -> list[str]:
+    found = (advice for text in texts(ast.parse(source)) for advice in ADVICE.finditer(text))
+    return [advice[0] for advice in found if not NAMED.search(advice["rest"])]
+
+
+def test_advice_is_found() -> None:
+    assert unnamed('print(f"`argosy chaos heal {id}` heals {which(name)}")') == ["argosy chaos heal {id}"]
+    assert unnamed('"""`argosy down`"""\nprint(f"`{own_name()} down{places.which(name)}`")') == []
+
+
+def test_every_advice_names_its_cluster() -> None:
+    """`argosy.places.which` gives what is to be added."""
+    files = [file for folder in ("argosy", "deploy", "etcd") for file in (ROOT / folder).rglob("*.py")]
+    found = {str(file.relative_to(ROOT)): unnamed(file.read_text(encoding="utf-8")) for file in files}
+    assert not {file: advice for file, advice in found.items() if advice and file not in OF_NO_CLUSTER}
+    assert not [file for file in OF_NO_CLUSTER if not found[file]]
+
+
+@pytest.mark.parametrize(
+    ("cluster", "variable", "added"),
+    [("argosy", "", ""), ("mine", "", " --name mine"), ("mine", "mine", " --name mine"),
+     ("argosy", "mine", " --name argosy")],
+)  # fmt: skip
+def test_the_default_is_named_where_a_variable_names_another(
+    cluster: str, variable: str, added: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("ARGOSY_CLUSTER", variable)
+    assert places.which(cluster) == added
