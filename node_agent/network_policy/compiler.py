@@ -14,9 +14,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Final, Literal, TypeVar
 
-from argosy.node_agent.network_policy import built_in_peers
-from argosy.node_agent.network_policy.built_in_peers import BuiltIn
-from argosy.node_agent.network_policy.policy import LAST_PORT, Block, NamedPort, Peer, Pod, Policy, Ports, Rule
+from argosy.network_policy import built_in_peers
+from argosy.network_policy.built_in_peers import BuiltIn
+from argosy.network_policy.policy import LAST_PORT, Block, NamedPort, Peer, Pod, Policy, Ports, Rule
 
 T = TypeVar("T")
 Direction = Literal["from", "to"]

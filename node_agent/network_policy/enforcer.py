@@ -14,10 +14,10 @@ from argosy import logs
 from argosy.client import Client
 from argosy.host import Host
 from argosy.informer import Informer
+from argosy.network_policy.built_in_peers import built_in_of
+from argosy.network_policy.policy import pod_of, policy_of, slim
 from argosy.node_agent.network.command import CommandError
-from argosy.node_agent.network_policy.built_in_peers import built_in_of
 from argosy.node_agent.network_policy.compiler import PolicyCompiler
-from argosy.node_agent.network_policy.policy import pod_of, policy_of, slim
 from argosy.node_agent.network_policy.policy_table import PolicyTable
 from argosy.objects import meta
 from argosy.objects.endpoint_slice import BUILT_IN, MANAGED_BY_LABEL

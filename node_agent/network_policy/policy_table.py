@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
+from argosy.network_policy.policy import Block, Peer
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.network_policy.compiler import (
     DIRECTIONS,
@@ -20,7 +21,6 @@ from argosy.node_agent.network_policy.compiler import (
     Members,
     digest,
 )
-from argosy.node_agent.network_policy.policy import Block, Peer
 from argosy.places import POD_BRIDGE
 
 TABLE: Final = "inet argosy-policy"

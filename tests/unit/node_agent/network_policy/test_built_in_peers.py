@@ -7,9 +7,9 @@ import ipaddress
 from argosy.deploy.lifecycle.bring_up import dns_objects
 from argosy.deploy.spec import addon_objects
 from argosy.deploy.spec.topology import DnsPlace
-from argosy.node_agent.network_policy.built_in_peers import built_in_of
+from argosy.network_policy.built_in_peers import built_in_of
+from argosy.network_policy.policy import Block, pod_of, policy_of
 from argosy.node_agent.network_policy.compiler import Chain, PolicyCompiler
-from argosy.node_agent.network_policy.policy import Block, pod_of, policy_of
 from argosy.objects.types import JsonObject
 
 KUBE_SYSTEM = {"kubernetes.io/metadata.name": "kube-system"}

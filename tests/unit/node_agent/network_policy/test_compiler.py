@@ -8,8 +8,8 @@ from typing import Any
 from hypothesis import given
 from hypothesis import strategies as st
 
+from argosy.network_policy.policy import Block, pod_of, policy_of, slim
 from argosy.node_agent.network_policy.compiler import Chain, DesiredRules, Direction, PolicyCompiler, merge
-from argosy.node_agent.network_policy.policy import Block, pod_of, policy_of, slim
 from argosy.node_agent.network_policy.policy_table import PolicyTableState, frame
 from argosy.objects import selectors
 from argosy.objects.types import JsonObject

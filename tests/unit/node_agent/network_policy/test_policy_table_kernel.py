@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 import pytest
 
+from argosy.network_policy.policy import pod_of, policy_of
 from argosy.node_agent.network_policy.compiler import PolicyCompiler
-from argosy.node_agent.network_policy.policy import pod_of, policy_of
 from argosy.node_agent.network_policy.policy_table import PolicyTable
 from argosy.objects.types import JsonObject
 from tests.scene import real_time, scene

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.node_agent.network_policy.policy import Block, Peer, Ports, Rule
+from argosy.network_policy.policy import Block, Peer, Ports, Rule
 from argosy.objects import meta, names
 from argosy.objects.endpoint_slice import CLIENTS_ANNOTATION, DNS_SLICE, INGRESS_SLICE
 from argosy.objects.types import JsonObject

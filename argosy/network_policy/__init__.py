@@ -1,0 +1,1 @@
+"""What network policies say, for the node agent that enforces them and for `argosy why`; pure."""
