@@ -17,6 +17,7 @@ from urllib.parse import quote, unquote
 
 import hpack
 from hpack.hpack import decode_integer
+from hpack.table import HeaderTable
 
 from argosy.wire.http2 import huffman
 from argosy.wire.http2.frames import COMPRESSION_ERROR, PROTOCOL_ERROR, Http2Error
@@ -37,6 +38,9 @@ _UNAUTHENTICATED: Final = 16
 """The last code that there is."""
 _INDEXED, _LONG_INDEX, _WITH_INDEXING, _SIZE_UPDATE = 0x80, 0xFF, 0x40, 0x20
 """How HPACK's representations begin (RFC 7541, 6)."""
+_STATIC: Final = HeaderTable.STATIC_TABLE
+_DYNAMIC: Final = _INDEXED + len(_STATIC) + 1
+"""The byte that stands for the newest entry of the dynamic table."""
 _MAX_NUMBER_BYTES: Final = 10
 """More than any index or length that a head has room for."""
 _FIELD_BYTES: Final = 32
@@ -75,16 +79,18 @@ class Decoder(hpack.Decoder):
         try:
             return self._fields(data)
         except IndexError:
-            raise hpack.HPACKDecodingError("a head that ends within a field") from None
+            raise hpack.HPACKDecodingError("a head that ends within a field, or an index of nothing") from None
 
     def _fields(self, data: bytes) -> list[Field]:
         fields: list[Field] = []
         at = size = 0
         field: Field
-        while at < len(data):
+        end, dynamic = len(data), self.header_table.dynamic_entries
+        while at < end:
             first = data[at]
             if _INDEXED < first < _LONG_INDEX:
-                field = self.header_table.get_by_index(first - _INDEXED)
+                # Nearly every field of a request is one of these: no call for them.
+                field = _STATIC[first - _INDEXED - 1] if first < _DYNAMIC else dynamic[first - _DYNAMIC]
                 at += 1
             elif first >= _INDEXED:
                 index, at = _number(data, at, 7)
@@ -270,6 +276,8 @@ def _binary(value: bytes) -> bytes:
 
 def literal(name: bytes, value: bytes) -> bytes:
     """A header field without indexing, new name (RFC 7541 §6.2.2), no Huffman code."""
+    if len(name) < 127 and len(value) < 127:
+        return b"\0%c%b%c%b" % (len(name), name, len(value), value)
     return b"".join((b"\x00", integer(len(name)), name, integer(len(value)), value))
 
 

@@ -253,7 +253,7 @@ class Rest:
 
     def _acting(self, http: web.BaseRequest, user: User, record: Record | None) -> User:
         """As whom they ask. Raises ApiError 400, 403."""
-        if any(key[:12].lower() == "impersonate-" for key in http.headers):
+        if "\nimpersonate-" in "\n".join(("", *http.headers)).lower():
             headers: dict[str, list[str]] = {}
             for key, value in http.headers.items():
                 headers.setdefault(key.lower(), []).append(value)

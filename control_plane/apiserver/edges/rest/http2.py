@@ -16,6 +16,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from functools import lru_cache
+from itertools import starmap
 from typing import TYPE_CHECKING, Any, Final, TypeGuard, cast
 
 from aiohttp import EMPTY_PAYLOAD, HttpVersion11, StreamReader, web
@@ -280,7 +281,7 @@ def _is_whole(response: web.StreamResponse) -> TypeGuard[web.Response]:
 
 def _fields(status: int, headers: CIMultiDict[str]) -> bytes:
     """The header block of an answer."""
-    return _status(status) + b"".join([_field(name, value) for name, value in headers.items()])
+    return _status(status) + b"".join(starmap(_field, headers.items()))
 
 
 @lru_cache(64)

@@ -24,6 +24,8 @@ class AnswerForm(Enum):
     PARTIAL_LIST = "PartialObjectMetadataList"
     DISCOVERY = "APIGroupDiscoveryList"
 
+    __hash__ = object.__hash__  # Enum's own is written in Python, and each request looks its forms up
+
 
 @dataclass(frozen=True)
 class MediaChoice:
