@@ -28,6 +28,8 @@ class Deletion:
     propagation: str = "Background"
     missing_is_fine: bool = False
     waits: bool = True
+    timeout_s: float = 0.0
+    """0: not said."""
 
 
 @dataclass(frozen=True)
@@ -36,12 +38,17 @@ class Deleted:
     """Asks for what has its name now."""
     uid: str
 
+    @property
+    def name(self) -> str:
+        return self.query.targets[0].name
+
 
 def parse(arguments: Sequence[str]) -> Deletion | None:
-    """The words of `kubectl_get.parse`, with --all, --now, --grace-period=S, --cascade=…, --ignore-not-found and
-    --wait=false.
+    """The words of `kubectl_get.parse`, with --all, --now, --grace-period=S, --cascade=…, --ignore-not-found,
+    --timeout=… and --wait=false.
 
     None for anything else, which is for kubectl to judge: also for all of a type without `--all` or a selector.
+    Raises ValueError for what is no duration.
     """
     words: list[str] = []
     deletion, every = Deletion(Query(())), False
@@ -57,6 +64,8 @@ def parse(arguments: Sequence[str]) -> Deletion | None:
             deletion = replace(deletion, propagation=_PROPAGATION[value])
         elif word == "--ignore-not-found":
             deletion = replace(deletion, missing_is_fine=True)
+        elif flag == "--timeout" and value:
+            deletion = replace(deletion, timeout_s=kubectl_get.timeout_s(value))
         elif word == "--wait=false":
             deletion = replace(deletion, waits=False)
         else:

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final
 
 from argosy import discovery
 from argosy.client import EventType
-from argosy.objects import errors, meta
+from argosy.objects import durations, errors, meta
 from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 MAX_WATCHED: Final = 8
 """Parts of answers that are watched at once; others are as good as unchanged."""
 NAMESPACE: Final = "default"
+WEEK_S: Final = 7 * 24 * 3600.0
 _FLAGS: Final = {
     "-n": "namespace",
     "--namespace": "namespace",
@@ -115,6 +116,15 @@ def parse(arguments: Sequence[str]) -> Query | None:
     if not targets or (some_named and (given.keys() & {"labels", "fields"} or given.get("namespace") == "")):
         return None
     return Query(targets, **given)
+
+
+def timeout_s(text: str) -> float:
+    """Of `--timeout`; a negative one is a week, as for kubectl. Raises ValueError."""
+    try:
+        seconds = durations.parse_go(text)
+    except ValueError:
+        raise ValueError(f"--timeout={text}: a duration such as 20s or 2m is supported") from None
+    return seconds if seconds >= 0 else WEEK_S
 
 
 def _targets(words: Sequence[str]) -> tuple[Target, ...]:

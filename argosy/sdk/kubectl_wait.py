@@ -1,15 +1,16 @@
-"""What `kubectl wait --for=…` may be told to wait for, as checks of objects that somebody else reads.
+"""The words of `kubectl wait`, and what it may be told to wait for, as checks of objects that somebody else reads.
 
 `argosy.testing.Cluster.wait` is the caller, which calls a check until it is true.
 """
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from typing import Final
 
+from argosy import json_paths
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
@@ -20,29 +21,84 @@ Read = Callable[[kubectl_get.Query], JsonObject]
 """An object or a List. Raises NotThere, ApiError."""
 Check = Callable[[], bool]
 """Raises AssertionError that says what is not so."""
-_PATH: Final = re.compile(r"jsonpath=\{((?:\.[A-Za-z0-9_-]+)+)\}=(.*)", re.DOTALL)
+_PATH: Final = re.compile(
+    r"""jsonpath=(['"]?)(?:\{(?P<braced>.+?)\}|(?P<bare>[^={}]+))\1(?:=(?P<value>.*))?""", re.DOTALL
+)
+_CONDITIONS: Final = "condition=TYPE[=STATUS], jsonpath={PATH}[=VALUE], create and delete are supported"
 
 
-def check(arguments: Sequence[str], condition: str, read: Read) -> Check:
-    """`arguments` are a target and flags; without a name all objects are meant, and `--all` may say so.
+@dataclass(frozen=True)
+class Wait:
+    query: kubectl_get.Query | None
+    """None: there are words that only kubectl knows."""
+    conditions: tuple[str, ...]
+    timeout_s: float
+    targets: tuple[str, ...]
+    """The words that are neither conditions nor the timeout."""
 
-    Raises ValueError for what is not supported.
-    """
-    query = kubectl_get.parse([word for word in arguments if word != "--all"])
-    if query is None:
-        raise ValueError(f"{' '.join(arguments)}: a target, -n, -A, -l, --field-selector and --all are supported")
-    if condition == "create":
+    @property
+    def what(self) -> str:
+        return " ".join((*self.targets, *(f"--for={condition}" for condition in self.conditions)))
+
+    @property
+    def words(self) -> tuple[str, ...]:
+        """For kubectl."""
+        conditions = (f"--for={condition}" for condition in self.conditions)
+        return (*self.targets, *conditions, f"--timeout={self.timeout_s:f}s")
+
+
+def parse(arguments: Sequence[str], timeout_s: float) -> Wait:
+    """The arguments of `kubectl wait`; without `--for` the second is the condition. Without a name all objects
+    are meant, and `--all` may say so. `timeout_s` holds unless there is a `--timeout`. Raises ValueError."""
+    targets: list[str] = []
+    conditions: list[str] = []
+    rest = iter(arguments)
+    for word in rest:
+        flag, equals, value = word.partition("=")
+        if flag == "--for":
+            conditions.append(value if equals else next(rest, ""))
+        elif flag == "--timeout":
+            timeout_s = kubectl_get.timeout_s(value if equals else next(rest, ""))
+        else:
+            targets.append(word)
+    if not conditions and len(targets) < 2:
+        raise ValueError(f"{' '.join(arguments)}: what is waited for? {_CONDITIONS}")
+    conditions = conditions or [targets.pop(1)]
+    query = kubectl_get.parse([word for word in targets if word != "--all"])
+    return Wait(query, tuple(conditions), timeout_s, tuple(targets))
+
+
+def check(query: kubectl_get.Query, conditions: Sequence[str], read: Read) -> Check:
+    """Of all conditions together. Raises ValueError for one that is not supported."""
+    checks = [_check(query, condition, read) for condition in conditions]
+    return lambda: all(each() for each in checks)
+
+
+def _check(query: kubectl_get.Query, condition: str, read: Read) -> Check:
+    if condition.lower() == "create":
         return lambda: bool(_find(read, query))
-    if condition == "delete":
+    if condition.lower() == "delete":
         return _deletion_check(read, query)
-    if condition.startswith("condition="):
-        type_, _, wanted = condition.removeprefix("condition=").partition("=")
+    if condition.lower().startswith("condition="):
+        type_, _, wanted = condition[len("condition=") :].partition("=")
         return lambda: _all(read, query, lambda obj: following.condition_met(obj, type_, wanted or "True"))
     if match := _PATH.fullmatch(condition):
-        path, value = match[1].split(".")[1:], match[2]
-        return lambda: _all(read, query, lambda obj: _value(obj, path) == value)
-    choices = "condition=TYPE[=STATUS], jsonpath={.FIELD…}=VALUE, create and delete"
-    raise ValueError(f"{condition}: {choices} are supported")
+        return _path_check(read, query, match["braced"] or match["bare"], match["value"])
+    raise ValueError(f"{condition}: {_CONDITIONS}")
+
+
+def _path_check(read: Read, query: kubectl_get.Query, path: str, wanted: str | None) -> Check:
+    """Without a value, that there is something at the path. Raises ValueError."""
+    get = json_paths.compile_path(path if path.startswith((".", "[")) else f".{path}")
+
+    def value(obj: JsonObject) -> str:
+        """As kubectl prints it: empty for a field that is not there."""
+        return " ".join(json_paths.format_value(each) for each in get(obj) if each is not None)
+
+    def is_met(obj: JsonObject) -> bool:
+        return bool(get(obj)) if wanted is None else value(obj) in (wanted, wanted.strip("'\""))
+
+    return lambda: _all(read, query, is_met, lambda obj: f"{path} is {value(obj) or 'not set'}")
 
 
 def _find(read: Read, query: kubectl_get.Query) -> list[JsonObject]:
@@ -57,10 +113,15 @@ def _find(read: Read, query: kubectl_get.Query) -> list[JsonObject]:
     return items
 
 
-def _all(read: Read, query: kubectl_get.Query, is_met: Callable[[JsonObject], bool]) -> bool:
+def _all(
+    read: Read,
+    query: kubectl_get.Query,
+    is_met: Callable[[JsonObject], bool],
+    shown: Callable[[JsonObject], str] = following.shown,
+) -> bool:
     unmet = [obj for obj in _find(read, query) if not is_met(obj)]
     if unmet:
-        raise AssertionError("; ".join(f"{meta.name(obj)}: {following.shown(obj)}" for obj in unmet))
+        raise AssertionError("; ".join(f"{meta.name(obj)}: {shown(obj)}" for obj in unmet))
     return True
 
 
@@ -83,13 +144,3 @@ def _deletion_check(read: Read, query: kubectl_get.Query) -> Check:
         return True
 
     return is_so
-
-
-def _value(obj: JsonObject, path: Sequence[str]) -> str:
-    """As kubectl prints it: empty for a field that is not there."""
-    value: object = obj
-    for field in path:
-        value = value.get(field) if isinstance(value, dict) else None
-    if value is None:
-        return ""
-    return value if isinstance(value, str) else json.dumps(value)

@@ -4,5 +4,7 @@ Each expression is looked for in the lines that the page shows. Its groups may b
 without groups is found need not be printed at all.
 """
 
-LEEWAY: dict[str, tuple[str, ...]] = {}
+LEEWAY: dict[str, tuple[str, ...]] = {
+    "sdk": (r"state: (.*)", r"pod/hello-\w+-\w+( and 1 more like it): ", r"test_a_website_answers-(\w+)"),
+}
 """By the page's name, without `.md`."""

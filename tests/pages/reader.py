@@ -19,13 +19,14 @@ TIMEOUT_S = 90.0
 
 
 def environment(cluster: Cluster, folder: Path) -> dict[str, str]:
-    """Of whoever types: kubectl, helm and argosy mean this cluster, and `PWD`, in `folder`, has the examples."""
+    """Of whoever types: all programs mean this cluster, and `PWD`, in `folder`, has the examples."""
     tools, home = folder / "bin", folder / "home"
     tools.mkdir()
     for name, program in (
         ("kubectl", f'"{cluster.kubectl_binary}"'),
         ("argosy", f'"{sys.executable}" -u -m argosy.cli'),  # unbuffered, as on a terminal
         ("python", f'"{sys.executable}"'),
+        ("pytest", f'"{sys.executable}" -m pytest --cluster-name={cluster.name}'),
         ("helm", f'"{sysconfig.get_path("scripts")}/helm"'),
     ):
         (tools / name).write_text(f'#!/bin/sh\nexec {program} "$@"\n')

@@ -1,6 +1,7 @@
 """An operator: every Website has a Deployment that serves its text, and tells how many of its pods are ready."""
 
 import asyncio
+import os
 
 from argosy.client import Client
 from argosy.controller import Context, Controller, ResourceName, run_controllers
@@ -10,6 +11,7 @@ from argosy.objects.types import JsonObject
 
 WEBSITES = ResourceName("example.com", "v1", "websites")
 DEPLOYMENTS = ResourceName("apps", "v1", "deployments")
+IMAGE = os.environ.get("WEBSITE_IMAGE", "busybox:1.35")
 SERVE = 'echo "$TEXT" > index.html && exec httpd -f -p 8080'
 
 
@@ -33,8 +35,9 @@ class Websites(Controller[None]):
 
 def deployment(site: JsonObject) -> JsonObject:
     labels, text = {"website": meta.name(site)}, {"name": "TEXT", "value": meta.spec(site)["text"]}
-    server = {"name": "web", "image": "busybox:1.35", "command": ["sh", "-c", SERVE], "env": [text]}
-    pod = {"metadata": {"labels": labels}, "spec": {"terminationGracePeriodSeconds": 0, "containers": [server]}}
+    server = {"name": "web", "image": IMAGE, "command": ["sh", "-c", SERVE], "env": [text]}
+    containers = [{**server, "readinessProbe": {"tcpSocket": {"port": 8080}, "periodSeconds": 1}}]
+    pod = {"metadata": {"labels": labels}, "spec": {"terminationGracePeriodSeconds": 0, "containers": containers}}
     spec = {"replicas": meta.spec(site)["replicas"], "selector": {"matchLabels": labels}, "template": pod}
     metadata = {"name": meta.name(site), "namespace": meta.namespace(site)}
     owned = {**metadata, "ownerReferences": [meta.owner_reference(site)]}

@@ -11,12 +11,11 @@ from typing import Any
 
 import pytest
 
-from argosy import testing
 from argosy.client import Client
 from argosy.host import SeededRng, real_host
 from argosy.objects.types import JsonObject
 from argosy.sdk import kubectl_apply
-from argosy.testing import Cluster, CommandFailed
+from argosy.testing import Cluster, CommandFailed, clusters
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
 
@@ -192,7 +191,7 @@ def test_waiting_takes_the_conditions_of_kubectl(small: Small) -> None:
     def fails(condition: str, *flags: str, target: str = "pod/a") -> str:
         with pytest.raises(AssertionError) as failure:
             small.wait(target, condition, *flags, timeout_s=0)
-        return str(failure.value).partition("not so after 0 s: ")[2]
+        return str(failure.value).partition("not so after 0 s: ")[2].partition("\n")[0]
 
     assert fails("create") == fails("condition=Ready") == 'pods "a" not found'
     assert fails("condition=Ready", "--all", target="pods") == "there are none"
@@ -207,9 +206,60 @@ def test_waiting_takes_the_conditions_of_kubectl(small: Small) -> None:
     small.put("pods", pod("b", ready="True"))
     assert fails("condition=Ready", "--all", target="pod") == "a: phase Running, Ready=False"
     small.wait("pod/b", "condition=Ready", timeout_s=0)
-    for arguments in (("pod/a", "ready"), ("pod/a", "create", "--as=jane"), ("pod/a", "jsonpath={.items[0]}=1")):
+    for arguments in (("pod/a", "ready"), ("pod/a",), ("pod/a", "create", "--timeout=20")):
         with pytest.raises(ValueError, match="supported"):
             small.wait(*arguments)
+
+
+@pytest.mark.parametrize(
+    "said",
+    [
+        "pod/a --for=condition=Ready --timeout=20s -n shop",
+        "--for condition=Ready --timeout 1m30s --namespace=shop pod a",
+        "pods --all -A --for=Condition=ready --for=create --timeout=-1s",
+        "pod/a -n shop --for=jsonpath='{.status.phase}'=Running",
+        "pod/a -n shop --for=jsonpath=.status.phase='Running'",
+        "pod/a -n shop --for=jsonpath={.status.conditions[0].type}",
+        'pod/a -n shop --for=jsonpath={.status.conditions[?(@.type=="Ready")].status}=True',
+    ],
+)
+def test_wait_takes_the_words_of_kubectl(small: Small, said: str) -> None:
+    with pytest.raises(AssertionError, match="not so after 0 s"):
+        small.wait(*said.split(), "--timeout=0")
+    small.put("pods", pod("a", "shop", ready="True"))
+    small.wait(*said.split())
+
+
+def test_waiting_for_several_conditions_says_which_does_not_hold(small: Small) -> None:
+    small.put("pods", pod("a", ready="True"))
+    with pytest.raises(AssertionError, match=r"a: \.status\.podIP is not set"):
+        small.wait("pod/a", "--for=condition=Ready", "--for=jsonpath={.status.podIP}", timeout_s=0)
+
+
+@pytest.mark.parametrize(
+    ("method", "said", "handed"),
+    [
+        ("wait", "pod/a create --as=jane", "pod/a --as=jane --for=create --timeout=60.000000s"),
+        ("wait", "-f file --for=delete --timeout=2s", "-f file --for=delete --timeout=2.000000s"),
+        ("exec", "deployment/web -- ls -l", "-n default deployment/web -- ls -l"),
+        ("exec", "svc/web ls -- -l", "-n default svc/web -- ls -- -l"),
+        ("exec", "-it a -c b -n shop -- sh", "-n shop -c b -it a -- sh"),
+        ("exec", "a --as jane -- sh", "-n default a --as jane -- sh"),
+    ],
+)
+def test_what_wait_and_exec_do_not_know_is_for_kubectl(
+    small: Small, method: str, said: str, handed: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    lines: list[str] = []
+    monkeypatch.setattr(small, "kubectl", lambda *arguments, **_: lines.append(" ".join(arguments)))
+    getattr(small, method)(*said.split())
+    assert lines == [f"{method} {handed}"]
+
+
+def test_a_deletion_that_hangs_says_what_is_left(small: Small) -> None:
+    small.put("pods", pod("held", finalizers=["example.com/hold"]))
+    with pytest.raises(AssertionError, match=r"not so after 0.01 s: \['held'\]"):
+        small.delete("pod", "held", "--timeout=10ms")
 
 
 def later(small: Small, change: Callable[[], Any]) -> threading.Timer:
@@ -230,8 +280,8 @@ def test_an_object_that_is_replaced_was_deleted(small: Small) -> None:
 
 
 def test_a_change_of_what_a_check_has_read_ends_the_pause(small: Small, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(testing, "POLL_S", 60.0)
-    monkeypatch.setattr(testing, "MAX_POLL_S", 60.0)
+    monkeypatch.setattr(clusters, "POLL_S", 60.0)
+    monkeypatch.setattr(clusters, "MAX_POLL_S", 60.0)
     began = small._clock.monotonic()
     changing = later(small, lambda: small.api.put("pods", pod("a")))
     small.eventually(lambda: names(small.get("pods")), equals=["a"], timeout_s=90)

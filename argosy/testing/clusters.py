@@ -1,12 +1,4 @@
-"""Real clusters in pytest: the `cluster` fixture, and the `Cluster` it gives.
-
-    def test_my_operator(cluster):
-        cluster.kubectl("apply", "-f", "operator.yaml")
-        cluster.wait("deployment/operator", "condition=Available")
-
-A cluster is a real one: `argosy up` in namespaces of its own, without an uplink, stopped and removed at the end of
-the test session even when tests fail. `Cluster.start` gives further ones. Without root it is `argosy up --api-only`,
-whose nodes only pretend to run containers; what needs real ones fails there, or is skipped where that is asked for.
+"""A running cluster as a test sees it.
 
 What a test reads or waits for it asks by one connection that is kept, not by a new kubectl each time: on a machine
 that runs a whole cluster, starting processes is what tests would otherwise spend most on.
@@ -24,15 +16,18 @@ import tempfile
 from collections.abc import Callable, Coroutine, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, Final, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
 import pytest
 
-from argosy import extra, places
-from argosy.host import RealClock, RealRng
+from argosy import places
+from argosy.host import RealClock
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.sdk.blocking import BlockingClient
+from argosy.testing import leftovers
+from argosy.testing.commands import BRIEF, COMMAND_TIMEOUT_S, Spawned, run
+from argosy.testing.failures import CommandFailed, NoContainers, NotSo, is_verdict
 
 if TYPE_CHECKING:
     from argosy.client import Client
@@ -42,8 +37,9 @@ if TYPE_CHECKING:
     from argosy.sdk.kubectl_get import Origin, Query
 
 T = TypeVar("T")
+Word = str | os.PathLike[str]
 
-COMMAND_TIMEOUT_S = 120.0
+WAIT_S = 60.0
 POLL_S = 0.1
 MAX_POLL_S = 1.0
 LEAST_PAUSE_S = 0.02
@@ -51,51 +47,13 @@ CHECKING_SHARE = 0.2
 """How much of the time checks may take when changes call for them; the rest is for what is waited for."""
 MAX_SEEN = 8
 """Queries of a check whose changes are noticed at once."""
-BRIEF = {"GOGC": "400"}
-"""Of commands in Go that end in a moment: collecting garbage is a seventh of what kubectl does."""
 _ANY: Any = object()
 """Any value that is true."""
-_harmed: set[str] = set()
+harmed: set[str] = set()
 """Clusters whose faults were asked for since the last test ended."""
-CLUSTERS: Final = ("auto", "nodes", "api")
-_PRETENDED: Final = pytest.StashKey[bool]()
-"""Whether `cluster` had to be an API only."""
-
-
-class CommandFailed(AssertionError):
-    """A command of a test ended with an error; the message holds what it printed."""
-
-
-class NoContainers(AssertionError):
-    """A test asks for what only a cluster with real nodes has."""
-
-
-def run(
-    arguments: Sequence[str],
-    *,
-    stdin: str | None = None,
-    environment: dict[str, str] | None = None,
-    timeout_s: float = COMMAND_TIMEOUT_S,
-    check: bool = True,
-) -> subprocess.CompletedProcess[str]:
-    """Run a command to its end. Raises CommandFailed when it fails (with `check`) or takes too long."""
-    try:
-        done = subprocess.run(
-            list(arguments),
-            input=stdin if stdin is not None else "",
-            env={**os.environ, **(environment or {})},
-            capture_output=True,
-            text=True,
-            timeout=timeout_s,
-            check=False,
-        )
-    except subprocess.TimeoutExpired as error:
-        raise CommandFailed(
-            f"{' '.join(arguments)}: not done after {timeout_s} s\n{error.stdout!r}\n{error.stderr!r}"
-        ) from None
-    if check and done.returncode != 0:
-        raise CommandFailed(f"{' '.join(arguments)}: exit code {done.returncode}\n{done.stdout}{done.stderr}")
-    return done
+used: dict[str, Cluster] = {}
+"""Clusters that were asked anything since the last test ended."""
+__tracebackhide__ = is_verdict
 
 
 @dataclass(frozen=True)
@@ -119,11 +77,16 @@ class Cluster:
         self.kubectl_binary = kubectl_binary
         self.api_only = False
         """Whether its nodes only pretend to run containers."""
+        self.spawned: list[Spawned] = []
+        """What `spawn` started and runs, or has ended since the test began."""
         self._clock = RealClock()
         self._held: dict[str, Process] = {}
         self._kept = BlockingClient(self.client)
         self._seen: dict[Query, Sequence[Origin]] = {}
         """What the check that `eventually` calls has read."""
+
+    def __repr__(self) -> str:
+        return f"<Cluster {self.name}>"
 
     @classmethod
     def start(
@@ -137,10 +100,7 @@ class Cluster:
         api_only: bool = False,
     ) -> Cluster:
         """`argosy up`; returns once every node is Ready. With `api_only` nodes pretend, and nothing is on disk."""
-        name = name or "test-" + RealRng().token(3).hex()
-        folder = Path(tempfile.mkdtemp(prefix=f"argosy-{name}-"))
-        cluster = cls(name, folder / "kubeconfig", kubectl)
-        cluster.api_only = api_only
+        cluster = cls._called(name or leftovers.new_name(), kubectl, api_only=api_only)
         kind = ["--nodes", str(nodes), "--stores", str(stores), "--no-uplink"]
         if api_only:
             kind = ["--api-only", "--in-memory", "--hollow-nodes", str(nodes)]
@@ -151,27 +111,66 @@ class Cluster:
             raise
         return cluster
 
+    @classmethod
+    def use(cls, name: str, *, kubectl: str = "kubectl") -> Cluster:
+        """A cluster of this machine that is there; one that was stopped is started. Raises CommandFailed."""
+        from argosy.deploy.lifecycle import launch
+        from argosy.deploy.spec import cluster as stored
+        from argosy.deploy.spec.layout import Layout
+
+        config = stored.load(Layout(name))
+        cluster = cls._called(name, kubectl, api_only=config is not None and config.api_only)
+        try:
+            if not launch.is_running(Layout(name)):
+                cluster.argosy("start", timeout_s=180.0)
+            cluster.kubeconfig.touch(mode=0o600)
+            cluster.kubeconfig.write_text(cluster.argosy("export kubeconfig"), encoding="utf-8")
+        except BaseException:
+            cluster.leave()
+            raise
+        return cluster
+
+    @classmethod
+    def _called(cls, name: str, kubectl: str, *, api_only: bool) -> Cluster:
+        """With a folder of its own for its kubeconfig."""
+        cluster = cls(name, Path(tempfile.mkdtemp(prefix=f"argosy-{name}-"), "kubeconfig"), kubectl)
+        cluster.api_only = api_only
+        return cluster
+
     def stop(self) -> None:
         """`argosy down`: nothing is left but logs."""
         try:
+            self._end_spawned()
             self.argosy("down", timeout_s=120.0)
         finally:
-            shutil.rmtree(self.kubeconfig.parent, ignore_errors=True)
+            self.leave()
+
+    def leave(self) -> None:
+        """It runs on; what `start`, `use` and `spawn` made beside it goes."""
+        self._end_spawned()
+        self._kept.close()
+        shutil.rmtree(self.kubeconfig.parent, ignore_errors=True)
+
+    def _end_spawned(self) -> None:
+        while self.spawned:
+            self.spawned.pop().discard()
 
     # ---- commands
 
-    def argosy(self, command: str, *arguments: str, timeout_s: float = COMMAND_TIMEOUT_S, check: bool = True) -> str:
+    def argosy(self, command: str, *arguments: Word, timeout_s: float = COMMAND_TIMEOUT_S, check: bool = True) -> str:
         """Run `argosy COMMAND --name THIS …`; gives its output."""
+        used[self.name] = self
         if command in ("up", "down"):
             self._kept.close()  # it may be another cluster afterwards, with other certificates
-        line = [sys.executable, "-m", "argosy.cli", *command.split(), "--name", self.name, *arguments]
+        words = [*command.split(), "--name", self.name, *_texts(arguments)]
+        line = [sys.executable, "-m", "argosy.cli", *words]
         environment = {**places.SAFE, "KUBECONFIG": str(self.kubeconfig)}
-        done = run(line, environment=environment, timeout_s=timeout_s, check=check)
+        done = run(line, environment=environment, timeout_s=timeout_s, check=check, typed=["argosy", *words])
         return done.stdout + (done.stderr if not check else "")
 
     def kubectl(
         self,
-        *arguments: str,
+        *arguments: Word,
         stdin: str | None = None,
         timeout_s: float = COMMAND_TIMEOUT_S,
         binary: str = "",
@@ -181,14 +180,29 @@ class Cluster:
 
     def kubectl_result(
         self,
-        *arguments: str,
+        *arguments: Word,
         stdin: str | None = None,
         timeout_s: float = COMMAND_TIMEOUT_S,
         binary: str = "",
         check: bool = False,
     ) -> subprocess.CompletedProcess[str]:
-        line = [binary or self.kubectl_binary, "--kubeconfig", str(self.kubeconfig), *arguments]
-        return run(line, stdin=stdin, environment=BRIEF, timeout_s=timeout_s, check=check)
+        used[self.name] = self
+        words = _texts(arguments)
+        line = [binary or self.kubectl_binary, "--kubeconfig", str(self.kubeconfig), *words]
+        return run(line, stdin=stdin, environment=BRIEF, timeout_s=timeout_s, check=check, typed=["kubectl", *words])
+
+    def load_image(self, *images: Word) -> None:
+        """Into every node, as `argosy image load`: archives, or Docker's or Podman's names. Raises CommandFailed."""
+        self.need_containers()
+        self.argosy("image load", *images, timeout_s=600.0)
+
+    def spawn(self, *command: Word, environment: dict[str, str] | None = None) -> Spawned:
+        """Start a program on this machine, such as an operator, with `KUBECONFIG` set; it ends with its `with` block,
+        or with the cluster. A test that fails shows its exit code and its last lines. Raises CommandFailed."""
+        used[self.name] = self
+        variables = {"KUBECONFIG": str(self.kubeconfig), **(environment or {})}
+        self.spawned.append(Spawned(_texts(command), variables))
+        return self.spawned[-1]
 
     def apply(self, *objects: dict[str, Any]) -> None:
         """As `kubectl apply`, which is started only where there is something to merge or to complain of.
@@ -215,7 +229,7 @@ class Cluster:
 
         query = kubectl_get.parse(arguments)
         if query is None:
-            result: dict[str, Any] = json.loads(self.kubectl("get", *arguments, "-o", "json"))
+            result: dict[str, Any] = json.loads(self.kubectl("get", *arguments, "-o", "json") or "{}")
             return result
         try:
             return self._read(query)
@@ -226,7 +240,8 @@ class Cluster:
         """As `kubectl delete`, without starting it; returns when what was deleted is gone. Raises CommandFailed.
 
         Types and names as kubectl takes them, `-n`, `-l`, `--field-selector`, `--all`, `--now`, `--grace-period`,
-        `--cascade`, `--ignore-not-found` and `--wait=false`; with anything else it is kubectl that deletes.
+        `--cascade`, `--ignore-not-found`, `--timeout` and `--wait=false`; with anything else it is kubectl that
+        deletes.
         """
         from argosy.sdk import kubectl_delete
 
@@ -240,7 +255,12 @@ class Cluster:
         except ApiError as error:
             raise CommandFailed(f"{said}: {_as_kubectl(error)}") from None
         if deletion.waits:
-            self.eventually(lambda: not any(map(self._is_there, deleted)), timeout_s=COMMAND_TIMEOUT_S, what=said)
+            self.eventually(
+                lambda: [each.name for each in deleted if self._is_there(each)],
+                equals=[],
+                timeout_s=deletion.timeout_s or COMMAND_TIMEOUT_S,
+                what=said,
+            )
 
     def _is_there(self, deleted: Deleted) -> bool:
         """It, and not another of its name. Raises ApiError."""
@@ -267,19 +287,21 @@ class Cluster:
         if len(self._seen) < MAX_SEEN or query in self._seen:
             self._seen[query] = seen
 
-    def wait(self, target: str, condition: str, *flags: str, timeout_s: float = 60.0) -> None:
-        """As `kubectl wait TARGET --for=CONDITION`: `condition=TYPE[=STATUS]`, `jsonpath={.FIELD…}=VALUE`, `create`
-        or `delete`, with the flags of `get` and `--all`. What does not exist yet is waited for.
+    def wait(self, target: str, condition: str = "", *flags: str, timeout_s: float = WAIT_S) -> None:
+        """As `kubectl wait`, by its words, or as `wait(TARGET, CONDITION)` without `--for`. Conditions are
+        `condition=TYPE[=STATUS]`, `jsonpath={PATH}[=VALUE]`, `create` and `delete`; flags those of `get`, `--all` and
+        `--timeout`. What does not exist yet is waited for. With any other flag it is kubectl that waits.
 
-        Raises AssertionError, which says what was seen last, and ValueError for anything else.
+        Raises AssertionError, which says why it is not so, and ValueError for what is no condition or duration.
         """
         from argosy.sdk import kubectl_wait
 
-        self.eventually(
-            kubectl_wait.check([target, *flags], condition, self._read),
-            timeout_s=timeout_s,
-            what=f"{target} --for={condition}",
-        )
+        wait = kubectl_wait.parse([target, *([condition] if condition else ()), *flags], timeout_s)
+        if wait.query is None:
+            self.kubectl("wait", *wait.words, timeout_s=wait.timeout_s + COMMAND_TIMEOUT_S)
+            return
+        check = kubectl_wait.check(wait.query, wait.conditions, self._read)
+        self.eventually(check, timeout_s=wait.timeout_s, what=wait.what)
 
     def client(self) -> Client:
         """A gRPC client with the administrator's certificate; use it within one event loop and close it."""
@@ -292,21 +314,24 @@ class Cluster:
 
         Raises ApiError. The client is kept: this takes a millisecond where kubectl takes a hundred.
         """
+        used[self.name] = self
         return self._kept.run(work)
 
     def exec(self, pod: str, *command: str, namespace: str = "default", container: str = "") -> str:
-        """What a command prints in a pod, as `kubectl exec` shows it, without starting that.
+        """What a command prints in a pod, as `kubectl exec`: by its words, or as `exec(POD, *COMMAND)`. kubectl is
+        started only to choose among the pods of a `TYPE/NAME`, and for flags other than `-n` and `-c`.
 
         Raises CommandFailed when it cannot run, ends with another exit code than 0, or takes too long.
         """
+        from argosy.sdk import kubectl_exec
+
         self.need_containers()
-        line = f"exec {pod} -- {' '.join(command)}"
+        call = kubectl_exec.parse([pod, *command], namespace, container)
+        if not call.pod:
+            return self.kubectl("exec", *call.words)
+        line = f"exec {call.pod} -- {' '.join(call.command)}"
         try:
-            done = self.ask(
-                lambda client: client.pods.exec(
-                    pod, command, namespace=namespace, container=container, timeout_s=COMMAND_TIMEOUT_S
-                )
-            )
+            done = self.ask(lambda client: kubectl_exec.run(client, call, COMMAND_TIMEOUT_S))
         except ApiError as error:
             raise CommandFailed(f"{line}: {_as_kubectl(error)}") from None
         printed, complaints = done.stdout.decode(errors="replace"), done.stderr.decode(errors="replace")
@@ -386,7 +411,7 @@ class Cluster:
         from argosy.deploy.chaos.api import Chaos
 
         self.need_containers()
-        _harmed.add(self.name)
+        harmed.add(self.name)
         return Chaos(self.name)
 
     # ---- waiting
@@ -396,7 +421,7 @@ class Cluster:
         check: Callable[[], T],
         *,
         equals: object = _ANY,
-        timeout_s: float = 60.0,
+        timeout_s: float = WAIT_S,
         poll_s: float | None = None,
         what: str = "",
     ) -> T:
@@ -406,7 +431,8 @@ class Cluster:
         long shall not keep the processors from what is waited for. Then again, `check` is called as soon as anything
         changes that it has read by `get`.
 
-        With `equals` it is to give that value, and a failure says what it gave instead.
+        With `equals` it is to give that value, and a failure says what it gave instead. A failure also says why
+        what `check` has read is not well, as `argosy why` does.
         """
         began = self._clock.monotonic()
         while True:
@@ -422,11 +448,21 @@ class Cluster:
                 problem = error if isinstance(error, AssertionError | ApiError) else repr(error)
             now = self._clock.monotonic()
             if now - began >= timeout_s:
-                raise AssertionError(f"{what or check.__name__}: not so after {timeout_s} s: {problem}")
+                said = f"{what or getattr(check, '__name__', 'check')}: not so after {timeout_s:g} s: {problem}"
+                raise NotSo("\n\n".join((said, *self._explain_seen())))
             if poll_s is None:
                 self._await_news(min(max((now - began) / 10, POLL_S), MAX_POLL_S), now - asked)
             else:
                 _sleep(poll_s)
+
+    def _explain_seen(self) -> list[str]:
+        from argosy.testing import explanations
+
+        queries = list(self._seen)
+        try:
+            return self.ask(lambda client: explanations.of_read(client, self.name, queries)) if queries else []
+        except (ApiError, TimeoutError):  # there is no cluster now, as the failure says itself
+            return []
 
     def _await_news(self, pause_s: float, checked_s: float) -> None:
         """Until something changes of what was read, and `pause_s` at most. A check that took long is not hurried."""
@@ -445,6 +481,10 @@ class Cluster:
             _sleep(max(0.0, until - self._clock.monotonic()))
 
 
+def _texts(words: Sequence[Word]) -> list[str]:
+    return [os.fspath(word) for word in words]
+
+
 def _sleep(pause_s: float) -> None:
     import threading
 
@@ -454,89 +494,3 @@ def _sleep(pause_s: float) -> None:
 def _as_kubectl(error: ApiError) -> str:
     """In kubectl's words."""
     return f"Error from server ({error.reason}): {error.message}"
-
-
-@pytest.fixture(autouse=True)
-def heal_faults() -> Iterator[None]:
-    """Heals, at the end of each test, also of one that fails, what `cluster.chaos` injected and nobody healed."""
-    yield
-    while _harmed:
-        from argosy.deploy.chaos.api import Chaos
-        from argosy.deploy.spec.layout import Layout
-
-        name = _harmed.pop()
-        if os.path.isdir(Layout(name).run):
-            Chaos(name).heal()
-
-
-def pytest_addoption(parser: pytest.Parser) -> None:
-    group = parser.getgroup("argosy", "clusters of Argosy")
-    group.addoption(
-        "--argosy-cluster",
-        choices=CLUSTERS,
-        help="what `cluster` is: with real nodes, which needs root; the API only; by default what can be had",
-    )
-    group.addoption(
-        "--argosy-containers",
-        choices=("fail", "skip"),
-        help="what becomes of tests that need containers where there are none; by default they fail",
-    )
-    parser.addini("argosy_cluster", "as --argosy-cluster", default="auto")
-    parser.addini("argosy_containers", "as --argosy-containers", default="fail")
-
-
-def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "containers: needs a cluster whose nodes run real containers")
-    Cluster.skips = _choice(config, "argosy_containers", ("fail", "skip")) == "skip"
-
-
-def _choice(config: pytest.Config, name: str, choices: Sequence[str]) -> str:
-    """Of the command line, else of the configuration file. Raises UsageError."""
-    chosen = str(config.getoption(name) or config.getini(name))
-    if chosen not in choices:
-        raise pytest.UsageError(f"{name} = {chosen}: {', '.join(choices)} are supported")
-    return chosen
-
-
-def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
-    if config.stash.get(_PRETENDED, False):
-        terminalreporter.write_line(
-            "argosy: without root, `cluster` was an API only: its nodes pretended to run containers", yellow=True
-        )
-
-
-@pytest.fixture(autouse=True)
-def _containers(request: pytest.FixtureRequest) -> None:
-    """Holds back a test with the marker `containers` where there are none."""
-    if request.node.get_closest_marker("containers") and "cluster" in request.fixturenames:
-        request.getfixturevalue("cluster").need_containers()
-
-
-@pytest.fixture(scope="session")
-def cluster_kubectl() -> str:
-    """The kubectl of the `cluster` fixture; override it in a conftest.py to test with another."""
-    found = shutil.which("kubectl")
-    if found is None:
-        pytest.fail("no kubectl on this machine: `argosy setup` installs one", pytrace=False)
-    return found
-
-
-@pytest.fixture(scope="session")
-def cluster_flags() -> Sequence[str]:
-    """Further flags of `argosy up` for the `cluster` fixture; override it in a conftest.py."""
-    return ()
-
-
-@pytest.fixture(scope="session")
-def cluster(cluster_kubectl: str, cluster_flags: Sequence[str], pytestconfig: pytest.Config) -> Iterator[Cluster]:
-    """A cluster of 3 nodes and 3 store members, shared by the tests of a session; without root, an API only."""
-    if lacking := extra.advice():
-        pytest.fail(lacking, pytrace=False)
-    chosen = _choice(pytestconfig, "argosy_cluster", CLUSTERS)
-    pytestconfig.stash[_PRETENDED] = chosen == "auto" and os.geteuid() != 0
-    api_only = chosen == "api" or pytestconfig.stash[_PRETENDED]
-    running = Cluster.start(kubectl=cluster_kubectl, flags=cluster_flags, api_only=api_only)
-    try:
-        yield running
-    finally:
-        running.stop()

@@ -1,0 +1,75 @@
+"""What `kubectl exec` does, through the client: the same words, but no process. `argosy.testing` is the caller."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+from argosy.objects import meta
+
+if TYPE_CHECKING:
+    from argosy.client import Client
+    from argosy.sdk.pods import ExecResult
+
+DEFAULT_CONTAINER: Final = "kubectl.kubernetes.io/default-container"
+_FLAGS: Final = {"-n": "namespace", "--namespace": "namespace", "-c": "container", "--container": "container"}
+_PODS: Final = ("", "po", "pod", "pods")
+
+
+@dataclass(frozen=True)
+class Call:
+    pod: str
+    """Empty: it is for kubectl to find, or there are words that only kubectl knows."""
+    command: tuple[str, ...]
+    namespace: str
+    container: str
+    others: tuple[str, ...]
+    """The words before the command that are neither namespace nor container."""
+
+    @property
+    def words(self) -> tuple[str, ...]:
+        """For kubectl."""
+        container = ("-c", self.container) if self.container else ()
+        return ("-n", self.namespace, *container, *self.others, "--", *self.command)
+
+
+def parse(arguments: Sequence[str], namespace: str, container: str) -> Call:
+    """`TARGET [FLAG…] [--] COMMAND…`; flags go before `namespace` and `container`.
+
+    The command begins with the first word after the target that is no flag, so a `--` of its own stays in it.
+    """
+    given = {"namespace": namespace, "container": container}
+    others: list[str] = []
+    command: list[str] = []
+    rest = iter(arguments)
+    for word in rest:
+        flag, equals, value = word.partition("=")
+        if word == "--":
+            command = list(rest)
+        elif flag in _FLAGS:
+            given[_FLAGS[flag]] = value if equals else next(rest, "")
+        elif word.startswith("-") or not others or (_has_flags(others) and "--" in arguments):
+            others.append(word)
+        else:
+            command = [word, *rest]
+    type_, _, name = others[0].rpartition("/") if len(others) == 1 else ("", "", "")
+    pod = name if type_.lower() in _PODS and not name.startswith("-") else ""
+    return Call(pod, tuple(command), given["namespace"], given["container"], tuple(others))
+
+
+def _has_flags(words: Sequence[str]) -> bool:
+    return any(word.startswith("-") for word in words)
+
+
+async def run(client: Client, call: Call, timeout_s: float) -> ExecResult:
+    """Without a container, in the one that the pod names as its default, else in its first. Raises ApiError."""
+    container = call.container
+    if not container:
+        pod = await client.pods.get(call.pod, namespace=call.namespace)
+        names = [each["name"] for each in meta.spec(pod)["containers"]]
+        named = meta.annotations(pod).get(DEFAULT_CONTAINER, "")
+        container = named if named in names else names[0]
+    return await client.pods.exec(
+        call.pod, call.command, namespace=call.namespace, container=container, timeout_s=timeout_s
+    )

@@ -1,0 +1,104 @@
+"""The fixture `cluster`: which cluster it is, and what becomes of it at the end."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+import pytest
+
+from argosy import extra, places
+from argosy.errors import UserError
+from argosy.testing import clusters, leftovers
+from argosy.testing.clusters import Cluster
+from argosy.testing.failures import is_verdict
+from argosy.testing.options import OPTIONS, Options
+from argosy.testing.reports import tell
+
+KEPT_NAME: Final = "pytest"
+"""Of `--keep-cluster` without a name."""
+__tracebackhide__ = is_verdict
+
+
+@pytest.fixture(autouse=True)
+def heal_faults() -> Iterator[None]:
+    """Heals, at the end of each test, also of one that fails, what `cluster.chaos` injected and nobody healed."""
+    yield
+    while clusters.harmed:
+        from argosy.deploy.chaos.api import Chaos
+        from argosy.deploy.spec.layout import Layout
+
+        name = clusters.harmed.pop()
+        if os.path.isdir(Layout(name).run):
+            Chaos(name).heal()
+
+
+@pytest.fixture(autouse=True)
+def _containers(request: pytest.FixtureRequest) -> None:
+    """Holds back a test with the marker `containers` where there are none."""
+    if request.node.get_closest_marker("containers") and "cluster" in request.fixturenames:
+        request.getfixturevalue("cluster").need_containers()
+
+
+@pytest.fixture(scope="session")
+def cluster_kubectl() -> str:
+    """The kubectl of the `cluster` fixture; override it in a conftest.py to test with another."""
+    found = shutil.which("kubectl")
+    if found is None:
+        pytest.fail("no kubectl on this machine: `argosy setup` installs one", pytrace=False)
+    return found
+
+
+@pytest.fixture(scope="session")
+def cluster_flags() -> Sequence[str]:
+    """Further flags of `argosy up` for the `cluster` fixture; override it in a conftest.py."""
+    return ()
+
+
+@pytest.fixture(scope="session")
+def cluster(cluster_kubectl: str, cluster_flags: Sequence[str], pytestconfig: pytest.Config) -> Iterator[Cluster]:
+    """A cluster of 3 nodes and 3 store members, shared by the tests of a session; without root, an API only."""
+    if lacking := extra.advice():
+        pytest.fail(lacking, pytrace=False)
+    options, worker = pytestconfig.stash[OPTIONS], getattr(pytestconfig, "workerinput", {}).get("workerid", "")
+    leftovers.clear()
+    name = options.cluster_name or (f"{KEPT_NAME}-{worker}".rstrip("-") if options.keep_cluster else "")
+    is_there = bool(name) and _is_there(name, options)
+    if is_there and cluster_flags:
+        tell(pytestconfig, f"cluster {name!r} was there already, so `cluster_flags` had no effect")
+    if worker and options.cluster_name and not is_there:
+        pytest.fail(f"pytest's workers share cluster {name!r}: start it first, `argosy up --name {name}`", False)
+    is_pretended = options.cluster == "auto" and os.geteuid() != 0
+    if is_pretended:
+        tell(pytestconfig, "without root, `cluster` was an API only: its nodes pretended to run containers")
+    api_only = is_pretended or options.cluster == "api"
+    with contextlib.ExitStack() as stack:
+        if is_there:
+            running = Cluster.use(name, kubectl=cluster_kubectl)
+        else:
+            running = Cluster.start(name, kubectl=cluster_kubectl, flags=cluster_flags, api_only=api_only)
+        stack.callback(running.leave if is_there or options.keep_cluster else running.stop)
+        if options.keep_cluster:
+            up, down = (f"`argosy {command}{places.which(name)}`" for command in ("up", "down"))
+            tell(pytestconfig, f"cluster {name!r} runs on: {up} gives kubectl its context, {down} removes it")
+        elif not name:
+            stack.enter_context(leftovers.owning(running.name))
+        yield running
+
+
+def _is_there(name: str, options: Options) -> bool:
+    """Fails for a name that cannot be, and for a cluster that is not of the sort that was asked for."""
+    from argosy.deploy.spec import cluster as stored
+    from argosy.deploy.spec.layout import Layout
+
+    try:
+        config = stored.load(Layout(name))
+    except (ValueError, UserError) as error:
+        raise pytest.fail.Exception(f"--cluster-name: {error}", pytrace=False) from None
+    if config is not None and options.cluster not in ("auto", "api" if config.api_only else "nodes"):
+        sort = "is an API only" if config.api_only else "has real nodes"
+        pytest.fail(f"--argosy-cluster={options.cluster}: cluster {name!r} {sort}", pytrace=False)
+    return config is not None

@@ -1,0 +1,92 @@
+"""The plugin's options: of pytest's command line, else of its configuration file."""
+
+from __future__ import annotations
+
+from collections.abc import Generator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+import pytest
+
+_CHOICES: Final = {
+    "cluster": (
+        ("auto", "nodes", "api"),
+        "what `cluster` is: with real nodes, which needs root; the API only; by default what can be had",
+    ),
+    "containers": (
+        ("fail", "skip"),
+        "what becomes of tests that need containers where there are none; by default they fail",
+    ),
+    "keep": (("failed", "always", "never"), "of which tests the cluster's logs are kept; by default of failed ones"),
+}
+"""The first choice is the default."""
+RESULTS: Final = "argosy-results"
+SHORT: Final = ("--keep-cluster", "--cluster-name")
+"""As pytest-kind has them."""
+
+
+@dataclass(frozen=True)
+class Options:
+    cluster: str
+    containers: str
+    keep: str
+    results: Path
+    keep_cluster: bool
+    cluster_name: str
+
+
+OPTIONS: Final = pytest.StashKey[Options]()
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    group = parser.getgroup("argosy", "clusters of Argosy")
+    for name, (choices, text) in _CHOICES.items():
+        group.addoption(f"--argosy-{name}", choices=choices, help=text)
+        parser.addini(f"argosy_{name}", f"as --argosy-{name}", default=choices[0])
+    group.addoption("--argosy-results", metavar="FOLDER", help=f"where they are kept; by default {RESULTS}")
+    parser.addini("argosy_results", "as --argosy-results", default=RESULTS)
+    group.addoption(
+        "--argosy-keep-cluster",
+        action="store_true",
+        help="or --keep-cluster: `cluster` runs on at the end, and the next run with this option uses it again",
+    )
+    group.addoption(
+        "--argosy-cluster-name",
+        default="",
+        metavar="NAME",
+        help="or --cluster-name: `cluster` is the one of this name; one that is there already is never removed",
+    )
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_load_initial_conftests(parser: pytest.Parser, args: list[str]) -> Generator[None, None, None]:
+    """The short names are ours unless the project or another plugin has them: to declare them would break those."""
+    yield
+    if not any(word.startswith(SHORT) for word in args):
+        return
+    _, unknown = parser.parse_known_and_unknown_args(args)
+    for at, word in enumerate(args):
+        if word in unknown and word.partition("=")[0] in SHORT:
+            args[at] = f"--argosy{word[1:]}"
+
+
+def read(config: pytest.Config) -> Options:
+    """Raises UsageError."""
+    chosen = {name: _choice(config, name) for name in _CHOICES}
+    typed = config.getoption("argosy_results")
+    results = config.invocation_params.dir / typed if typed else config.rootpath / config.getini("argosy_results")
+    return Options(
+        **chosen,
+        results=results,
+        keep_cluster=config.getoption("argosy_keep_cluster"),
+        cluster_name=config.getoption("argosy_cluster_name"),
+    )
+
+
+def _choice(config: pytest.Config, name: str) -> str:
+    key, choices = f"argosy_{name}", _CHOICES[name][0]
+    chosen = str(config.getoption(key) or config.getini(key))
+    if chosen not in choices:
+        raise pytest.UsageError(f"{key} = {chosen}: {', '.join(choices)} are supported")
+    return chosen

@@ -1,0 +1,124 @@
+"""What the plugin adds to pytest's report: below a failure, what is not well and where the logs are kept."""
+
+from __future__ import annotations
+
+from collections.abc import Generator, Sequence
+from typing import Any, Final
+
+import pytest
+
+from argosy.host import RealClock
+from argosy.objects.errors import ApiError
+from argosy.testing import clusters, options, results
+from argosy.testing.clusters import Cluster
+from argosy.testing.options import OPTIONS, Options
+
+PROPERTY: Final = "argosy_results"
+"""Of a test's report: its folder. So it is in JUnit's file, and comes from the workers of pytest-xdist."""
+_NOTES: Final = "argosy_notes"
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line("markers", "containers: needs a cluster whose nodes run real containers")
+    chosen = config.stash[OPTIONS] = options.read(config)
+    Cluster.skips = chosen.containers == "skip"
+    config.pluginmanager.register(Reports(chosen), _NOTES)
+
+
+def tell(config: pytest.Config, note: str) -> None:
+    """At the end of the run."""
+    reports: Reports | None = config.pluginmanager.get_plugin(_NOTES)
+    assert reports is not None
+    reports.notes.append(note)
+    getattr(config, "workeroutput", {})[_NOTES] = reports.notes
+
+
+class Reports:
+    def __init__(self, chosen: Options) -> None:
+        self._options = chosen
+        self._kept: dict[str, str] = {}
+        """Folders by test."""
+        self._has_results = chosen.results.is_dir()
+        """Most runs have none, and need not look for a test's folder."""
+        self.notes: list[str] = []
+
+    def pytest_sessionstart(self) -> None:
+        results.remove_old(self._options.results, RealClock().now())
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object, object]:
+        if self._has_results:
+            results.remove(results.folder_of(self._options.results, item.nodeid))
+        try:
+            return (yield)
+        finally:
+            for cluster in _clusters_of(item):
+                for spawned in [each for each in cluster.spawned if each.is_stopped]:
+                    cluster.spawned.remove(spawned)
+                    spawned.discard()
+            clusters.used.clear()
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_runtest_makereport(self, item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+        """Before fixtures tidy up what tells the cause; after others have said whether a failure was expected."""
+        report = yield
+        keep = self._options.keep
+        is_kept = keep != "never" if report.failed else keep == "always" and report.when == "call"
+        found = _clusters_of(item) if report.failed or is_kept else []
+        if not found:
+            return report
+        told = [text for cluster in found for text in _state(cluster, report.longreprtext)] if report.failed else []
+        if is_kept:
+            told.append(self._keep(item, report, told, found))
+        if report.failed and told:
+            report.sections.append((f"argosy: {', '.join(each.name for each in found)}", "\n\n".join(told)))
+        return report
+
+    def _keep(self, item: pytest.Item, report: pytest.TestReport, told: Sequence[str], found: list[Cluster]) -> str:
+        """Says where, or why not: a full disk shall not end the run."""
+        folder = results.folder_of(self._options.results, item.nodeid)
+        text = "\n\n".join(
+            filter(None, (f"{item.nodeid}: {report.when} {report.outcome}", report.longreprtext, *told))
+        )
+        self._has_results = True
+        try:
+            results.keep(folder, f"{text}\n\n", found)
+        except (OSError, AssertionError) as error:
+            return f"Not all logs could be kept in {folder}: {error}"
+        for properties in (item.user_properties, report.user_properties):
+            properties.append((PROPERTY, str(folder)))
+        return f"Logs are kept in {folder}"
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        self._kept.update((report.nodeid, str(value)) for name, value in report.user_properties if name == PROPERTY)
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_testnodedown(self, node: Any) -> None:
+        """A worker of pytest-xdist has ended."""
+        self.notes += getattr(node, "workeroutput", {}).get(_NOTES, ())
+
+    def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
+        notes = list(dict.fromkeys(self.notes))
+        if len(self._kept) == 1:
+            notes.append(f"logs are kept in {next(iter(self._kept.values()))}")
+        elif self._kept:
+            notes.append(f"logs of {len(self._kept)} tests are kept in {self._options.results}")
+        for note in notes:
+            terminalreporter.write_line(f"argosy: {note}", yellow=True)
+
+
+def _clusters_of(item: pytest.Item) -> list[Cluster]:
+    """Those that a test got from fixtures, and those that it asked anything."""
+    given = (getattr(item, "funcargs", None) or {}).values()
+    return list(({each.name: each for each in given if isinstance(each, Cluster)} | clusters.used).values())
+
+
+def _state(cluster: Cluster, said: str) -> list[str]:
+    """What a person would look up, unless the failure has said it."""
+    from argosy.testing import explanations
+
+    told = [spawned.summary() for spawned in cluster.spawned]
+    try:
+        return told + cluster.ask(lambda client: explanations.of_cluster(client, cluster.name, said))
+    except ApiError:  # it is gone, or was never there
+        return told

@@ -1,0 +1,105 @@
+"""The pytest plugin in a user's project: what a failure says and keeps, and what becomes of the cluster."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from argosy import places
+from argosy.deploy.linux.polling import wait_until
+from argosy.deploy.spec.cluster import clusters
+from argosy.testing import leftovers, run
+
+TESTS = """
+import os, signal, sys
+from pathlib import Path
+import pytest
+
+POD = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web"}, "spec": {
+    "nodeSelector": {"disk": "none"}, "containers": [{"name": "web", "image": "web:1"}]}}
+
+def test_passes(cluster):
+    Path("name").write_text(cluster.name)
+
+def test_waits(cluster):
+    cluster.apply(POD)
+    cluster.wait("pod/web", "condition=PodScheduled=False")
+    cluster.wait("pod/web", "--for=condition=Ready", "--timeout=0")
+
+def test_asserts(cluster):
+    with cluster.spawn(sys.executable, "-c", "import os; print(open(os.environ['KUBECONFIG']).name); exit(3)") as it:
+        it.process.wait()
+        assert not cluster.get("pods")["items"]
+
+@pytest.mark.xfail
+def test_is_known_to_fail(cluster):
+    assert False
+
+def test_has_no_cluster():
+    assert False
+
+def test_is_killed(cluster):
+    Path("name").write_text(cluster.name)
+    os.kill(os.getpid(), signal.SIGKILL)
+"""
+
+
+@pytest.fixture
+def project(tmp_path: Path) -> Iterator[Path]:
+    (tmp_path / "test_it.py").write_text(TESTS)
+    yield tmp_path
+    if (tmp_path / "name").exists() and (name := (tmp_path / "name").read_text()) in clusters():
+        run([sys.executable, "-m", "argosy.cli", "down", "--name", name])
+
+
+def typed(project: Path, *words: str) -> str:
+    line = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "--argosy-cluster=api", *words]
+    return subprocess.run(line, cwd=project, capture_output=True, text=True, timeout=200, check=False).stdout
+
+
+def kept(project: Path) -> dict[str, Path]:
+    return {each.name.split("-")[1]: each for each in (project / "argosy-results").glob("test_it-*")}
+
+
+def test_a_failure_says_why_and_keeps_logs_of_a_cluster_that_is_used_again(project: Path) -> None:
+    name = f"kept-{os.getpid()}"
+    said = typed(project, "--keep-cluster", "--cluster-name", name, "-k", "not killed")
+    assert "3 failed, 1 passed, 1 deselected, 1 xfailed" in said, said
+    waits, asserts = (said.split(f"_ {test} _")[1].split("\n___")[0] for test in ("test_waits", "test_asserts"))
+    assert waits.count("pod/web is not well") == asserts.count("pod/web is not well") == 1, said
+    assert "disk=none" in waits and "clusters.py" not in waits
+    assert "ended with exit code 3; its last lines:\n    /" in asserts
+    folders = kept(project)
+    assert set(folders) == {"test_waits", "test_asserts"}
+    assert f"Logs are kept in {folders['test_waits']}" in waits
+    assert "pod/web is not well" in (folders["test_asserts"] / "report.txt").read_text()
+    assert (folders["test_asserts"] / "spawned-1.log").read_text().endswith("kubeconfig\n")
+    assert "web" in (folders["test_waits"] / "cluster/objects/pods.txt").read_text()
+    assert f"`argosy down --name {name}` removes it" in said
+
+    said = typed(project, f"--cluster-name={name}", "-k", "asserts", "--argosy-keep=never")
+    assert "pod/web is not well" in said and "are kept" not in said, "it is the cluster of the first run"
+    assert set(kept(project)) == {"test_waits"}
+    assert "1 passed" in typed(project, f"--cluster-name={name}", "-k", "passes", "--argosy-keep=always")
+    assert set(kept(project)) == {"test_waits", "test_passes"}
+    assert name in clusters()
+    assert "is an API only" in typed(project, f"--cluster-name={name}", "-k", "passes", "--argosy-cluster=nodes")
+
+
+def test_what_earlier_runs_left_is_cleared(project: Path) -> None:
+    typed(project, "-k", "killed")
+    name = (project / "name").read_text()
+    logs = Path(places.LOGS_ROOT, name)
+    leftovers.clear()
+    assert wait_until((logs / "removed").exists, 60), "by us, or by a session beside this one"
+    assert name not in clusters()
+    leftovers.clear()
+    assert logs.exists(), "they are of today"
+    os.utime(logs / "removed", (0, 0))
+    leftovers.clear()
+    assert not logs.exists()

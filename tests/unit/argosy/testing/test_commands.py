@@ -1,0 +1,36 @@
+"""Programs that run beside a test."""
+
+import os
+import select
+import sys
+
+import pytest
+
+from argosy.testing import CommandFailed, Spawned
+
+
+def test_what_it_started_ends_with_it(tmp_path) -> None:
+    os.mkfifo(pipe := tmp_path / "held")
+    with Spawned(["sh", "-c", f"echo begun; sleep 999 >{pipe} & wait"], {}) as spawned:
+        held = pipe.open()
+        assert spawned.summary().endswith("runs; its last lines:\n    begun")
+    with held:
+        assert select.select([held], [], [], 30)[0] and held.read() == ""
+    assert "ran until it was stopped" in spawned.summary()
+    spawned.discard()
+
+
+def test_its_end_and_its_last_lines_are_told() -> None:
+    program = "import os; [print(n) for n in range(9999)]; os.write(1, b'\\xff\\x1b[2Jend'); os.kill(os.getpid(), 9)"
+    with Spawned([sys.executable, "-c", program], {}) as spawned:
+        spawned.process.wait()
+    head, *lines = spawned.summary().splitlines()
+    assert "was ended by signal 9" in head
+    assert len(lines) == 15 and lines[-2:] == ["    9998", "    \ufffd\\x1b[2Jend"]
+    assert spawned.output().startswith("0\n1\n")
+    spawned.discard()
+
+
+def test_a_program_that_is_not_there_is_named() -> None:
+    with pytest.raises(CommandFailed, match="bin/manager: No such file"):
+        Spawned(["bin/manager"], {})

@@ -1,0 +1,35 @@
+"""The plugin is loaded in every project that has Argosy installed, and must not take its options away."""
+
+import pytest
+
+pytest_plugins = ["pytester"]
+
+TEST = """
+from argosy.testing.options import OPTIONS
+
+def test_it(pytestconfig):
+    ours = pytestconfig.stash[OPTIONS]
+    print("seen:", ours.keep_cluster, ours.cluster_name or None, pytestconfig.getoption("cluster_name", None))
+"""
+
+
+def seen(pytester: pytest.Pytester, *words: str) -> str:
+    pytester.makepyfile(TEST)
+    result = pytester.runpytest_inprocess("-s", "-p", "no:cacheprovider", *words)
+    result.assert_outcomes(passed=1)
+    return result.stdout.str().partition("seen: ")[2].partition("\n")[0]
+
+
+@pytest.mark.parametrize("words", ["--cluster-name a --keep-cluster", "--argosy-keep-cluster --cluster-name=a"])
+def test_short_names_are_ours_where_nobody_has_them(pytester: pytest.Pytester, words: str) -> None:
+    assert seen(pytester, *words.split()) == "True a None"
+
+
+def test_a_projects_own_option_stays_its_own(pytester: pytest.Pytester) -> None:
+    pytester.makeconftest("def pytest_addoption(parser): parser.addoption('--cluster-name')")
+    assert seen(pytester, "--cluster-name=theirs", "--argosy-cluster-name=ours") == "False ours theirs"
+
+
+def test_a_wrong_choice_in_the_configuration_is_named(pytester: pytest.Pytester) -> None:
+    pytester.makeini("[pytest]\nargosy_keep = sometimes")
+    assert "argosy_keep = sometimes: failed, always, never are" in pytester.runpytest_inprocess().stderr.str()
