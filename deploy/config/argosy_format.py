@@ -12,7 +12,7 @@ from argosy.deploy.config.registries import REGISTRIES
 from argosy.deploy.config.schema import Anything, Boolean, Field, Findings, Many, Number, Record, Table, Text, check
 from argosy.deploy.spec import port_mapping
 from argosy.deploy.spec.cluster import Mount, check_node_name
-from argosy.deploy.spec.layout import MAX_HOLLOW_NODES, MAX_MEMBERS, check_name
+from argosy.deploy.spec.layout import MAX_HOLLOW_NODES, MAX_MEMBERS, check_cluster_name, check_name
 
 VERSION: Final = "argosy.dev/v1"
 LEAST_CPUS: Final = 0.1
@@ -82,7 +82,7 @@ CLUSTER: Final = Record(
     (
         Field("apiVersion", Text((VERSION,)), "", needed=True),
         Field("kind", Text(("Cluster",)), "", needed=True),
-        Field("name", Text(check=check_name, example="name"), "of the cluster", "argosy", "--name"),
+        Field("name", Text(check=check_cluster_name, example="name"), "of the cluster", "argosy", "--name"),
         Field("nodes", Many(NODE), "", "3 alike", "--nodes"),
         Field("nodeGroups", Many(GROUP), "nodes that come and go by need", "none", "--node-group"),
         Field("hollowNodes", Number(0, MAX_HOLLOW_NODES), "nodes that only pretend", "0", "--hollow-nodes"),

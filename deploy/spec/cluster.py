@@ -18,6 +18,7 @@ from argosy.deploy.spec.layout import (
     CLUSTER_CIDR,
     CLUSTER_DOMAIN,
     DNS_SERVICE_IP,
+    HOST_NAME,
     LAN_CIDR,
     SERVICE_CIDR,
     Layout,
@@ -28,7 +29,8 @@ from argosy.places import RUN_ROOT, STATE_ROOT, which
 
 LOOPBACK: Final = "127.0.0.1"
 YEAR_S: Final = 365 * 86400.0
-_NODE_NAME: Final = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
+MAX_NODE_NAME: Final = 52
+"""Its certificate is for `system:node:NAME`, and a common name has 64 characters at most."""
 _TAKEN_NAME: Final = re.compile(
     r"(etcd|cp|apiserver|controllers|scheduler|metrics|autoscaler|ingress|dns)-\d+|lan|uplink|hollow-nodes|.*-relay"
     r"|local-registry"
@@ -42,8 +44,10 @@ class ConfigError(UserError):
 
 def check_node_name(name: str) -> str:
     """Raises ValueError."""
-    if not _NODE_NAME.fullmatch(name):
-        raise ValueError(f"{name!r}: 1 to 63 lower-case letters, digits and dashes are wanted, no dash at the ends")
+    if len(name) > MAX_NODE_NAME or not HOST_NAME.fullmatch(name):
+        raise ValueError(
+            f"{name!r}: a host name of 1 to {MAX_NODE_NAME} lower-case letters, digits, dashes and dots is wanted"
+        )
     if _TAKEN_NAME.fullmatch(name):
         raise ValueError(f"{name!r}: another part of each cluster is called so")
     return name

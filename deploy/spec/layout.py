@@ -15,6 +15,9 @@ from argosy.places import DEFAULT_NAME as DEFAULT_NAME
 from argosy.places import LOGS_ROOT, RUN_ROOT, STATE_ROOT
 
 NAME_PATTERN: Final = re.compile(r"[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?")
+HOST_NAME: Final = re.compile(r"[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*")
+MAX_CLUSTER_NAME: Final = 38
+"""With kind's `-control-plane` after it, the longest name of a node."""
 
 LAN_CIDR: Final = "10.77.0.0/16"
 """Of the first cluster on a machine; `argosy.deploy.network.ranges` gives each beside it a range of its own."""
@@ -56,9 +59,19 @@ MAX_HOLLOW_NODES: Final = 3500
 
 
 def check_name(name: str) -> str:
-    """The name of a cluster or node. Raises ValueError when it could not be part of a path or host name."""
+    """Of a node group, or a machine that joins. Raises ValueError when it could not be part of a host name."""
     if not NAME_PATTERN.fullmatch(name):
         raise ValueError(f"{name!r}: a name has 1 to 32 lower-case letters, digits and dashes, no dash at its ends")
+    return name
+
+
+def check_cluster_name(name: str) -> str:
+    """Dots are fine, as in kind: jobs call their clusters after versions. Raises ValueError."""
+    if len(name) > MAX_CLUSTER_NAME or not HOST_NAME.fullmatch(name):
+        raise ValueError(
+            f"{name!r}: a name has 1 to {MAX_CLUSTER_NAME} lower-case letters, digits, dashes and dots; "
+            "each part between dots begins and ends with a letter or digit"
+        )
     return name
 
 
@@ -95,7 +108,7 @@ class Layout:
     name: str
 
     def __post_init__(self) -> None:
-        check_name(self.name)
+        check_cluster_name(self.name)
 
     # ---- files
 
