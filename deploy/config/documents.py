@@ -33,6 +33,8 @@ class Document:
     """As the user named it."""
     data: Any
     lines: dict[Path, int] = field(default_factory=dict)
+    node: yaml.Node | None = field(default=None, compare=False)
+    """What `data` was made of, with every scalar as it is written."""
 
     def where(self, path: Path) -> str:
         """`cluster.yaml line 7, nodes[0].role`."""
@@ -101,7 +103,7 @@ def documents(file: str, text: str) -> list[Document]:
                 lines.setdefault(path, line)
             data = loader.construct_document(node)
             if data is not None:
-                found.append(Document(file, data, lines))
+                found.append(Document(file, data, lines, node))
     except yaml.MarkedYAMLError as error:
         mark = f" line {error.problem_mark.line + 1}" if error.problem_mark else ""
         raise Mistake(f"{shown(file)}{mark}: no YAML: {error.problem or error.context}") from None

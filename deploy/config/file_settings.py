@@ -41,3 +41,5 @@ class FileSettings:
     """Steps of a schedule, to begin once the cluster is up."""
     notes: Sequence[str] = ()
     """What the user is told of it once."""
+    storage_class: str = ""
+    """The default one, where it is not `local-path`."""

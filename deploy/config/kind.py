@@ -9,19 +9,21 @@ import re
 from collections.abc import Sequence
 from typing import Any, Final
 
-from argosy.deploy.config import checks, containerd_patches, features
+from argosy.deploy.config import checks, containerd_patches, features, kind_scalars
 from argosy.deploy.config.documents import Document, Path
 from argosy.deploy.config.file_settings import FileSettings, NodeSettings
 from argosy.deploy.config.kubeadm import NodePatch, Patches
 from argosy.deploy.config.schema import Boolean, Field, Findings, Many, Number, Record, Table, Text, check
 from argosy.deploy.spec.cluster import Mount, check_node_name
-from argosy.deploy.spec.layout import DEFAULT_NAME, check_name
+from argosy.deploy.spec.layout import DEFAULT_NAME, check_cluster_name
+from argosy.places import RELEASE
 
 VERSION: Final = "kind.x-k8s.io/v1alpha4"
 CONTROL_PLANE: Final = "control-plane"
 ROLE_LABEL: Final = "node-role.kubernetes.io/control-plane"
 NO_BALANCERS: Final = "node.kubernetes.io/exclude-from-external-load-balancers"
 MAX_API_SERVERS: Final = 5
+STORAGE_CLASS: Final = "standard"
 
 _PORT: Final = Number(-1, 65535)
 """kind takes 0 and -1 for a port that is left to chance."""
@@ -57,10 +59,10 @@ PORT_MAPPING: Final = Record(
         Field("listenAddress", Text(), "of this machine", "127.0.0.1"),
         Field(
             "protocol",
-            Text(("TCP", "UDP", "SCTP", "tcp", "udp", "sctp")),
-            "",
+            Text(("TCP", "UDP", "SCTP")),
+            "in any letter case",
             "TCP",
-            refuse=lambda value: "SCTP is not carried into nodes" if value.upper() == "SCTP" else "",
+            refuse=lambda value: "SCTP is not carried into nodes" if value == "SCTP" else "",
         ),
     )
 )
@@ -111,7 +113,7 @@ CLUSTER: Final = Record(
     (
         Field("kind", Text(("Cluster",)), "", needed=True),
         Field("apiVersion", Text((VERSION,)), "", needed=True),
-        Field("name", Text(check=check_name), "", DEFAULT_NAME, flag="--name"),
+        Field("name", Text(check=check_cluster_name), "", DEFAULT_NAME, flag="--name"),
         Field("nodes", Many(NODE), "", "one with the role control-plane"),
         Field("networking", NETWORKING, ""),
         Field("featureGates", Table(Boolean()), "fine where the feature is there"),
@@ -129,7 +131,8 @@ CLUSTER: Final = Record(
 def read(document: Document, name: str = "", *, skip: bool = False) -> FileSettings:
     """`name`: the cluster's, where it is said elsewhere. Raises Mistake naming everything that cannot be."""
     found = Findings(document)
-    data = check(found, CLUSTER, document.data) or {}
+    given = document.data if document.node is None else kind_scalars.typed(CLUSTER, document.node)
+    data = check(found, CLUSTER, given) or {}
     if found.mistakes:
         found.close(skip)
     name = name or data.get("name", "") or DEFAULT_NAME
@@ -137,6 +140,19 @@ def read(document: Document, name: str = "", *, skip: bool = False) -> FileSetti
     result = reader.wanted()
     found.close(skip)
     return FileSettings(**{**vars(result), "notes": tuple(found.notes)})
+
+
+def without_file(name: str = "") -> FileSettings:
+    """The cluster that kind makes when it is given no file. Raises Mistake."""
+    return read(Document("--like-kind", {"kind": "Cluster", "apiVersion": VERSION}), name)
+
+
+def image_note(image: str) -> str:
+    """What to tell somebody who names a node image; nothing where they get the Kubernetes that its tag says."""
+    version = re.search(r"kindest/node:v(\d+)\.(\d+)", image)
+    if version is not None and (int(version[1]), int(version[2])) == RELEASE:
+        return ""
+    return f"{image}: this is Kubernetes {'.'.join(map(str, RELEASE))}, whatever image is named"
 
 
 class _Reader:
@@ -207,6 +223,7 @@ class _Reader:
             tuple(nodes),
             {key: value for key, value in cluster.items() if value},
             registries or None,
+            storage_class=STORAGE_CLASS,
         )
 
     def _node(self, number: int, patches: Patches, texts: list[tuple[Path, str]], *, is_first: bool) -> NodeSettings:
@@ -236,14 +253,9 @@ class _Reader:
         )
 
     def _image(self, path: Path, image: str) -> None:
-        from argosy.control_plane.apiserver.types.schema.catalog import RELEASE
-
-        version = re.search(r":v(\d+)\.(\d+)", image)
-        if version is not None and (int(version[1]), int(version[2])) == RELEASE:
-            return
-        ours = ".".join(map(str, RELEASE))
-        if not any("whatever image" in note for note in self._found.notes):
-            self._found.note(path, f"{image}: this is Kubernetes {ours}, whatever image is named")
+        said = image_note(image)
+        if said and not any("whatever image" in note for note in self._found.notes):
+            self._found.note(path, said)
 
     def _mounts(self, node: dict[str, Any]) -> tuple[Mount, ...]:
         beside = self._found.document.beside
@@ -271,7 +283,7 @@ class _Reader:
                         path, "a port that is left to chance is not to be had: name hostPort and containerPort"
                     )
                     continue
-                result.append(f"{address}:{host_port}:{port}/{item.get('protocol', 'TCP').upper()}@{names[number]}")
+                result.append(f"{address}:{host_port}:{port}/{item.get('protocol', 'TCP')}@{names[number]}")
         return result
 
     def _features(self, patches: Patches) -> None:

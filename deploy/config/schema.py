@@ -115,16 +115,20 @@ class Findings:
         self.notes: list[str] = []
 
     def mistake(self, path: Path, text: str) -> None:
-        self.mistakes.append(f"{self.document.where(path)}: {text}")
+        self._add(self.mistakes, path, text)
 
     def lack(self, path: Path, text: str) -> None:
-        self.lacking.append(f"{self.document.where(path)}: {text}")
+        self._add(self.lacking, path, text)
 
     def note(self, path: Path, text: str) -> None:
-        """Said once, and not a reason to refuse the file."""
+        """Not a reason to refuse the file."""
+        self._add(self.notes, path, text)
+
+    def _add(self, lines: list[str], path: Path, text: str) -> None:
+        """Once, though a patch is read for every node."""
         line = f"{self.document.where(path)}: {text}"
-        if line not in self.notes:
-            self.notes.append(line)
+        if line not in lines:
+            lines.append(line)
 
     def close(self, skip: bool = False) -> None:
         """Raises Mistake naming everything that was found. With `skip` what Argosy lacks is a note."""

@@ -197,7 +197,7 @@ def test_another_version_is_said_once() -> None:
         ("nodes: [{roll: worker}]", r"nodes\[0\].roll: there is no such field; did you mean role\?"),
         ("nodes: [{role: master}]", r"nodes\[0\].role: 'master': control-plane or worker is wanted"),
         ("nodes: [{role: worker}]", "one node at least has the role control-plane"),
-        ("nodes: [{labels: {ready: true}}]", "text is wanted, not 'true'; write it in quotes: \"true\""),
+        ("nodes: [{labels: {ready: [a]}}]", "text is wanted, not a list"),
         ("nodes: [{extraPortMappings: [{containerPort: 99999, hostPort: 1}]}]", "99999: -1 to 65535 is wanted"),
         ("nodes: [{extraPortMappings: [{containerPort: 80}]}]", "hostPort is missing"),
         ("nodes: [{extraPortMappings: [{containerPort: 80, hostPort: 0}]}]", "left to chance"),
@@ -242,3 +242,47 @@ def test_other_versions_are_refused() -> None:
     (document,) = documents("old.yaml", "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha3\n")
     with pytest.raises(Mistake, match=r"old.yaml line 2, apiVersion: 'kind.x-k8s.io/v1alpha3'.* did you mean kind"):
         file.settings_of(document)
+
+
+def test_any_scalar_is_text_as_it_is_written() -> None:
+    wanted = read(
+        """
+        name: 1.30
+        runtimeConfig: {api/all: true}
+        nodes:
+        - &first
+          labels: {tier: 1, version: 1.10, ready: true, gpu: no, octal: 010, 1.20: x, on: y, empty: }
+        - {<<: *first, role: worker}
+        """
+    )
+    written = {"tier": "1", "version": "1.10", "ready": "true", "gpu": "no", "octal": "010", "1.20": "x", "on": "y"}
+    assert labels(wanted)[1] == {**written, "empty": ""}
+    assert (wanted.name, wanted.storage_class) == ("1.30", "standard")
+
+
+def test_empty_texts_and_other_words_for_booleans() -> None:
+    wanted = read(
+        """
+        name: ""
+        networking: {ipFamily: "", apiServerAddress: "", podSubnet: "", kubeProxyMode: "", disableDefaultCNI: n}
+        nodes:
+        - role: ""
+          extraMounts: [{hostPath: /a, containerPath: /b, readOnly: "yes", propagation: ""}]
+          extraPortMappings: [{containerPort: 53, hostPort: 5353, protocol: Udp, listenAddress: ""}]
+        """
+    )
+    assert [node.mounts for node in wanted.nodes or ()] == [(Mount("/a", "/b", True),)]
+    assert (wanted.cluster, wanted.flags["publish"]) == ({}, ["127.0.0.1:5353:53/UDP@argosy-control-plane"])
+
+
+@pytest.mark.parametrize("skip", [False, True])
+def test_what_a_patch_for_all_nodes_lacks_is_said_once(skip: bool) -> None:
+    text = """
+        nodes: [{}, {role: worker}, {role: worker}]
+        kubeadmConfigPatches: ["{kind: KubeletConfiguration, cpuManagerPolicy: static}"]
+        """
+    try:
+        said = "\n".join(read(text, skip=skip).notes)
+    except Mistake as error:
+        said = str(error)
+    assert said.count("cpuManagerPolicy") == 1
