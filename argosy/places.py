@@ -19,6 +19,8 @@ SAFE: Final = {"PYTHONSAFEPATH": "1"}
 """Variables for `python -m argosy.…`: modules in the folder that it is started in are a user's, not ours."""
 DEFAULT_NAME: Final = "argosy"
 NAME_VARIABLE: Final = "ARGOSY_CLUSTER"
+KUBECONFIG_VARIABLE: Final = "ARGOSY_KUBECONFIG"
+"""The one file that gets a cluster's context. Unlike that of KUBECONFIG, under sudo it is written as who typed it."""
 RELEASE: Final = (1, 36)
 """The Kubernetes whose API this is: /version and nodes say so, and the schemas are its, whatever newer ones are
 installed."""

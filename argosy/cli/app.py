@@ -124,6 +124,8 @@ def run() -> None:
     # System tools are in folders that a user's PATH may lack.
     os.environ["PATH"] = f"{os.environ.get('PATH', '')}:/usr/local/sbin:/usr/sbin:/sbin"
     os.environ.update(places.SAFE)
+    if sys.argv[1:2] and sys.argv[1] not in COMMANDS:
+        _answer_kinds_command(sys.argv[1:])
     try:
         app_of(asked_for(sys.argv[1:]))()
     except ModuleNotFoundError as error:
@@ -140,6 +142,15 @@ def run() -> None:
         said = describe(error)
         print(f"argosy: {said}{_sudo_line() if said.endswith('sudo') else ''}", file=sys.stderr)
         sys.exit(1)
+
+
+def _answer_kinds_command(arguments: Sequence[str]) -> None:
+    """Exits if it is one, as for any command that there is not."""
+    from argosy.cli.clusters import kind_commands
+
+    if arguments[0] in kind_commands.VERBS:
+        print(f"argosy: {kind_commands.hint(arguments, os.environ)}", file=sys.stderr)
+        sys.exit(2)
 
 
 def _is_for_users(error: Exception) -> bool:

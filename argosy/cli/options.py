@@ -11,6 +11,7 @@ from typing import Annotated, Any, TypeVar
 
 import typer
 
+from argosy.places import KUBECONFIG_VARIABLE
 from argosy.places import NAME_VARIABLE as NAME_VARIABLE
 
 Flags = TypeVar("Flags")
@@ -23,6 +24,24 @@ def known_clusters() -> list[str]:
     return cluster.clusters()
 
 
+def _use_kubeconfig(file: str) -> str:
+    """Whatever writes a context looks at the variable. Raises ValueError."""
+    if os.pathsep in file:
+        raise ValueError(f"--kubeconfig {file}: one file is wanted; the variable KUBECONFIG may name several")
+    if file:
+        os.environ[KUBECONFIG_VARIABLE] = os.path.abspath(os.path.expanduser(file))
+    return file
+
+
+KubeconfigOption = Annotated[
+    str,
+    typer.Option(
+        "--kubeconfig",
+        envvar=KUBECONFIG_VARIABLE,
+        callback=_use_kubeconfig,
+        help="The file with the cluster's context, in the place of your own kubeconfig.",
+    ),
+]
 NameOption = Annotated[
     str, typer.Option("--name", envvar=NAME_VARIABLE, autocompletion=known_clusters, help="The cluster's name.")
 ]

@@ -8,7 +8,7 @@ from typing import Annotated
 import typer
 
 from argosy.cli.cluster_config import node_groups
-from argosy.cli.options import DEFAULT_NAME, NAME_VARIABLE, known_clusters
+from argosy.cli.options import DEFAULT_NAME, NAME_VARIABLE, KubeconfigOption, known_clusters
 
 
 def _not_empty(context: typer.Context, name: str) -> str:
@@ -76,6 +76,12 @@ class Options:
     config: Annotated[
         str, typer.Option(help="File that says all this, Argosy's or kind's; -: standard input. Flags win over it.")
     ] = ""
+    like_kind: Annotated[
+        bool, typer.Option("--like-kind", help="What kind makes without a file: one node, the class standard.")
+    ] = False
+    image: Annotated[str, typer.Option(help="kind's node image: it is said when its Kubernetes is not ours.")] = ""
+    wait: Annotated[str, typer.Option(help="How long nodes may take to be Ready, if more than 2m.")] = ""
+    kubeconfig: KubeconfigOption = ""
     skip_unsupported: Annotated[
         bool, typer.Option("--skip-unsupported", help="Leave out what that file asks for and Argosy lacks.")
     ] = False

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import json
+from typing import Annotated
 
 import typer
 
-from argosy.cli.options import OutputOption, check_output
 from argosy.cli.table import table
 from argosy.places import context_name
 
@@ -15,13 +15,17 @@ def register(app: typer.Typer) -> None:
     app.command("clusters")(clusters)
 
 
-def clusters(output: OutputOption = "text") -> None:
+def clusters(output: Annotated[str, typer.Option("-o", "--output", help="text, json or name.")] = "text") -> None:
     """List the clusters of this machine, and whether they run."""
     from argosy.deploy.spec import cluster
 
-    as_json = check_output(output)
+    if output not in ("text", "json", "name"):
+        raise ValueError(f"--output {output}: text, json and name are supported")
+    if output == "name":
+        print("".join(f"{name}\n" for name in cluster.clusters()), end="")
+        return
     found = [_describe(name) for name in cluster.clusters()]
-    if as_json:
+    if output == "json":
         print(json.dumps(found, indent=1))
     elif found:
         table([("NAME", "STATE", "NODES", "STORES", "CONTEXT"), *(tuple(map(str, item.values())) for item in found)])

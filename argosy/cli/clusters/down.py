@@ -6,7 +6,7 @@ import os
 
 import typer
 
-from argosy.cli.options import DEFAULT_NAME, NameOption
+from argosy.cli.options import DEFAULT_NAME, KubeconfigOption, NameOption
 from argosy.cli.progress import Progress
 
 
@@ -14,7 +14,7 @@ def register(app: typer.Typer) -> None:
     app.command("down")(down)
 
 
-def down(name: NameOption = DEFAULT_NAME) -> None:
+def down(name: NameOption = DEFAULT_NAME, _kubeconfig: KubeconfigOption = "") -> None:
     """Stop a cluster and remove everything of it but its logs, whatever state it is in."""
     from argosy.deploy.lifecycle import cleanup, launch, systemd
     from argosy.deploy.lifecycle.credentials import user_kubeconfigs

@@ -16,7 +16,7 @@ import typer
 
 from argosy import places
 from argosy.cli.cluster_config.up_options import Options
-from argosy.cli.options import DEFAULT_NAME, command_of, own_name
+from argosy.cli.options import DEFAULT_NAME, command_of, own_name, seconds
 from argosy.cli.progress import Progress
 
 if TYPE_CHECKING:
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from argosy.deploy.spec.layout import Layout
 
 DEFAULT_PORT = 6443
+CLASS_S = 30.0
 
 
 def register(app: typer.Typer) -> None:
@@ -42,7 +43,8 @@ def up(options: Options) -> None:
     from argosy.deploy.spec import cluster, external_store
     from argosy.deploy.spec.layout import Layout
 
-    wanted = _wanted(options)
+    wanted, ready_s = _wanted(options), _ready_s(options)
+    _say_version(options)
     options = changes.merged(replace(options, name=options.name or wanted.name or DEFAULT_NAME), wanted)
     registries, objects = _registries(options, wanted), manifests.read(options.manifests or ())
     layout, progress = Layout(options.name), Progress()
@@ -68,7 +70,9 @@ def up(options: Options) -> None:
             objects = objects or manifests.read_again(existing)
         is_changed = _keep_registries(layout, registries) or config != existing
         processes.start(layout, config, progress, files, is_changed=is_changed)
-        processes.wait(layout, config, progress)
+        processes.wait(layout, config, progress, ready_s)
+        if wanted.storage_class:
+            _ensure_class(layout, config, wanted.storage_class)
         manifests.apply(layout, config, objects, progress)
         if options.stores is not None and config.stores and config.stores != options.stores:
             from argosy.deploy.lifecycle.store import store_members
@@ -86,6 +90,40 @@ def up(options: Options) -> None:
         _say_what_to_try(layout, progress)
     else:
         print(f"This machine is node {config.nodes[0].name!r} again after {progress.total_s():.1f} s.")
+
+
+def _ready_s(options: Options) -> float:
+    """kind's --wait is how long it waits at most, and fails nothing; so a short one shall not. Raises ValueError."""
+    from argosy.cli.startup.processes import READY_TIMEOUT_S
+
+    asked_s = seconds(options.wait, "--wait") if options.wait else READY_TIMEOUT_S
+    if asked_s < READY_TIMEOUT_S:
+        print(
+            f"Note: --wait {options.wait}: `up` always waits until every node is Ready, up to {READY_TIMEOUT_S:g} s."
+        )
+    return max(asked_s, READY_TIMEOUT_S)
+
+
+def _say_version(options: Options) -> None:
+    if not options.image:
+        return
+    from argosy.deploy.config import kind
+
+    if note := kind.image_note(options.image):
+        print(f"Note: --image {note}.")
+
+
+def _ensure_class(layout: Layout, config: ClusterConfig, name: str) -> None:
+    """Raises NotUp."""
+    import asyncio
+
+    from argosy.deploy.lifecycle import bring_up, storage_class
+
+    async def run() -> None:
+        async with bring_up.client(layout, config) as api:
+            await bring_up.until(lambda: storage_class.ensure(api, name), f"no StorageClass {name}", CLASS_S)
+
+    asyncio.run(run())
 
 
 def _say_notes(wanted: FileSettings) -> None:
@@ -106,7 +144,7 @@ def _up_api_only(
     from argosy.deploy.spec import cluster
 
     if wanted.nodes or wanted.cluster or wanted.registries or wanted.faults:
-        raise ValueError(f"{options.config}: asks for nodes, or for what only those have, and --api-only is without")
+        raise ValueError(f"{wanted.file}: asks for nodes, or for what only those have, and --api-only is without")
     plain = replace(options, config="", skip_unsupported=False, manifests=None)
     with launch.changing(layout):
         api_only.up(layout, plain, known, DEFAULT_PORT)
@@ -117,10 +155,16 @@ def _wanted(options: Options) -> FileSettings:
     """What --config says. Raises Mistake, OSError."""
     from argosy.deploy.config.file_settings import FileSettings
 
+    if options.like_kind and options.config:
+        raise ValueError("--like-kind is in the place of a file: with kind's own as --config it is not needed")
     if not options.config:
         if options.skip_unsupported:
             raise ValueError("--skip-unsupported is for --config")
-        return FileSettings()
+        if not options.like_kind:
+            return FileSettings()
+        from argosy.deploy.config import kind
+
+        return kind.without_file(options.name)
     from argosy.deploy.config import file
 
     with _reading("--config", options.config):

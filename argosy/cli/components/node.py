@@ -1,7 +1,8 @@
-"""`argosy node add|remove|crash|start`: machines come and go."""
+"""`argosy node`: machines come and go, and are looked into."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Coroutine
 from typing import TYPE_CHECKING, Annotated, Any, TypeVar
 
@@ -18,14 +19,24 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 NodeArgument = Annotated[str, typer.Argument(help="The node's name.", metavar="NODE")]
 READY_TIMEOUT_S = 60.0
+_IN_NODE = re.compile(r"([^/.:][^/:]*):(.+)", re.DOTALL)
 
 
 def register(app: typer.Typer) -> None:
-    group = typer.Typer(help="Add, remove, crash and start nodes.", no_args_is_help=True)
-    for command in (add, remove, crash, start):
-        group.command(command.__name__)(command)
+    group = typer.Typer(help="Add, remove, crash and start nodes; run commands in them.", no_args_is_help=True)
+    for command in (list_, add, remove, crash, start, exec_, cp):
+        group.command(command.__name__.rstrip("_"))(command)
     group.callback()(check_root)
     app.add_typer(group, name="node")
+
+
+def list_(name: NameOption = DEFAULT_NAME) -> None:
+    """Print the names of the nodes on this machine, one a line; the cluster need not run."""
+    from argosy.deploy.spec import cluster
+    from argosy.deploy.spec.layout import Layout
+
+    for node in cluster.current(Layout(name)).nodes:
+        print(node.name)
 
 
 def add(
@@ -109,6 +120,37 @@ def start(node: NodeArgument, name: NameOption = DEFAULT_NAME) -> None:
         cluster_nodes.start_node(layout, node)
         with progress.step(f"node {node} is Ready"):
             _wait_ready(layout, node, before)
+
+
+def exec_(
+    node: NodeArgument,
+    command: Annotated[list[str], typer.Argument(help="With its arguments, after --.", metavar="COMMAND…")],
+    name: NameOption = DEFAULT_NAME,
+) -> None:
+    """Run a command as root in a node, with this terminal; its exit code is the command's."""
+    from argosy.deploy.lifecycle import node_commands
+    from argosy.deploy.spec.layout import Layout
+
+    node_commands.execute(Layout(name), node, command)
+
+
+def cp(
+    source: Annotated[str, typer.Argument(help="PATH of this machine, or NODE:PATH.", metavar="SOURCE")],
+    target: Annotated[str, typer.Argument(help="The other of the two.", metavar="TARGET")],
+    name: NameOption = DEFAULT_NAME,
+) -> None:
+    """Copy a file or a folder into a node, or out of it."""
+    from argosy.deploy.lifecycle import node_commands
+    from argosy.deploy.spec.layout import Layout
+
+    from_node, to_node = _IN_NODE.fullmatch(source), _IN_NODE.fullmatch(target)
+    inside = from_node or to_node
+    here = target if from_node else source
+    if inside is None or (from_node and to_node) or not here:
+        raise ValueError("one of the two is NODE:PATH, the other a path of this machine (./a:b, if it has a colon)")
+    if here == "-":
+        raise ValueError(f"- is not supported; `argosy node exec{which(name)} {inside[1]} -- tar …` takes archives")
+    node_commands.copy(Layout(name), inside[1], here=here, there=inside[2], inwards=from_node is None)
 
 
 def _boot_id(layout: Layout, node: str) -> str:

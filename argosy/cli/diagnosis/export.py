@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from argosy.cli.options import DEFAULT_NAME, NameOption, no_logs, version_line
+from argosy.cli.options import DEFAULT_NAME, KubeconfigOption, NameOption, no_logs, version_line
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -110,16 +110,38 @@ def _objects(layout: Layout, folder: str) -> str:
     return ""
 
 
-def kubeconfig(name: NameOption = DEFAULT_NAME) -> None:
+def kubeconfig(
+    context: typer.Context,
+    name: NameOption = DEFAULT_NAME,
+    internal: Annotated[
+        bool, typer.Option("--internal", help="With the API's address for nodes and pods, not that on loopback.")
+    ] = False,
+    merge: Annotated[bool, typer.Option("--merge", help="Merge it into your own again, and print no key.")] = False,
+    file: KubeconfigOption = "",
+) -> None:
     """Print a cluster's kubeconfig, with its administrator's key. `argosy up` has merged it into your own."""
     import yaml
 
+    from argosy.cli.startup.processes import api_url
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.credentials import kubeconfig as files
+    from argosy.deploy.lifecycle.credentials import user_kubeconfigs
+    from argosy.deploy.network.network import topology_of
     from argosy.deploy.spec.layout import Layout
 
     layout = Layout(name)
     config = launch.current(layout)
     if not config.has_control_plane:
         raise ValueError(f"this machine is a node of {name!r}: its kubeconfig is on the machine of the control plane")
-    print(yaml.safe_dump(files.entry(name, f"https://127.0.0.1:{config.port}", layout), sort_keys=False), end="")
+    server = api_url(config)
+    if internal:
+        if config.api_only:
+            raise ValueError(f"--internal: cluster {name!r} is an API only, and has no other address than {server}")
+        first = topology_of(layout, config).control[0]
+        server = f"https://{first.ip}:{first.port}"
+    source = context.get_parameter_source("file")
+    if merge or (file and source is not None and source.name == "COMMANDLINE"):
+        user_kubeconfigs.publish(os.environ, layout, server)
+        print(f"kubectl's context is {files.context_name(name)!r}{f' in {file}' if file else ''}.")
+    else:
+        print(yaml.safe_dump(files.entry(name, server, layout), sort_keys=False), end="")

@@ -17,7 +17,18 @@ if TYPE_CHECKING:
     from argosy.deploy.spec.cluster import ClusterConfig
     from argosy.deploy.spec.layout import Layout
 
-TAKEN: Final = {"name", "api_only", "in_memory", "hollow_nodes", "port", "flag", "audit_policy"}
+TAKEN: Final = {
+    "name",
+    "api_only",
+    "in_memory",
+    "hollow_nodes",
+    "port",
+    "flag",
+    "audit_policy",
+    "image",
+    "wait",
+    "kubeconfig",
+}
 """Flags of `argosy up` that mean something here."""
 
 

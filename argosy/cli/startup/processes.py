@@ -72,7 +72,7 @@ def _parts(config: ClusterConfig) -> str:
     return "store and control plane"
 
 
-def wait(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
+def wait(layout: Layout, config: ClusterConfig, progress: Progress, ready_s: float = READY_TIMEOUT_S) -> None:
     """Until the API answers, every node of this machine is Ready and the rest runs too; meanwhile images are loaded.
 
     Raises NotUp, LaunchError when the supervisor ends meanwhile or a process does so time and again.
@@ -91,7 +91,7 @@ def wait(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
         own, archives = _own_nodes(config), [image_loading.builtin_archive(layout)]
         loading = pool.submit(image_loading.load_images, layout, archives, own, failed.is_set) if own else None
         try:
-            asyncio.run(_wait_supervised(layout, config, progress))
+            asyncio.run(_wait_supervised(layout, config, progress, ready_s))
         except BaseException:
             failed.set()
             raise
@@ -103,7 +103,7 @@ def wait(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
     reachability.tell(layout, config)
 
 
-async def _wait_supervised(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
+async def _wait_supervised(layout: Layout, config: ClusterConfig, progress: Progress, ready_s: float) -> None:
     import asyncio
 
     from argosy.deploy.lifecycle import launch
@@ -113,7 +113,7 @@ async def _wait_supervised(layout: Layout, config: ClusterConfig, progress: Prog
             await asyncio.sleep(SUPERVISED_S)
             await asyncio.to_thread(launch.check_supervised, layout)
 
-    tasks = [asyncio.create_task(_wait_ready(layout, config, progress)), asyncio.create_task(supervised())]
+    tasks = [asyncio.create_task(_wait_ready(layout, config, progress, ready_s)), asyncio.create_task(supervised())]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
         for task in done:
@@ -124,7 +124,7 @@ async def _wait_supervised(layout: Layout, config: ClusterConfig, progress: Prog
         await asyncio.gather(*tasks, return_exceptions=True)
 
 
-async def _wait_ready(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
+async def _wait_ready(layout: Layout, config: ClusterConfig, progress: Progress, ready_s: float) -> None:
     from argosy.deploy.lifecycle import bring_up
 
     names = _own_nodes(config)
@@ -132,17 +132,17 @@ async def _wait_ready(layout: Layout, config: ClusterConfig, progress: Progress)
     try:
         if config.has_control_plane:
             with progress.step("the API server answers"):
-                await bring_up.wait_api(api, layout.api_sockets(config.apiservers), READY_TIMEOUT_S)
+                await bring_up.wait_api(api, layout.api_sockets(config.apiservers), ready_s)
             await bring_up.ensure_objects(api, layout, config)
         if names:
             what = f"{len(names)} nodes are Ready" if len(names) > 1 else f"node {names[0]} is Ready"
             with progress.step(what):
-                await bring_up.wait_nodes(api, names, READY_TIMEOUT_S)
+                await bring_up.wait_nodes(api, names, ready_s)
             if config.has_control_plane:
                 await bring_up.ensure_labels(api, config)
         if config.hollow_nodes:
             with progress.step(f"{config.hollow_nodes} hollow nodes are Ready"):
-                await bring_up.wait_hollow_nodes(api, config.hollow_nodes, HOLLOW_TIMEOUT_S)
+                await bring_up.wait_hollow_nodes(api, config.hollow_nodes, max(HOLLOW_TIMEOUT_S, ready_s))
     finally:
         await api.close()
 

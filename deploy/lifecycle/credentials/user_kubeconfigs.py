@@ -29,7 +29,8 @@ log = logs.get("deploy.user_kubeconfigs")
 def of(environment: Mapping[str, str]) -> pwd.struct_passwd | None:
     """None without sudo, and where KUBECONFIG says which file is meant."""
     uid = environment.get("SUDO_UID", "")
-    if not uid.isdecimal() or int(uid) == 0 or environment.get("KUBECONFIG"):
+    is_roots = environment.get("KUBECONFIG") and not environment.get(places.KUBECONFIG_VARIABLE)
+    if not uid.isdecimal() or int(uid) == 0 or is_roots:
         return None
     try:
         return pwd.getpwuid(int(uid))
@@ -46,7 +47,9 @@ def publish(environment: Mapping[str, str], layout: Layout, server: str) -> None
     """Put a cluster's context there, and remember where it is. Raises KubeconfigError, OSError."""
     merge(environment, kubeconfig.entry(layout.name, server, layout))
     forget_kinds(environment, server)
-    here = {name: environment[name] for name in ("HOME", "SUDO_UID") if name in environment}
+    here = {
+        name: environment[name] for name in ("HOME", "SUDO_UID", places.KUBECONFIG_VARIABLE) if name in environment
+    }
     if environment.get("KUBECONFIG"):
         here["KUBECONFIG"] = places.kubeconfig(environment)
     found = [item for item in _known(layout) if item != here][1 - MOST_KEPT :]
@@ -98,6 +101,8 @@ def remove(environment: Mapping[str, str], cluster: str) -> None:
 def _for_each(environment: Mapping[str, str], change: Callable[[Mapping[str, str]], None]) -> None:
     user = of(environment)
     theirs = {"HOME": user.pw_dir} if user is not None else {}
+    if named := environment.get(places.KUBECONFIG_VARIABLE):
+        environment, theirs = {**environment, "KUBECONFIG": named}, {**theirs, "KUBECONFIG": named}
     if user is None or places.kubeconfigs(environment) != places.kubeconfigs(theirs):  # `sudo -E` may keep their HOME
         change(environment)
     if user is not None:

@@ -16,7 +16,16 @@ from tests.root import ROOT
 
 HEAD = "apiVersion: argosy.dev/v1\nkind: Cluster\n"
 PAGE = ROOT / "docs" / "configuration.md"
-ABOUT_THE_COMMAND = {"--config", "--skip-unsupported", "--demo", "--registry"}
+ABOUT_THE_COMMAND = {
+    "--like-kind",
+    "--image",
+    "--wait",
+    "--kubeconfig",
+    "--config",
+    "--skip-unsupported",
+    "--demo",
+    "--registry",
+}
 """Flags that say nothing of the cluster, or, as --registry, what `registries` says."""
 
 

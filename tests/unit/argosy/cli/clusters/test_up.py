@@ -13,6 +13,7 @@ import pytest
 from typer.testing import CliRunner
 
 from argosy.cli.app import app_of
+from argosy.cli.clusters import up as up_command
 from argosy.cli.startup import processes
 from argosy.deploy.lifecycle import cleanup, launch
 from argosy.deploy.lifecycle.addons import AddonError
@@ -263,3 +264,31 @@ def test_a_file_changes_what_can_change(
 def test_what_a_file_says_has_to_fit(up: Up, configured: Callable[..., str], text: str, complaint: str) -> None:
     with pytest.raises(ValueError, match=complaint):
         up(configured(OWN + text))
+
+
+def test_like_kind_is_one_node_and_the_class_standard(up: Up, monkeypatch: pytest.MonkeyPatch) -> None:
+    classes: list[str] = []
+    monkeypatch.setattr(up_command, "_ensure_class", lambda _layout, _config, name: classes.append(name))
+    config = up("--like-kind")
+    assert ([node.name for node in config.nodes], config.stores, classes) == (["unit-control-plane"], 1, ["standard"])
+    with pytest.raises(ValueError, match="--like-kind is in the place of a file"):
+        up("--like-kind --config kind.yaml")
+
+
+@pytest.mark.parametrize(
+    ("flags", "note", "ready_s"),
+    [
+        ("--wait 5m --image kindest/node:v1.36.1@sha256:00", "", 300),
+        ("--wait 0s", "--wait 0s: `up` always waits until every node is Ready, up to 120 s.", 120),
+        ("--image kindest/node:v1.31.0", "--image kindest/node:v1.31.0: this is Kubernetes 1.36, whatever", 120),
+        ("--image mine/node:v1.36.0", "--image mine/node:v1.36.0: this is Kubernetes 1.36, whatever", 120),
+    ],
+)
+@pytest.mark.usefixtures("up")
+def test_kinds_flags_are_met_or_answered(
+    flags: str, note: str, ready_s: float, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    waited: list[float] = []
+    monkeypatch.setattr(processes, "wait", lambda *given: waited.append(given[-1]))
+    said = CliRunner().invoke(app_of(["up"]), ["up", "--name", "unit", *flags.split()]).output
+    assert (waited, "Note: " in said, note in said) == ([ready_s], bool(note), True)

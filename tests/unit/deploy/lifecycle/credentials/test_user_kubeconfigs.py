@@ -95,3 +95,16 @@ def test_a_link_of_theirs_does_not_lead_root(sudoer: pwd.struct_passwd, tmp_path
 )
 def test_only_roots_or_the_file_that_is_named(sudoer: pwd.struct_passwd, environment: dict[str, str]) -> None:
     assert user_kubeconfigs.of(environment) is None
+
+
+def test_a_file_that_is_named_under_sudo_is_theirs_and_the_only_one(
+    sudoer: pwd.struct_passwd, tmp_path: Path
+) -> None:
+    file = Path(sudoer.pw_dir, "named")
+    environment = {"HOME": str(tmp_path), "SUDO_UID": str(sudoer.pw_uid), "KUBECONFIG": str(tmp_path / "other")}
+    environment[places.KUBECONFIG_VARIABLE] = str(file)
+    user_kubeconfigs.merge(environment, entry("argosy"))
+    assert file.stat().st_uid == sudoer.pw_uid
+    assert (list(file.parent.iterdir()), list(tmp_path.iterdir())) == ([file], [])
+    user_kubeconfigs.remove(environment, "argosy")
+    assert not file.exists()

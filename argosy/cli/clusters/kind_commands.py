@@ -1,0 +1,126 @@
+"""What is said to somebody who types one of kind's commands: ours, with their own arguments.
+
+Commands and flags are those of kind's pkg/cmd/kind. Nothing is run: README's table is the one set of names.
+"""
+
+from __future__ import annotations
+
+import argparse
+import shlex
+from collections.abc import Mapping, Sequence
+from typing import Final, NoReturn
+
+from argosy.cli.options import own_name
+
+_FLAGS: Final = {
+    "create cluster": ("--config", "--image", "--wait", "--kubeconfig", "--retain"),
+    "delete cluster": ("--kubeconfig",),
+    "delete clusters": ("--kubeconfig", "--all"),
+    "get clusters": (),
+    "get nodes": ("--all-clusters",),
+    "get kubeconfig": ("--internal",),
+    "load docker-image": ("--nodes",),
+    "load image-archive": ("--nodes",),
+}
+"""Beside --name, --quiet and --verbosity."""
+_SWITCHES: Final = ("--retain", "--internal", "--all", "--all-clusters")
+_WITH_ARGUMENTS: Final = ("delete clusters", "load docker-image", "load image-archive")
+VERBS: Final = frozenset(command.split()[0] for command in _FLAGS)
+
+
+class _Parser(argparse.ArgumentParser):
+    def error(self, message: str) -> NoReturn:
+        raise ValueError(message)
+
+
+def hint(arguments: Sequence[str], environment: Mapping[str, str]) -> str:
+    """For a command line that begins with one of VERBS."""
+    verb, command = arguments[0], " ".join(arguments[:2])
+    if command not in _FLAGS:
+        return _overview(arguments)
+    try:
+        given = _parsed(command, arguments[2:])
+    except ValueError as error:
+        return f"there is no command {verb!r}, and as kind's this is not understood ({error}). {_ours(verb)}"
+    given.name = given.name or environment.get("KIND_CLUSTER_NAME", "")
+    lines = [f"`{command}` is kind's command. Argosy's is:", *(f"    {line}" for line in _translated(command, given))]
+    if getattr(given, "retain", False):
+        lines.append("--retain is not needed: a cluster that fails to start stays until it is removed.")
+    if given.quiet or given.verbosity:
+        lines.append("There is no --quiet and no --verbosity.")
+    return "\n".join(lines)
+
+
+def _overview(arguments: Sequence[str]) -> str:
+    text = f"there is no command {arguments[0]!r}. {_ours(arguments[0])}"
+    if arguments[0] != "load" and set(arguments[1:]) - {"-h", "--help"}:
+        text += f"\nObjects of a cluster are kubectl's matter:\n    {shlex.join(['kubectl', *arguments])}"
+    return text
+
+
+def _ours(verb: str) -> str:
+    commands = [command for command in _FLAGS if command.split()[0] == verb]
+    lines = [f"\n    kind {command:20}{_translated(command, _parsed(command, ()))[0]}" for command in commands]
+    return f"In the place of kind's:{''.join(lines)}"
+
+
+def _parsed(command: str, arguments: Sequence[str]) -> argparse.Namespace:
+    """Raises ValueError."""
+    parser = _Parser(add_help=False, allow_abbrev=False)
+    parser.add_argument("-n", "--name", default="")
+    parser.add_argument("-v", "--verbosity")
+    parser.add_argument("-q", "--quiet", action="store_true")
+    parser.add_argument("-h", "--help", action="store_true")
+    for flag in _FLAGS[command]:
+        if flag in _SWITCHES:
+            parser.add_argument(flag, *(["-A"] if flag.startswith("--all") else []), action="store_true")
+        else:
+            parser.add_argument(flag, action="append", default=[])
+    if command in _WITH_ARGUMENTS:
+        parser.add_argument("arguments", nargs="*")
+    return parser.parse_intermixed_args(_plain_switches(arguments))
+
+
+def _plain_switches(arguments: Sequence[str]) -> list[str]:
+    """Go's `--retain=true` and `--retain=false`."""
+    result = []
+    for argument in arguments:
+        flag, _, value = argument.partition("=")
+        if flag not in _SWITCHES:
+            result.append(argument)
+        elif value.lower() not in ("false", "f", "0"):
+            result.append(flag)
+    return result
+
+
+def _translated(command: str, given: argparse.Namespace) -> list[str]:
+    """Lines for a shell."""
+
+    def line(*words: str, name: str = given.name) -> str:
+        return shlex.join([own_name(), *words, *(["--name", name] if name else [])])
+
+    def flags(*names: str) -> list[str]:
+        return [
+            word for name in names for value in getattr(given, name)[-1:] if value for word in (f"--{name}", value)
+        ]
+
+    def for_all(*words: str) -> str:
+        return f"{line('clusters', '-o', 'name', name='')} | xargs -r -n1 {line(*words, '--name', name='')}"
+
+    match command:
+        case "create cluster":
+            return [line("up", *(flags("config") or ["--like-kind"]), *flags("image", "wait", "kubeconfig"))]
+        case "delete cluster":
+            return [line("down", *flags("kubeconfig"))]
+        case "delete clusters" if given.all:
+            return [for_all("down", *flags("kubeconfig"))]
+        case "delete clusters":
+            return [line("down", *flags("kubeconfig"), name=name) for name in given.arguments or ["NAME"]]
+        case "get clusters":
+            return [line("clusters", "-o", "name", name="")]
+        case "get nodes":
+            return [for_all("node", "list") if given.all_clusters else line("node", "list")]
+        case "get kubeconfig":
+            return [line("export", "kubeconfig", *(["--internal"] if given.internal else []))]
+    nodes = [word for item in given.nodes for node in item.split(",") if node for word in ("--node", node)]
+    return [line("image", "load", *(given.arguments or ["IMAGE" if "docker" in command else "FILE"]), *nodes)]

@@ -1,0 +1,66 @@
+"""Programs run inside a node, and files copied in and out: what `docker exec` and `docker cp` do for kind's nodes."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+from collections.abc import Sequence
+from typing import NoReturn
+
+from argosy.deploy.lifecycle import cluster_nodes, launch
+from argosy.deploy.linux import cgroups, programs
+from argosy.deploy.spec.cluster import current
+from argosy.deploy.spec.layout import Layout
+from argosy.errors import UserError
+from argosy.places import which
+
+
+class NodeError(UserError):
+    """The node does not run, or a file was not copied."""
+
+
+def execute(layout: Layout, node: str, command: Sequence[str]) -> NoReturn:
+    """Become the command, as root in the node and within its limits. Raises NodeError, ConfigError."""
+    line = _inside(layout, node, command)
+    for item in cgroups.usable(cgroups.hierarchies()):
+        leaf = f"/{cgroups.LEAF}" if item.version == 2 else ""
+        with open(f"{item.path}/{layout.node_cgroup(node)}{leaf}/cgroup.procs", "w", encoding="ascii") as file:
+            file.write("0")
+    for ignored in (signal.SIGPIPE, signal.SIGXFSZ):  # by Python, and by whatever it becomes
+        signal.signal(ignored, signal.SIG_DFL)
+    os.execvpe(line[0], line, _environment())  # noqa: S606
+
+
+def copy(layout: Layout, node: str, *, here: str, there: str, inwards: bool) -> None:
+    """A file or folder between `here`, on this machine, and `there`, as `cp -R` does. Raises NodeError, OSError.
+
+    It is copied within the node, where the node's links lead to its own files; this machine's folder is handed in.
+    """
+    folder, name = (here, ".") if not inwards and os.path.isdir(here) else os.path.split(here.rstrip("/") or "/.")
+    fd = os.open(folder or ".", os.O_PATH | os.O_DIRECTORY)
+    handed = f"/proc/self/fd/{fd}/"
+    paths = [handed + name + ("/" if here.endswith("/") and not inwards else ""), os.path.join("/", there)]
+    try:
+        line = _inside(layout, node, ["cp", "-RP", "--", *(paths if inwards else reversed(paths))])
+        done = subprocess.run(line, env=_environment(), pass_fds=[fd], capture_output=True, check=False)
+    finally:
+        os.close(fd)
+    if done.returncode:
+        raise NodeError(done.stderr.decode(errors="replace").strip().replace(handed, os.path.join(folder, "")))
+
+
+def _inside(layout: Layout, node: str, command: Sequence[str]) -> list[str]:
+    """Raises NodeError, ConfigError."""
+    if current(layout).node(node).crashed:
+        raise NodeError(f"node {node} is crashed; `argosy node start {node}{which(layout.name)}` starts it")
+    pid = cluster_nodes.node_pids(layout).get(node) if launch.is_running(layout) else None
+    if pid is None:
+        raise NodeError(f"node {node} does not run; `argosy up{which(layout.name)}` starts what is missing")
+    return ["nsenter", "--target", str(pid), "--all", "--", *command]
+
+
+def _environment() -> dict[str, str]:
+    """The node's own; the caller's variables say where things are on this machine."""
+    terminal = {"TERM": os.environ["TERM"]} if "TERM" in os.environ else {}
+    return {"PATH": programs.SYSTEM, "HOME": "/root", "LANG": "C.UTF-8", **terminal}
