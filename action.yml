@@ -1,0 +1,58 @@
+name: Argosy cluster
+description: Start a Kubernetes cluster for a job, without Docker. The inputs have the names of helm/kind-action's.
+branding:
+  icon: anchor
+  color: blue
+inputs:
+  version:
+    description: A tag, branch or commit of Argosy's repository. Empty is the one that follows the @ in `uses`.
+    required: false
+  config:
+    description: A file in kind's format or in Argosy's. Empty is one node, as kind makes it.
+    required: false
+  cluster_name:
+    description: The cluster's name.
+    required: false
+    default: chart-testing
+  kubeconfig:
+    description: The file that gets the cluster's context. Empty is the job's own kubeconfig.
+    required: false
+  node_image:
+    description: kind's node image. The log says when its Kubernetes is not Argosy's.
+    required: false
+  wait:
+    description: How long nodes may take to be Ready, if more than 2m.
+    required: false
+  skip_unsupported:
+    description: Leave out what the file asks for and Argosy lacks; the log names it.
+    required: false
+    default: "false"
+  registry:
+    description: Start a registry on the runner's loopback, from which nodes pull.
+    required: false
+    default: "false"
+  registry_port:
+    description: The registry's port.
+    required: false
+    default: "5000"
+  install_only:
+    description: Install argosy and kubectl, and start no cluster.
+    required: false
+    default: "false"
+  ignore_failed_clean:
+    description: Do not fail the job when the cluster cannot be removed.
+    required: false
+    default: "false"
+  job_status:
+    description: Not to be set. It tells the last step whether the job has failed.
+    required: false
+    default: ${{ job.status }}
+outputs:
+  context:
+    description: kubectl's context, which is also the current one.
+  LOCAL_REGISTRY:
+    description: With `registry`, what the names of its images begin with.
+runs:
+  using: node24
+  main: deploy/action/main.js
+  post: deploy/action/post.js

@@ -1,0 +1,199 @@
+"""The two steps of the GitHub Action (action.yml): `main` installs Argosy and starts a cluster, `post` removes it.
+
+This runs before anything is installed, on whatever Python 3.8 or newer a job has chosen: standard library only.
+Inputs come as variables and go on as arguments, never through a shell.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import secrets
+import shlex
+import subprocess
+import sys
+from pathlib import Path
+
+SOURCE = Path(__file__).resolve().parents[2]
+PYTHONS = ("/usr/bin/python3", "python3", "python3.13", "python3.12", "python3.11")
+REFUSED = {
+    "kubectl_version": "the runner's kubectl is kept if it is 1.32 or newer; azure/setup-kubectl installs another",
+    "verbosity": "`flags` of Argosy's configuration file set the log level of each process",
+    "cloud_provider": "every cluster has load balancers",
+    "registry_image": "the registry is the package docker-registry, not a container",
+    "registry_name": "the registry is localhost, for the job and for nodes",
+    "registry_enable_delete": "images can always be deleted from the registry",
+}
+"""Inputs of helm/kind-action that mean nothing here. Of those that neither has, the runner itself warns."""
+SHOWN_LINES = 60
+SHOWN_FILES = 200
+SHOWN_BYTES = 1 << 16
+WRAPPER = """#!/bin/sh
+exec {sudo}env PATH="$PATH" ARGOSY_KUBECONFIG="${{ARGOSY_KUBECONFIG:-${{KUBECONFIG%%:*}}}}" \\
+  ${{ARGOSY_CLUSTER:+ARGOSY_CLUSTER="$ARGOSY_CLUSTER"}} {argosy} "$@"
+"""
+"""`argosy` of later steps: they type it without sudo, as they did `kind`, and their variables count."""
+
+
+class Failure(Exception):
+    """The step cannot go on; the message says why."""
+
+
+def given(name: str) -> str:
+    return os.environ.get(f"INPUT_{name.upper()}", "").strip()
+
+
+def is_on(name: str) -> bool:
+    """Raises Failure."""
+    value = given(name).lower()
+    if value not in ("true", "false", ""):
+        raise Failure(f"{name}: true or false is wanted, not {given(name)!r}")
+    return value == "true"
+
+
+def tell(variable: str, line: str) -> None:
+    """Add a line to one of the runner's files. Raises Failure: a second line would be a second setting."""
+    if "\n" in line or "\r" in line:
+        raise Failure(f"{line!r}: one line is wanted")
+    with open(os.environ[variable], "a", encoding="utf-8") as file:
+        file.write(f"{line}\n")
+
+
+def run(*line: str | Path, problem: str) -> None:
+    """Raises Failure."""
+    sys.stdout.flush()
+    if subprocess.run(line, check=False).returncode:
+        raise Failure(problem)
+
+
+def up_flags() -> list[str]:
+    """Raises Failure naming the inputs that cannot be."""
+    refused = [f"{name}: {why}" for name, why in REFUSED.items() if given(name)]
+    if refused:
+        raise Failure("\n".join(["Leave out these inputs of helm/kind-action:", *refused]))
+    valued = {"config": "--config", "node_image": "--image", "wait": "--wait"}
+    flags = [f"{flag}={given(name)}" for name, flag in valued.items() if given(name)]
+    if not given("config"):
+        flags.append("--like-kind")
+    if is_on("skip_unsupported"):
+        flags.append("--skip-unsupported")
+    if is_on("registry"):
+        flags.append(f"--local-registry-port={given('registry_port')}")
+    return flags
+
+
+def cluster_flags() -> list[str]:
+    file = given("kubeconfig")
+    return [f"--name={given('cluster_name')}", *([f"--kubeconfig={file}"] if file else [])]
+
+
+def home() -> Path:
+    """Of the version that is asked for. The runner empties it after each job."""
+    version = given("version")
+    if not re.fullmatch(r"(\w[\w./+-]*)?", version, re.ASCII):
+        raise Failure(f"version: a tag, branch or commit of Argosy is wanted, not {version!r}")
+    return Path(os.environ["RUNNER_TEMP"], f"argosy@{version.replace('/', '%')}" if version else "argosy")
+
+
+def requirement() -> str:
+    """What pip installs. Raises Failure."""
+    version, repository = given("version"), os.environ.get("GITHUB_ACTION_REPOSITORY", "")
+    if not version:
+        return f"argosy[cluster] @ {SOURCE.as_uri()}"
+    if not repository:
+        raise Failure("version: an action that is used by its path installs the Argosy that is there")
+    return f"argosy[cluster] @ git+{os.environ['GITHUB_SERVER_URL']}/{repository}@{version}"
+
+
+def python() -> str:
+    """Raises Failure."""
+    for name in PYTHONS:
+        line = [name, "-c", "import ensurepip, sys; sys.exit(sys.version_info < (3, 11))"]
+        try:
+            if not subprocess.run(line, capture_output=True, check=False).returncode:
+                return name
+        except FileNotFoundError:
+            continue
+    raise Failure("Python 3.11 or newer with venv is needed: take ubuntu-24.04, or actions/setup-python before this")
+
+
+def install() -> Path:
+    """The `argosy` of later steps; a job's second cluster finds it installed. Raises Failure."""
+    environment, wrapper = home() / "environment", home() / "bin" / "argosy"
+    if not (environment / "bin" / "argosy").exists():
+        wanted = requirement()
+        run(python(), "-m", "venv", environment, problem=f"no virtual environment can be made in {environment}")
+        hint = "; `version` is one of Argosy, not of kind" if given("version") else ""
+        pip = (environment / "bin" / "pip", "install", "--quiet", "--disable-pip-version-check")
+        run(*pip, wanted, problem=f"{wanted} cannot be installed{hint}")
+    wrapper.parent.mkdir(exist_ok=True)
+    sudo = "sudo -n " if os.geteuid() else ""
+    wrapper.write_text(WRAPPER.format(sudo=sudo, argosy=shlex.quote(f"{environment}/bin/argosy")), encoding="utf-8")
+    wrapper.chmod(0o755)
+    run(wrapper, "setup", "--yes", problem="system packages cannot be installed; root, or sudo for it, is needed")
+    tell("GITHUB_PATH", str(wrapper.parent))
+    return wrapper
+
+
+def main() -> None:
+    """Raises Failure."""
+    flags, name = up_flags(), given("cluster_name")
+    is_on("ignore_failed_clean")
+    is_install_only, argosy = is_on("install_only"), install()
+    if is_install_only:
+        return
+    there = subprocess.run([argosy, "clusters", "-o", "name"], capture_output=True, text=True, check=False)
+    if name in there.stdout.splitlines():
+        raise Failure(f"there is a cluster {name!r} already, which this job would remove: give another cluster_name")
+    tell("GITHUB_STATE", "started=true")
+    run(argosy, "up", *cluster_flags(), *flags, problem="the cluster did not start")
+    tell("GITHUB_OUTPUT", f"context={name if name == 'argosy' else f'argosy-{name}'}")
+    if is_on("registry"):
+        tell("GITHUB_OUTPUT", f"LOCAL_REGISTRY=localhost:{given('registry_port')}")
+
+
+def post() -> None:
+    """Raises Failure."""
+    if not os.environ.get("STATE_started"):  # noqa: SIM112  # as the runner spells it
+        return
+    argosy = home() / "bin" / "argosy"
+    try:
+        if given("job_status") != "success":
+            folder = home() / f"logs-{secrets.token_hex(4)}"
+            subprocess.run([argosy, "export", "logs", folder, cluster_flags()[0]], check=False)
+            show(folder)
+    finally:
+        try:
+            run(argosy, "down", *cluster_flags(), problem="the cluster cannot be removed")
+        except Failure:
+            if not is_on("ignore_failed_clean"):
+                raise
+
+
+def show(folder: Path) -> None:
+    """Put the end of each file into the job's log, which outlives the runner: artifacts are uploaded before this."""
+    files = [file for file in folder.rglob("*") if file.is_file() and file.stat().st_size]
+    files = [file for file in files if file.suffix not in (".yaml", ".json")]  # whole objects, whose end says little
+    files.sort(key=lambda file: (file.relative_to(folder).parts[0] == "processes", file))
+    for file in files[:SHOWN_FILES]:
+        with open(file, "rb") as opened:
+            opened.seek(max(0, file.stat().st_size - SHOWN_BYTES))
+            lines = opened.read().decode(errors="replace").splitlines()[-SHOWN_LINES:]
+        resume = secrets.token_hex(16)  # what pods wrote is no command for the runner
+        title = escaped(str(file.relative_to(folder)))
+        print(f"::group::{title}", f"::stop-commands::{resume}", *lines, f"::{resume}::", "::endgroup::", sep="\n")
+    if len(files) > SHOWN_FILES:
+        print(f"{len(files) - SHOWN_FILES} more files are in {folder}.")
+
+
+def escaped(text: str) -> str:
+    """As the data of a workflow command."""
+    return text.replace("%", "%25").replace("\r", "%0D").replace("\n", "%0A")
+
+
+if __name__ == "__main__":
+    try:
+        {"main": main, "post": post}[sys.argv[1]]()
+    except Failure as failure:
+        print(f"::error::{escaped(str(failure))}")
+        sys.exit(1)

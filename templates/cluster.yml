@@ -1,0 +1,72 @@
+# A GitLab CI/CD component: a job that extends `.argosy` has a cluster. docs/ci.md shows how it is used.
+spec:
+  inputs:
+    as:
+      description: The name of the hidden job to extend; another for each further cluster.
+      default: .argosy
+      regex: ^\.[\w.-]+$
+    repository:
+      description: The address of Argosy's git repository. Empty for an image that has Argosy installed.
+      default: ""
+    version:
+      description: A tag, branch or commit of it. Empty is its default branch.
+      default: ""
+    image:
+      description: The job's image, of Debian or Ubuntu.
+      default: debian:13
+    config:
+      description: A file in kind's format or in Argosy's. Empty is one node, as kind makes it.
+      default: ""
+    cluster_name:
+      description: The cluster's name.
+      default: argosy
+    skip_unsupported:
+      description: Leave out what the file asks for and Argosy lacks; the log names it.
+      type: boolean
+      default: false
+---
+"$[[ inputs.as ]]":
+  image: $[[ inputs.image ]]
+  # Inputs are variables, so that no shell reads them as text.
+  variables:
+    ARGOSY_REPOSITORY: "$[[ inputs.repository ]]"
+    ARGOSY_VERSION: "$[[ inputs.version ]]"
+    ARGOSY_CONFIG: "$[[ inputs.config ]]"
+    ARGOSY_CLUSTER: "$[[ inputs.cluster_name ]]"
+    ARGOSY_SKIP: "skip=$[[ inputs.skip_unsupported ]]"
+  before_script:
+    - |
+      if [ -n "$ARGOSY_REPOSITORY" ]; then
+        apt-get update -qq
+        apt-get install -qq --yes --no-install-recommends ca-certificates git python3-venv
+        python3 -m venv /opt/argosy
+        /opt/argosy/bin/pip install --quiet "argosy[cluster] @ git+$ARGOSY_REPOSITORY${ARGOSY_VERSION:+@$ARGOSY_VERSION}"
+        ln -sf /opt/argosy/bin/argosy /usr/local/bin/
+        argosy setup --yes
+      elif [ -n "$ARGOSY_VERSION" ] || ! command -v argosy >/dev/null; then
+        echo "The input 'repository' is needed, to install Argosy from." >&2
+        exit 1
+      fi
+    - |
+      mkdir -p /var/lib/argosy
+      # Nodes cannot keep their files on the container's own overlay.
+      if [ "$(stat -f -c %T /var/lib/argosy)" = overlayfs ]; then mount -t tmpfs tmpfs /var/lib/argosy; fi
+    - |
+      if argosy clusters -o name | grep -qxF -- "$ARGOSY_CLUSTER"; then
+        echo "There is a cluster $ARGOSY_CLUSTER already, which this job would remove: give another cluster_name." >&2
+        exit 1
+      fi
+      touch "${TMPDIR:-/tmp}/argosy-job-$CI_JOB_ID"
+    - |
+      if [ -n "$ARGOSY_CONFIG" ]; then set -- "--config=$ARGOSY_CONFIG"; else set -- --like-kind; fi
+      if [ "$ARGOSY_SKIP" = skip=true ]; then set -- "$@" --skip-unsupported; fi
+      argosy up "$@"
+  after_script:
+    - |
+      if rm "${TMPDIR:-/tmp}/argosy-job-$CI_JOB_ID" 2>/dev/null; then
+        if [ "$CI_JOB_STATUS" != success ]; then argosy export logs argosy-logs || true; fi
+        argosy down
+      fi
+  artifacts:
+    when: on_failure
+    paths: [argosy-logs]

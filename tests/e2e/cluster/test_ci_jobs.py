@@ -1,0 +1,146 @@
+"""The GitHub Action and the GitLab component, run as their runners do, and what a job that came from kind then types.
+
+Argosy is not installed anew: nothing is fetched in tests.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import subprocess
+import sys
+import sysconfig
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+import yaml
+
+from argosy.deploy.lifecycle import cleanup
+from argosy.deploy.spec.layout import MAX_CLUSTER_NAME, Layout
+from tests.action_runner import Job
+from tests.root import ROOT
+
+NAME = f"test-{os.getpid()}-python-3.11-".ljust(MAX_CLUSTER_NAME, "x")
+"""As a job of a matrix has it."""
+NODE = f"{NAME}-control-plane"
+WRITER = """
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data}
+spec: {storageClassName: standard, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: writer}
+spec:
+  restartPolicy: Never
+  volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]
+  containers:
+    - name: writer
+      image: busybox:1.35
+      command: [sh, -c, echo kept >/data/note && echo last words]
+      volumeMounts: [{name: data, mountPath: /data}]
+"""
+
+
+def printed(job: Job, script: str) -> str:
+    done = job.run(script)
+    assert done.returncode == 0, done.stdout
+    return done.stdout
+
+
+@pytest.fixture(scope="module")
+def job(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Job]:
+    folder = tmp_path_factory.mktemp("job")
+    made = Job(folder, Path(sys.prefix), cluster_name=NAME, node_image="kindest/node:v1.31.0", wait="5m")
+    made.variables["ARGOSY_CLUSTER"] = NAME
+    try:
+        done = made.action("main")
+        assert done.returncode == 0, done.stdout
+        assert "kindest/node:v1.31.0: this is Kubernetes 1.36" in done.stdout
+        yield made
+    finally:
+        made.run("argosy down")
+
+
+def test_the_cluster_is_as_kind_makes_it(job: Job) -> None:
+    assert job.lines("GITHUB_OUTPUT") == [f"context={printed(job, 'kubectl config current-context').strip()}"]
+    assert printed(job, "argosy node list; kubectl get nodes -o name") == f"{NODE}\nnode/{NODE}\n"
+    assert re.findall(r"(\S+) \(default\)", printed(job, "kubectl get storageclass")) == ["standard"]
+    (job.workspace / "writer.yaml").write_text(WRITER)
+    printed(job, "kubectl apply -f writer.yaml")
+    printed(job, "kubectl wait pod/writer --for=jsonpath={.status.phase}=Succeeded --timeout=90s")
+    assert printed(job, f"argosy node exec {NODE} -- sh -c 'cat /var/lib/local-path/*/note'") == "kept\n"
+
+
+def test_a_command_runs_in_the_node(job: Job) -> None:
+    script = "hostname; cat; cmp /proc/1/cgroup /proc/self/cgroup; yes | head -1; echo $KUBECONFIG; exit 7"
+    done = job.run(f"echo given | argosy node exec {NODE} -- sh -c '{script}'")
+    assert (done.returncode, done.stdout) == (7, f"{NODE}\ngiven\ny\n\n")
+    assert f"its nodes: {NODE}" in job.run("argosy node exec kind-control-plane -- true").stdout
+
+
+def test_files_are_copied_in_and_out(job: Job) -> None:
+    """A link in the node leads to the node's files, though this machine has the same path."""
+    here = job.workspace
+    (here / "a b").mkdir()
+    (here / "a b" / "-note").write_text("mine\n")
+    (here / "same").mkdir()
+    printed(job, f"argosy node exec {NODE} -- sh -c 'mkdir -p {here}/same && ln -s {here}/same /run/link'")
+    printed(job, f"argosy node cp 'a b' {NODE}:/run/link/ && argosy node cp '{NODE}:/run/link/a b' back")
+    assert (here / "back" / "-note").read_text() == "mine\n"
+    assert not list((here / "same").iterdir())
+    assert "'back/nope': No such file" in job.run(f"argosy node cp back/nope {NODE}:/run").stdout
+
+
+def test_a_kubeconfig_for_elsewhere(job: Job) -> None:
+    said = printed(job, "argosy export kubeconfig --internal --kubeconfig inside")
+    assert "key" not in said and "127.0.0.1" not in (job.workspace / "inside").read_text()
+    assert printed(job, "kubectl --kubeconfig inside get --raw /readyz") == "ok"
+
+
+def test_a_failed_job_has_the_logs_and_leaves_nothing(job: Job) -> None:
+    """The last of the job."""
+    done = job.action("post", "failure")
+    assert done.returncode == 0, done.stdout
+    for title in ("status.txt", "objects/events", f"processes/{NODE}/agent.log"):
+        assert f"::group::{title}" in done.stdout
+    assert "last words" in done.stdout
+    assert not cleanup.exists(Layout(NAME)) and not Path(job.variables["KUBECONFIG"]).exists()
+
+
+def component(**inputs: str) -> dict:
+    """Its job, as GitLab fills it in: within the texts of the parsed file."""
+    header, body = yaml.safe_load_all((ROOT / "templates" / "cluster.yml").read_text(encoding="utf-8"))
+    values = {name: item["default"] for name, item in header["spec"]["inputs"].items()} | inputs
+    assert "$[[" not in str([item[key] for item in body.values() for key in ("before_script", "after_script")])
+
+    def text(found: re.Match[str]) -> str:
+        return json.dumps(values[found[1]]).strip('"')
+
+    return json.loads(re.sub(r"\$\[\[ inputs\.(\w+) ]]", text, json.dumps(body)))[".argosy"]
+
+
+def test_a_failed_gitlab_job_has_the_logs_and_leaves_nothing(tmp_path: Path) -> None:
+    name, file = f"test-{os.getpid()}-gitlab", "$(touch x) it's.yaml"
+    (tmp_path / file).write_text("{apiVersion: argosy.dev/v1, kind: Cluster, apiOnly: true}")
+    made = component(cluster_name=name, config=file)
+    variables = {**os.environ, **made["variables"], "CI_JOB_STATUS": "failed", "TMPDIR": str(tmp_path)}
+    variables |= {"KUBECONFIG": str(tmp_path / "k"), "PATH": f"{sysconfig.get_path('scripts')}:{os.environ['PATH']}"}
+
+    def run(job_id: str, *scripts: str) -> subprocess.CompletedProcess[str]:
+        line, own = ["sh", "-e", "-c", "\n".join(scripts)], {**variables, "CI_JOB_ID": job_id}
+        return subprocess.run(line, cwd=tmp_path, env=own, capture_output=True, text=True, check=False)
+
+    try:
+        done = run("1", *made["before_script"], "kubectl get namespace default")
+        assert done.returncode == 0, done.stderr
+        assert "already" in run("2", *made["before_script"]).stderr
+        assert run("2", *made["after_script"]).returncode == 0 and cleanup.exists(Layout(name))
+    finally:
+        done = run("1", *made["after_script"])
+    assert done.returncode == 0, done.stderr
+    assert (tmp_path / made["artifacts"]["paths"][0] / "status.txt").is_file()
+    assert not cleanup.exists(Layout(name)) and not (tmp_path / "x").exists()

@@ -1,0 +1,110 @@
+"""What the action makes of its inputs; programs that it runs are stood in for by ones that note their arguments."""
+
+from __future__ import annotations
+
+import json
+import os
+import sys
+from pathlib import Path
+
+import pytest
+
+from argosy.deploy.action import steps
+from tests.action_runner import ACTION, Job
+
+NOTING = """#!{python} -IS
+import json, os, sys
+with open({calls!r}, "a") as file:
+    print(json.dumps(sys.argv[1:]), file=file)
+if sys.argv[1] == "clusters":
+    print("theirs")
+sys.exit(sys.argv[1] == os.environ.get("FAILS"))
+"""
+
+
+def job_of(folder: Path, **inputs: str) -> Job:
+    program = folder / "installed" / "bin" / "argosy"
+    program.parent.mkdir(parents=True)
+    program.write_text(NOTING.format(python=sys.executable, calls=str(folder / "calls")))
+    program.chmod(0o755)
+    sudo = program.with_name("sudo")
+    sudo.write_text('#!/bin/sh\nshift\nexec "$@"\n')
+    sudo.chmod(0o755)
+    (folder / "calls").touch()
+    job = Job(folder, folder / "installed", **inputs)
+    job.variables["PATH"] = f"{sudo.parent}:{job.variables['PATH']}"
+    return job
+
+
+def calls(folder: Path) -> list[list[str]]:
+    found = map(json.loads, (folder / "calls").read_text().splitlines())
+    return [call for call in found if call[0] not in ("setup", "clusters")]
+
+
+def test_without_inputs_it_is_kinds_cluster(tmp_path: Path) -> None:
+    job = job_of(tmp_path)
+    assert (job.action("main").returncode, job.action("post").returncode) == (0, 0)
+    assert calls(tmp_path) == [["up", "--name=chart-testing", "--like-kind"], ["down", "--name=chart-testing"]]
+    assert job.lines("GITHUB_OUTPUT") == ["context=argosy-chart-testing"]
+
+
+def test_inputs_stay_text(tmp_path: Path) -> None:
+    text = "-a b'\"; $(touch x) `touch x` ä"
+    texts = dict.fromkeys(("config", "kubeconfig", "node_image", "wait"), text)
+    job = job_of(tmp_path, **texts, skip_unsupported="True", registry="true")
+    assert job.action("main").returncode == 0
+    valued = [f"--{flag}={text}" for flag in ("kubeconfig", "config", "image", "wait")]
+    assert calls(tmp_path) == [
+        ["up", "--name=chart-testing", *valued, "--skip-unsupported", "--local-registry-port=5000"]
+    ]
+    assert not list(job.workspace.iterdir())
+    assert {line.partition("=")[0] for line in job.lines("GITHUB_OUTPUT")} == set(ACTION["outputs"])
+
+
+@pytest.mark.parametrize(
+    ("inputs", "code", "said"),
+    [
+        ({"kubectl_version": "v1.30.0", "verbosity": "2"}, 1, "helm/kind-action:%0Akubectl_version: the runner's"),
+        ({"ignore_failed_clean": "yes"}, 1, "::error::ignore_failed_clean: true or false is wanted, not 'yes'"),
+        ({"version": "--pre x"}, 1, "::error::version: a tag, branch or commit of Argosy is wanted"),
+        ({"version": "v1"}, 1, "::error::version: an action that is used by its path"),
+        ({"cluster_name": "theirs"}, 1, "::error::there is a cluster 'theirs' already"),
+        ({"install_only": "true"}, 0, ""),
+    ],
+)
+def test_what_starts_nothing_removes_nothing(tmp_path: Path, inputs: dict[str, str], code: int, said: str) -> None:
+    job = job_of(tmp_path, **inputs)
+    done = job.action("main")
+    assert (done.returncode, said in done.stdout) == (code, True), done.stdout
+    assert job.action("post", "failure").returncode == 0
+    assert calls(tmp_path) == []
+
+
+def test_a_cluster_that_does_not_start_is_exported_and_removed(tmp_path: Path) -> None:
+    job = job_of(tmp_path)
+    job.variables["FAILS"] = "up"
+    assert (job.action("main").returncode, job.action("post", "failure").returncode) == (1, 0)
+    assert [call[0] for call in calls(tmp_path)] == ["up", "export", "down"]
+
+
+@pytest.mark.parametrize(("ignored", "code"), [("false", 1), ("true", 0)])
+def test_a_cluster_that_cannot_be_removed(tmp_path: Path, ignored: str, code: int) -> None:
+    job = job_of(tmp_path, ignore_failed_clean=ignored)
+    job.variables["FAILS"] = "down"
+    assert (job.action("main").returncode, job.action("post").returncode) == (0, code)
+
+
+def test_a_version_comes_from_the_actions_own_repository(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(os, "environ", {"GITHUB_SERVER_URL": "https://git.test", "GITHUB_ACTION_REPOSITORY": "a/b"})
+    assert steps.requirement().startswith("argosy[cluster] @ file:///")
+    assert (steps.SOURCE / "pyproject.toml").is_file()
+    os.environ["INPUT_VERSION"] = "v0.2"
+    assert steps.requirement() == "argosy[cluster] @ git+https://git.test/a/b@v0.2"
+
+
+def test_what_pods_wrote_is_no_command_for_the_runner(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    (tmp_path / "0.log").write_bytes(b"old\n" * 100 + b"\xff\n::error::mine\n")
+    steps.show(tmp_path)
+    group, stop, *lines, resume, end = capsys.readouterr().out.splitlines()
+    assert (group, end, resume) == ("::group::0.log", "::endgroup::", f"::{stop.removeprefix('::stop-commands::')}::")
+    assert (len(lines), lines[-1]) == (steps.SHOWN_LINES, "::error::mine")
