@@ -19,13 +19,14 @@ from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import leads_to_ingress
 from argosy.deploy.spec.topology import LOOPBACK
+from argosy.places import which
 
 FIRST_INGRESS_PORT: Final = 8080
 PORTS_TRIED: Final = 100
 ANYWHERE: Final = "0.0.0.0"  # noqa: S104  # compared with, not listened on
 _OTHER_REGISTRY: Final = (
     ". If that is a registry, a cluster needs none of its own: nodes pull localhost:{port}/… from it, and"
-    " `argosy up --registry localhost:{port}=http://localhost:{port}` announces it to Tilt"
+    " `argosy up{which} --registry localhost:{port}=http://localhost:{port}` announces it to Tilt"
 )
 
 
@@ -105,7 +106,8 @@ def _published(config: ClusterConfig) -> Iterator[Published]:
     if config.ingress_port:
         yield Published(f"--ingress-port {config.ingress_port}", LOOPBACK, config.ingress_port)
     if port := config.local_registry_port:
-        yield Published(f"--local-registry-port {port}", LOOPBACK, port, hint=_OTHER_REGISTRY.format(port=port))
+        hint = _OTHER_REGISTRY.format(port=port, which=which(config.name))
+        yield Published(f"--local-registry-port {port}", LOOPBACK, port, hint=hint)
     for item in config.port_mappings:
         yield Published(f"-p {item}", item.address, item.host_port, item.protocol)
 
