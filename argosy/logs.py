@@ -23,6 +23,10 @@ class Log:
     def __init__(self, logger: logging.Logger) -> None:
         self._logger = logger
 
+    def is_debugging(self) -> bool:
+        """For lines whose pairs take time to work out."""
+        return self._logger.isEnabledFor(logging.DEBUG)
+
     def debug(self, message: str, **pairs: object) -> None:
         self._write(logging.DEBUG, message, pairs)
 

@@ -44,6 +44,8 @@ ATTEMPT_BOUNDS: Final = tuple(0.001 * 2.0**step for step in range(15))
 WAIT_BOUNDS: Final = tuple(0.01 * 2.0**step for step in range(20))
 MANY_ATTEMPTS: Final = 15
 """More are told as one number (pkg/scheduler/metrics)."""
+NAMED_NODES: Final = 5
+"""Of a decision, in the log at the level debug."""
 YIELD_EVERY_PODS = 16
 """The event loop gets a turn after so many decisions."""
 
@@ -269,6 +271,9 @@ class Scheduler:
             ended("unschedulable")
             return False
         self.placed += 1
+        if log.is_debugging():
+            self._explain(info, decision)
+        node_name, evaluated, feasible = decision.node_name, len(self.snapshot), len(decision.fitting)
         self._nominated.pop(info.uid, None)
         self._assumed[info.uid] = decision.node_name
         self.snapshot.put_pod(info, decision.node_name)
@@ -279,6 +284,7 @@ class Scheduler:
             ended("error")
 
         def bound() -> None:
+            log.info("bound", pod=info.key, node=node_name, evaluated=evaluated, feasible=feasible)
             ended("scheduled")
             attempts = queued.attempts + 1
             shown = str(attempts) if attempts < MANY_ATTEMPTS else f"{MANY_ATTEMPTS}+"
@@ -286,6 +292,15 @@ class Scheduler:
 
         self._writer.bind(info, decision.node_name, failed, before, bound)
         return True
+
+    def _explain(self, info: PodInfo, placement: cycle.Placement) -> None:
+        """A line for each filter that objected and for the best nodes, not one for each node of a large cluster."""
+        names = self.snapshot.names
+        for place, rows in placement.ruled_out:
+            some = ",".join(names[row] for row in rows[:NAMED_NODES])
+            log.debug("ruled out", pod=info.key, filter=self.profile.filters[place].name, count=len(rows), nodes=some)
+        for row, scores in placement.best(NAMED_NODES):
+            log.debug("scored", pod=info.key, node=names[row], total=sum(scores.values()), **scores)
 
     def _volumes_first(self, info: PodInfo, node_name: str) -> Callable[[], Awaitable[None]] | None:
         """What must be done for the pod's claims before it is bound; None when there is nothing."""
@@ -326,7 +341,7 @@ class Scheduler:
             with self._with_nominated(info):
                 chosen, reason = preemption.find(info, misfit, self.snapshot, self.profile, self._budgets.list)
         message = misfit.message(reason)
-        log.debug("pod does not fit", pod=info.key, why=message)
+        log.info("does not fit", pod=info.key, evaluated=misfit.nodes, why=message)
         if chosen is None:
             stale = reason not in (preemption.NEVER, preemption.TERMINATING) and bool(self._nominated_node(info))
             if stale:

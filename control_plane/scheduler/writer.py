@@ -112,7 +112,6 @@ class Writer:
             failed(unavailable(f"binding was given up: {error!r}"))
             raise
         else:
-            log.debug("bound", pod=info.key, node=node_name)
             bound()
             message = f"Successfully assigned {info.key} to {node_name}"
             self._recorder.event(_referable(info.pod), "Normal", "Scheduled", message)

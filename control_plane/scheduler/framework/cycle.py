@@ -22,7 +22,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 import numpy as np
 
@@ -80,9 +80,32 @@ def available(nodes: int, counts: Counter[str]) -> str:
 
 @dataclass(frozen=True)
 class Placement:
+    """The node, and what the decision had at hand anyway: only who asks for reasons pays for them."""
+
     node_name: str
-    scores: dict[str, int] = field(default_factory=dict)
-    """What each rule gave the node, weighted."""
+    fitting: Rows
+    ruled_out: Sequence[tuple[int, Rows]]
+    """As `feasible` gives it."""
+    points: Sequence[tuple[str, Ints]] = ()
+    """What each rule gave each of `fitting`, weighted; nothing where there was no choice."""
+    chosen: int = 0
+    """The node's place in each of `points`."""
+
+    @property
+    def scores(self) -> dict[str, int]:
+        """What each rule gave the node."""
+        return self._scores(self.chosen)
+
+    def best(self, most: int) -> list[tuple[int, dict[str, int]]]:
+        """Rows with their scores: the node's, then those that came closest."""
+        if not self.points:
+            return []
+        total = np.sum([points for _, points in self.points], axis=0)
+        others = [int(at) for at in np.argsort(-total, kind="stable")[:most] if at != self.chosen]
+        return [(int(self.fitting[at]), self._scores(at)) for at in (self.chosen, *others)[:most]]
+
+    def _scores(self, at: int) -> dict[str, int]:
+        return {name: int(points[at]) for name, points in self.points}
 
 
 def feasible(info: PodInfo, snapshot: Snapshot, profile: Profile) -> tuple[Mask, list[tuple[int, Rows]]]:
@@ -131,9 +154,9 @@ def decide(
         return Misfit(len(snapshot), rejections(info, snapshot, profile, ruled_out), outside)
     row = snapshot.rows.get(nominated)
     if row is not None and left[row]:
-        return Placement(nominated)
+        return Placement(nominated, rows, ruled_out)
     if len(rows) == 1:
-        return Placement(snapshot.names[int(rows[0])])
+        return Placement(snapshot.names[int(rows[0])], rows, ruled_out)
     total: Ints = np.zeros(len(rows), np.int64)
     parts: list[tuple[str, Ints]] = []
     for plugin in profile.scores:
@@ -144,4 +167,4 @@ def decide(
             parts.append((plugin.name, weighted))
     best = np.flatnonzero(total == total.max())
     chosen = int(best[rng.randrange(len(best))]) if len(best) > 1 else int(best[0])
-    return Placement(snapshot.names[int(rows[chosen])], {name: int(scores[chosen]) for name, scores in parts})
+    return Placement(snapshot.names[int(rows[chosen])], rows, ruled_out, parts, chosen)

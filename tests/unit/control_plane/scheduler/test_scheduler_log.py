@@ -1,0 +1,43 @@
+"""The scheduler's log names each decision, and at the level debug its reasons, in few lines however many nodes."""
+
+import asyncio
+import logging
+
+import pytest
+
+from argosy.control_plane.scheduler.scheduler import NAMED_NODES, Scheduler
+from argosy.host import Host
+from tests.scene import scene
+from tests.unit.control_plane.scheduler.world import FakeApi, node, pod, run
+
+
+async def said(api: FakeApi, caplog: pytest.LogCaptureFixture, level: int, cpu: str) -> list[str]:
+    """Of one pod, where 20 nodes are too small for a whole CPU, and one of the 10 others has much more room."""
+    caplog.set_level(level, "scheduler.scheduler")
+    for number in range(30):
+        api.put("nodes", node(f"n{number}", cpu="500m" if number < 20 else "64" if number == 25 else "2"))
+    api.put("pods", pod("web", cpu))
+    await asyncio.sleep(0.5)
+    return [message for message in caplog.messages if "pod=default/web" in message]
+
+
+@scene(run)
+async def test_a_decision(api: FakeApi, _: Scheduler, _host: Host, *, caplog: pytest.LogCaptureFixture) -> None:
+    assert await said(api, caplog, logging.INFO, "1") == ["bound pod=default/web node=n25 evaluated=30 feasible=10"]
+
+
+@scene(run)
+async def test_no_node(api: FakeApi, _: Scheduler, _host: Host, *, caplog: pytest.LogCaptureFixture) -> None:
+    (line,) = await said(api, caplog, logging.INFO, "100")
+    assert line.startswith('does not fit pod=default/web evaluated=30 why="0/30 nodes are available: 30 Insufficient')
+
+
+@scene(run)
+async def test_reasons(api: FakeApi, _: Scheduler, _host: Host, *, caplog: pytest.LogCaptureFixture) -> None:
+    ruled_out, *scored, _bound = await said(api, caplog, logging.DEBUG, "1")
+    assert ruled_out == "ruled out pod=default/web filter=NodeResourcesFit count=20 nodes=n0,n1,n2,n3,n4"
+    pairs = [dict(word.split("=") for word in line.split()[2:]) for line in scored]
+    nodes, totals = [each.pop("node") for each in pairs], [int(each.pop("total")) for each in pairs]
+    assert nodes[0] == "n25" and len(set(nodes)) == NAMED_NODES
+    assert totals[0] > totals[1] and totals == [sum(map(int, each.values())) for each in pairs]
+    assert int(pairs[0]["NodeResourcesFit"]) > int(pairs[1]["NodeResourcesFit"])
