@@ -131,7 +131,7 @@ class Chaos:
         return inject.active(self._layout)
 
     def heal(self, *ids: str) -> None:
-        """Undo these, or everything."""
+        """Undo the faults of these numbers or components, or everything."""
         inject.heal(self._cluster(), ids)
 
     def _cluster(self) -> LocalCluster:

@@ -72,7 +72,10 @@ def inject(cluster: LocalCluster, fault: Fault, for_s: float = FOREVER) -> Fault
 
 
 def heal(cluster: LocalCluster, ids: Sequence[str] = ()) -> list[Fault]:
-    """Undo these faults, or all; gives those that were in force. Raises FaultError naming what cannot be undone."""
+    """Undo the faults that have these numbers or were aimed at these components, or all; gives them.
+
+    Raises FaultError naming what cannot be undone.
+    """
     if not os.path.isdir(cluster.layout.chaos):
         if ids:
             raise FaultError(f"no fault {ids[0]} is in force")
@@ -81,11 +84,11 @@ def heal(cluster: LocalCluster, ids: Sequence[str] = ()) -> list[Fault]:
     with journal.lock(cluster.layout):
         faults = {fault.id: fault for fault in journal.faults(cluster.layout)}
         for id_ in ids:
-            if id_ not in faults:
+            if not any(id_ in (fault.id, *fault.targets) for fault in faults.values()):
                 there = ", ".join(faults) or "none"
                 raise FaultError(f"no fault {id_} is in force; there are: {there}")
         # The latest first, as they were piled up.
-        for fault in reversed([item for item in faults.values() if not ids or item.id in ids]):
+        for fault in reversed([item for item in faults.values() if not ids or {item.id, *item.targets} & {*ids}]):
             try:
                 _heal(cluster, fault)
                 healed.append(fault)

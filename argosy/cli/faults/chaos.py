@@ -251,7 +251,7 @@ def heal(
     ids: Annotated[list[str] | None, typer.Argument(help="Which; all without.", metavar="[FAULT…]")] = None,
     name: NameOption = DEFAULT_NAME,
 ) -> None:
-    """Heal faults: those named by their number in `argosy chaos status`, or all."""
+    """Heal faults: those named by their number in `argosy chaos status` or by their component, or all."""
     from argosy.deploy.chaos import inject
     from argosy.deploy.chaos.kinds import kind_of
     from argosy.deploy.spec.layout import Layout

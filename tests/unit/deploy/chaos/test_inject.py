@@ -29,6 +29,16 @@ def test_pause_and_what_is_paused_twice(layout: Layout, process: subprocess.Pope
     assert wait_until(lambda: [state(pid) for pid in pids] == ["S", "S"], 5)
 
 
+def test_a_fault_is_healed_by_its_component(layout: Layout, process: subprocess.Popen[bytes]) -> None:
+    chaos = Chaos(layout.name)
+    chaos.pause("etcd-1")
+    with pytest.raises(FaultError, match="no fault etcd-2 is in force"):
+        chaos.heal("etcd-2")
+    assert chaos.active()
+    chaos.heal("etcd-1")
+    assert not chaos.active()
+
+
 def test_kill_keeps_down_and_heals_by_itself(layout: Layout, process: subprocess.Popen[bytes]) -> None:
     chaos, hold = Chaos(layout.name), layout.hold_file("etcd-1")
     chaos.kill("etcd-1", for_s=1.0)
