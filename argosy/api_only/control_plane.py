@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, Final
 
 from argosy import logs
@@ -22,7 +22,7 @@ from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import Surroundings, on_machine
 from argosy.host import Host
 from argosy.wire.memory import MemoryNetwork
-from argosy.wire.rpc import Network, Tls
+from argosy.wire.rpc import Methods, Network, Tls
 
 RESTART_S: Final = 1.0
 FIRST_NODE_IP: Final = "127.77.16.1"
@@ -35,7 +35,7 @@ class ControlPlane:
 
     def __init__(self, layout: Layout, config: ClusterConfig, listening: int, host: Host, network: Network) -> None:
         """`listening` is the number of the socket that the API is served on."""
-        self._config, self._host = config, host
+        self._layout, self._config, self._host = layout, config, host
         topology = on_machine(config, Surroundings())
         inside = [f"{item.ip}:{item.client_port}" for item in topology.stores]
         inside += [f"{item.ip}:{item.grpc_port}" for item in topology.control]
@@ -61,6 +61,7 @@ class ControlPlane:
             vital.append(_begin(closing, server.run(), server.stop))
             await _first(server.ready.wait(), self._stopping.wait(), *vital)
             if server.ready.is_set():
+                await self._open_store_to_readers(closing)
                 self.ready.set()
                 for kind, part in clients.PARTS.items():
                     if kind in self._flags:
@@ -71,11 +72,31 @@ class ControlPlane:
         """A snapshot of the store, into a file that is there. Raises StoreAway, OSError."""
         from argosy.deploy.lifecycle.backup import store_snapshot
 
-        config = clients.read(ApiConfig, "apiserver", self._flags["apiserver"])
-        tls = Tls.load(config.etcd_ca, config.etcd_certificate, config.etcd_key)
         with await asyncio.to_thread(open, path, "r+b") as file:
-            async for _, piece in store_snapshot.pieces(self._network, config.etcd_servers, tls):
+            async for _, piece in store_snapshot.pieces(self._network, *self._way_to_store()):
                 await asyncio.to_thread(file.write, piece)
+
+    def _way_to_store(self) -> tuple[Sequence[str], Tls]:
+        """The API server's."""
+        config = clients.read(ApiConfig, "apiserver", self._flags["apiserver"])
+        return config.etcd_servers, Tls.load(config.etcd_ca, config.etcd_certificate, config.etcd_key)
+
+    async def _open_store_to_readers(self, closing: contextlib.AsyncExitStack) -> None:
+        """For `argosy store`: the calls that read are passed on, of those who have a certificate for the store."""
+        from argosy.deploy.lifecycle.store.store_reader import RANGE, STATUS, WATCH
+        from argosy.etcd.config import Config
+
+        addresses, tls = self._way_to_store()
+        store = self._network.dial(addresses[0], tls)
+        closing.push_async_callback(store.close)
+        methods = Methods(
+            dict.fromkeys((RANGE, STATUS), lambda request, call: store.unary(call.method, request)),
+            {WATCH: lambda requests, _call: store.stream(WATCH, requests)},
+        )
+        own = clients.read(Config, "etcd", self._flags["etcd"])
+        address = f"unix:{self._layout.store_socket}"
+        server = await self._network.serve(address, methods, Tls.load(own.ca, own.certificate, own.key))
+        closing.push_async_callback(server.stop, 0.0)
 
     async def _serve_store(self, closing: contextlib.AsyncExitStack) -> list[asyncio.Task[None]]:
         """Gives what must not end."""

@@ -163,6 +163,11 @@ class Layout:
         return f"{self.run}/control.sock"
 
     @property
+    def store_socket(self) -> str:
+        """Where the store of an API only is read, which has no address."""
+        return f"{self.run}/store.sock"
+
+    @property
     def node_groups_socket(self) -> str:
         """Where the autoscaler asks for nodes."""
         return f"{self.run}/node-groups.sock"

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from argosy.cli.components.store_contents import get, keys, members, watch
 from argosy.cli.options import DEFAULT_NAME, NameOption, check_root
 from argosy.cli.progress import Progress
 
@@ -16,10 +17,9 @@ MemberArgument = Annotated[str, typer.Argument(help="The member's name, such as 
 
 
 def register(app: typer.Typer) -> None:
-    group = typer.Typer(help="Add, remove and replace members of the store.", no_args_is_help=True)
-    for command in (add, remove, replace):
+    group = typer.Typer(help="Look into the store; add, remove and replace its members.", no_args_is_help=True)
+    for command in (keys, get, watch, members, add, remove, replace):
         group.command(command.__name__)(command)
-    group.callback()(check_root)
     app.add_typer(group, name="store")
 
 
@@ -29,6 +29,7 @@ def add(name: NameOption = DEFAULT_NAME) -> None:
     from argosy.deploy.lifecycle.store import store_members
     from argosy.deploy.spec.layout import Layout
 
+    check_root()
     layout, progress = Layout(name), Progress()
     with launch.changing(layout), progress.step("a store member is added"):
         member = store_members.add(layout)
@@ -41,6 +42,7 @@ def remove(member: MemberArgument, name: NameOption = DEFAULT_NAME) -> None:
     from argosy.deploy.lifecycle.store import store_members
     from argosy.deploy.spec.layout import Layout
 
+    check_root()
     layout, progress = Layout(name), Progress()
     with launch.changing(layout), progress.step(f"store member {member} is removed"):
         store_members.remove(layout, member)
@@ -53,6 +55,7 @@ def replace(member: MemberArgument, name: NameOption = DEFAULT_NAME) -> None:
     from argosy.deploy.lifecycle.store import store_members
     from argosy.deploy.spec.layout import Layout
 
+    check_root()
     layout, progress = Layout(name), Progress()
     with launch.changing(layout), progress.step(f"store member {member} is replaced"):
         store_members.replace_member(layout, member)
@@ -63,7 +66,7 @@ def _say(layout: Layout, done: str) -> None:
     """And how many may fail now."""
     from argosy.deploy.lifecycle import launch
 
-    members = launch.current(layout).stores
-    may_fail = (members - 1) // 2
-    even = "; an odd number of members bears as much with one less" if members % 2 == 0 else ""
-    print(f"{done}; the store has {members}, of which {may_fail or 'none'} may fail{even}.")
+    count = launch.current(layout).stores
+    may_fail = (count - 1) // 2
+    even = "; an odd number of members bears as much with one less" if count % 2 == 0 else ""
+    print(f"{done}; the store has {count}, of which {may_fail or 'none'} may fail{even}.")

@@ -16,6 +16,7 @@ from argosy.deploy.network.network import topology_of
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import etcd_addresses
+from argosy.deploy.spec.topology import Topology
 from argosy.pb import etcd_pb2 as pb
 from argosy.places import DEFAULT_NAME, which
 from argosy.wire.http2.network import Http2Network
@@ -39,18 +40,24 @@ def problems(layout: Layout, config: ClusterConfig) -> list[Problem]:
     if config.api_only or not config.has_control_plane:
         return []
     topology = topology_of(layout, config)
-    addresses = etcd_addresses(config, topology)
-    names = addresses if config.etcd_servers else [item.name for item in topology.stores if item.serves]
+    members = members_of(config, topology)
     namespace = topology.control[0].namespace
 
     def ask() -> list[pb.StatusResponse | None]:
-        return asyncio.run(_ask(addresses, _tls(layout, config)))
+        return asyncio.run(_ask(list(members.values()), client_tls(layout, config)))
 
     try:
         answers = netns.inside(namespace, ask) if namespace else ask()
     except FileNotFoundError:
         return []
-    return list(tell(dict(zip(names, answers, strict=True)), is_own=not config.etcd_servers, cluster=layout.name))
+    return list(tell(dict(zip(members, answers, strict=True)), is_own=not config.etcd_servers, cluster=layout.name))
+
+
+def members_of(config: ClusterConfig, topology: Topology) -> dict[str, str]:
+    """Addresses by name of those that serve; an etcd of somebody's own has no other names."""
+    addresses = etcd_addresses(config, topology)
+    names = addresses if config.etcd_servers else [item.name for item in topology.stores if item.serves]
+    return dict(zip(names, addresses, strict=True))
 
 
 def tell(
@@ -111,7 +118,7 @@ async def _ask(addresses: Sequence[str], tls: Tls | None) -> list[pb.StatusRespo
     return await asyncio.gather(*map(one, addresses))
 
 
-def _tls(layout: Layout, config: ClusterConfig) -> Tls | None:
+def client_tls(layout: Layout, config: ClusterConfig) -> Tls | None:
     """As the API server is shown to the store."""
     pki = layout.pki
     if not config.etcd_servers:

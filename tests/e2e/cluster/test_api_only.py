@@ -88,6 +88,10 @@ def test_a_day_of_a_user(user: User) -> None:
     assert [(item["name"], item["healthy"]) for item in status["processes"]] == [("control-plane", True)]
     assert status["hollow_nodes"] == {"Ready": 3}
     assert "runs" in user.argosy("up", "--hollow-nodes", "3")
+    key = "/registry/apps/deployments/default/web"
+    assert json.loads(user.argosy("store", "get", key))["spec"]["replicas"] == 2
+    assert "created  /registry/pods/default/web-" in user.argosy("store", "watch", "--since", key, "--for", "1s")
+    assert user.refused("store", "add").startswith("a cluster needs root")
 
     user.argosy("stop")
     assert json.loads(user.type(sys.executable, "-m", "argosy.cli", "clusters", "-o", "json").stdout) == [
@@ -104,6 +108,7 @@ def test_a_day_of_a_user(user: User) -> None:
     assert not any(NAME in path for path in left if not path.startswith(logs))
     user.argosy("up", "--api-only", "--in-memory")
     assert not (user.home / logs / "removed").exists(), "logs are of the cluster that is there"
+    assert "/registry/namespaces/default " in user.argosy("store", "keys")
     user.argosy("down")
 
 

@@ -1,0 +1,174 @@
+"""`argosy store keys|get|watch|members`: a look into the store, which changes nothing and needs no etcdctl."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import signal
+import sys
+from collections.abc import Awaitable, Callable, Iterator
+from typing import TYPE_CHECKING, Annotated
+
+import typer
+
+from argosy.cli.options import DEFAULT_NAME, NameOption, seconds
+from argosy.cli.table import table
+from argosy.places import which
+
+if TYPE_CHECKING:
+    from argosy.deploy.lifecycle.store.store_reader import StoreReader
+    from argosy.pb import etcd_pb2 as pb
+
+PrefixArgument = Annotated[
+    str, typer.Argument(help="Only keys that begin so, such as /registry/pods/.", metavar="[PREFIX]")
+]
+_ALWAYS_CHANGING = ("metadata.managedFields",)
+"""Who wrote which field: it would be named with nearly every change."""
+
+
+def keys(prefix: PrefixArgument = "", name: NameOption = DEFAULT_NAME) -> None:
+    """List keys, with the revisions that made them and that changed them last."""
+
+    async def work(store: StoreReader) -> None:
+        rows = [
+            (_text(item.key), str(item.create_revision), str(item.mod_revision), str(item.version))
+            async for item in store.keys(os.fsencode(prefix))
+        ]
+        if not rows:
+            raise ValueError(f"no key begins with {prefix!r}; `argosy store keys{which(name)}` lists all")
+        table([("KEY", "CREATED", "MODIFIED", "WRITES"), *rows])
+
+    _read(name, work)
+
+
+def get(
+    key: Annotated[str, typer.Argument(help="As `argosy store keys` has it.", metavar="KEY")],
+    revision: Annotated[int, typer.Option(min=0, help="As it was at this revision; 0: now.")] = 0,
+    raw: Annotated[bool, typer.Option("--raw", help="The bytes as they are stored, for a pipe or a file.")] = False,
+    name: NameOption = DEFAULT_NAME,
+) -> None:
+    """Show a key's value; JSON is indented."""
+
+    async def work(store: StoreReader) -> None:
+        value = (await _existing(store, key, name, revision)).value
+        if raw:
+            sys.stdout.buffer.write(value)
+        else:
+            parsed = _parsed(value)
+            print(_text(value) if parsed is None else json.dumps(parsed, indent=2))
+
+    _read(name, work)
+
+
+def watch(
+    prefix: PrefixArgument = "",
+    since: Annotated[
+        str, typer.Option(help="Begin in the past: at this revision, or where this key was made.", metavar="REV|KEY")
+    ] = "",
+    for_: Annotated[str, typer.Option("--for", help="End after so long, such as 10s; otherwise by Ctrl-C.")] = "",
+    name: NameOption = DEFAULT_NAME,
+) -> None:
+    """Show each change as it happens: its revision, the key, and which fields of the object it concerns."""
+    import asyncio
+
+    from argosy.deploy.lifecycle.store.store_reader import Forgotten
+
+    for_s = seconds(for_, "--for") if for_ else None
+
+    async def follow(store: StoreReader, first: int) -> None:
+        while True:
+            try:
+                async for event in store.changes(os.fsencode(prefix), first):
+                    print(f"{event.kv.mod_revision}  {describe(event)}", flush=True)
+            except Forgotten as forgotten:
+                print(f"argosy: {forgotten}, and goes on there", file=sys.stderr)
+                first = forgotten.oldest
+
+    async def work(store: StoreReader) -> None:
+        first = await store.revision() + 1
+        if since:
+            first = max(int(since), 1) if since.isdecimal() else (await _existing(store, since, name)).create_revision
+        with contextlib.suppress(TimeoutError):
+            await asyncio.wait_for(follow(store, first), for_s)
+
+    _read(name, work)
+
+
+def members(name: NameOption = DEFAULT_NAME) -> None:
+    """Show which member leads, and how far each is in Raft's log."""
+
+    async def work(store: StoreReader) -> None:
+        rows = [(member, *_state(status)) for member, status in (await store.statuses()).items()]
+        table([("MEMBER", "ROLE", "TERM", "COMMITTED", "APPLIED", "AT REVISION"), *rows])
+
+    _read(name, work)
+
+
+def _state(status: pb.StatusResponse | None) -> tuple[str, ...]:
+    if status is None:
+        return ("no answer", "-", "-", "-", "-")
+    role = "leader" if status.leader == status.header.member_id else "learner" if status.isLearner else "follower"
+    numbers = (status.raftTerm, status.raftIndex, status.raftAppliedIndex, status.header.revision)
+    return (role if status.leader else "no leader", *map(str, numbers))
+
+
+def _read(name: str, work: Callable[[StoreReader], Awaitable[None]]) -> None:
+    from argosy.deploy.lifecycle.store import store_reader
+    from argosy.deploy.spec.layout import Layout
+
+    try:
+        store_reader.read(Layout(name), work)
+        sys.stdout.flush()
+    except BrokenPipeError:  # `| head` has seen enough
+        signal.signal(signal.SIGPIPE, signal.SIG_DFL)
+        signal.raise_signal(signal.SIGPIPE)
+
+
+async def _existing(store: StoreReader, key: str, name: str, revision: int = 0) -> pb.KeyValue:
+    """Raises ValueError."""
+    found = await store.get(os.fsencode(key), revision) if key else None
+    if found is None:
+        then = f" at revision {revision}" if revision else ""
+        raise ValueError(f"there is no key {key!r}{then}; `argosy store keys{which(name)}` lists those there are")
+    return found
+
+
+def describe(event: pb.Event) -> str:
+    """What became of which key."""
+    key = _text(event.kv.key)
+    if event.type == event.DELETE:
+        return f"deleted  {key}"
+    if event.kv.version == 1:
+        return f"created  {key}"
+    fields = [
+        path
+        for path in _differing(_parsed(event.prev_kv.value), _parsed(event.kv.value))
+        if path not in _ALWAYS_CHANGING
+    ]
+    return f"changed  {key}  {_text(' '.join(fields).encode())}".rstrip()
+
+
+def _differing(old: object, new: object, above: str = "") -> Iterator[str]:
+    """Paths of two steps, such as `spec.nodeName`; a status as a whole, whose fields change by the dozen."""
+    if not (isinstance(old, dict) and isinstance(new, dict)):
+        return
+    for field in {**old, **new}:
+        before, after = old.get(field), new.get(field)
+        if before != after:
+            inner = [] if above or field == "status" else list(_differing(before, after, f"{field}."))
+            yield from inner or [above + field]
+
+
+def _parsed(value: bytes) -> object:
+    """None of what is no JSON, such as an encrypted Secret."""
+    try:
+        return json.loads(value)
+    except ValueError:
+        return None
+
+
+def _text(data: bytes) -> str:
+    """Nothing in it is a command to the terminal."""
+    text = data.decode(errors="backslashreplace")
+    return "".join(char if char.isprintable() else char.encode("unicode_escape").decode() for char in text)

@@ -1,0 +1,147 @@
+"""Reads a running cluster's store by etcd's API, for `argosy store keys`, `get`, `watch` and `members`.
+
+It shows the API server's certificate, so it could write; nothing here does.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from dataclasses import replace
+from typing import Final
+
+from argosy.control_plane.apiserver.state.storage.etcd import prefix_end
+from argosy.deploy.lifecycle import control_socket
+from argosy.deploy.lifecycle.store.store_health import client_tls, members_of
+from argosy.deploy.linux import netns
+from argosy.deploy.network.network import topology_of
+from argosy.deploy.spec import cluster
+from argosy.deploy.spec.layout import Layout, store_name
+from argosy.errors import UserError
+from argosy.pb import etcd_pb2 as pb
+from argosy.wire.http2.network import Http2Network
+from argosy.wire.rpc import Channel, Code, RpcError
+
+RANGE: Final = "/etcdserverpb.KV/Range"
+WATCH: Final = "/etcdserverpb.Watch/Watch"
+STATUS: Final = "/etcdserverpb.Maintenance/Status"
+ANSWER_S: Final = 3.0
+PAGE_KEYS: Final = 1000
+
+
+class NotRead(UserError):
+    """The store does not answer, or has not what was asked for."""
+
+
+class Forgotten(NotRead):
+    """The revision that was asked for is compacted."""
+
+    def __init__(self, oldest: int) -> None:
+        super().__init__(f"the store has forgotten what was before revision {oldest}")
+        self.oldest = oldest
+
+
+class StoreReader:
+    """Asks the first member that answers a consistent read, and stays with it. Everything raises NotRead."""
+
+    def __init__(self, members: Mapping[str, Channel]) -> None:
+        self._members = dict(members)
+        self._order = list(members)
+
+    async def get(self, key: bytes, revision: int = 0) -> pb.KeyValue | None:
+        """As it was at `revision`; 0: now."""
+        found = await self._range(pb.RangeRequest(key=key, revision=revision))
+        return found.kvs[0] if found.kvs else None
+
+    async def keys(self, prefix: bytes) -> AsyncIterator[pb.KeyValue]:
+        """In their order, as they were at one revision, without values."""
+        key, end = _span(prefix)
+        request = pb.RangeRequest(key=key, range_end=end, keys_only=True, limit=PAGE_KEYS)
+        while True:
+            page = await self._range(request)
+            for item in page.kvs:
+                yield item
+            if not page.more:
+                return
+            request.key, request.revision = page.kvs[-1].key + b"\0", request.revision or page.header.revision
+
+    async def revision(self) -> int:
+        """That of the latest change."""
+        return (await self._range(pb.RangeRequest(key=b"\0", count_only=True))).header.revision
+
+    async def changes(self, prefix: bytes, first: int) -> AsyncIterator[pb.Event]:
+        """From the revision `first` on, without end, each with the key as it was before. Raises Forgotten."""
+        key, end = _span(prefix)
+        wanted = pb.WatchCreateRequest(key=key, range_end=end, start_revision=first, prev_kv=True, fragment=True)
+
+        async def requests() -> AsyncIterator[bytes]:
+            yield pb.WatchRequest(create_request=wanted).SerializeToString()
+            await asyncio.Event().wait()
+
+        member = self._order[0]
+        try:
+            async for data in self._members[member].stream(WATCH, requests()):
+                answer = pb.WatchResponse.FromString(data)
+                if answer.compact_revision:
+                    raise Forgotten(answer.compact_revision)
+                if answer.canceled:
+                    raise NotRead(f"{member} has ended the watch: {answer.cancel_reason}")
+                for event in answer.events:
+                    yield event
+        except RpcError as error:
+            raise NotRead(f"{member} has ended the watch: {error.message}") from None
+        raise NotRead(f"{member} has ended the watch")
+
+    async def statuses(self) -> dict[str, pb.StatusResponse | None]:
+        """What each member says of itself; None of one that does not answer."""
+
+        async def one(channel: Channel) -> pb.StatusResponse | None:
+            with contextlib.suppress(RpcError):
+                return pb.StatusResponse.FromString(await channel.unary(STATUS, b"", timeout_s=ANSWER_S))
+            return None
+
+        return dict(zip(self._members, await asyncio.gather(*map(one, self._members.values())), strict=True))
+
+    async def _range(self, request: pb.RangeRequest) -> pb.RangeResponse:
+        problems = []
+        for member in list(self._order):
+            try:
+                data = await self._members[member].unary(RANGE, request.SerializeToString(), timeout_s=ANSWER_S)
+                return pb.RangeResponse.FromString(data)
+            except RpcError as error:
+                if error.code == Code.OUT_OF_RANGE:
+                    raise NotRead(f"revision {request.revision}: {error.message.rpartition(': ')[2]}") from None
+                problems.append(f"{member}: {error.message}")
+                self._order.append(self._order.pop(0))
+        raise NotRead(f"the store does not answer ({'; '.join(problems)}); `argosy store members` shows its state")
+
+
+def _span(prefix: bytes) -> tuple[bytes, bytes]:
+    return (prefix, prefix_end(prefix)) if prefix else (b"\0", b"\0")
+
+
+def read(layout: Layout, work: Callable[[StoreReader], Awaitable[None]]) -> None:
+    """Do `work` where the store is: inside the cluster's network. Raises ConfigError, NotRunning, NotRead."""
+    config = cluster.current(layout)
+    if not config.has_control_plane:
+        raise NotRead(f"the store of cluster {config.name!r} is on another machine: ask there")
+    control_socket.call(layout, "ping")
+    tls, namespace = client_tls(layout, config), ""
+    if config.api_only:
+        addresses, tls = {store_name(1): f"unix:{layout.store_socket}"}, tls and replace(tls, server_name="localhost")
+    else:
+        topology = topology_of(layout, config)
+        addresses, namespace = members_of(config, topology), topology.control[0].namespace
+
+    async def main() -> None:
+        members = {name: Http2Network().dial(address, tls) for name, address in addresses.items()}
+        try:
+            await work(StoreReader(members))
+        finally:
+            for channel in members.values():
+                await channel.close()
+
+    # On this thread, which Ctrl-C reaches.
+    with netns.within(namespace):
+        asyncio.run(main())

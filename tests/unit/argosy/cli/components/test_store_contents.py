@@ -1,0 +1,115 @@
+"""What `argosy store keys`, `get`, `watch` and `members` print of a real store, whose first member is away."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import Awaitable, Callable
+
+import pytest
+
+from argosy.cli.components.store_contents import get, keys, members, watch
+from argosy.deploy.lifecycle.store import store_reader
+from argosy.deploy.lifecycle.store.store_reader import NotRead, StoreReader
+from argosy.etcd.local import LocalStore
+from argosy.etcd.state.machine import Kind
+from argosy.pb import etcd_pb2 as pb
+from argosy.wire.memory import MemoryNetwork
+from tests.sim import virtual
+
+Captured = pytest.CaptureFixture[str]
+POD = {"metadata": {"name": "a", "managedFields": []}, "spec": {}, "status": {"phase": "Pending"}}
+BOUND = {"metadata": {"name": "a", "managedFields": [1]}, "spec": {"nodeName": "n"}, "status": {"phase": "Running"}}
+
+
+def put(key: bytes, value: bytes) -> tuple[Kind, bytes]:
+    return Kind.PUT, pb.PutRequest(key=key, value=value).SerializeToString()
+
+
+@pytest.fixture(autouse=True)
+def written(monkeypatch: pytest.MonkeyPatch) -> list[tuple[Kind, bytes]]:
+    """What the store was told before a command, from revision 2 on; half a second into it, /pods/b is deleted."""
+    commands = [
+        put(b"/other\x1b[2J", b"k8s:enc:\xff\x1b"),
+        put(b"/pods/a", json.dumps(POD).encode()),
+        put(b"/pods/b", b"{}"),
+        put(b"/pods/a", json.dumps(BOUND).encode()),
+    ]
+
+    async def main(work: Callable[[StoreReader], Awaitable[None]]) -> None:
+        loop = asyncio.get_running_loop()
+        host = virtual.virtual_host(loop, 1)
+        store, network = LocalStore(host), MemoryNetwork(host.rng).host("here")
+        for command in commands:
+            store.apply(*command)
+        loop.call_later(
+            0.5, store.apply, Kind.DELETE_RANGE, pb.DeleteRangeRequest(key=b"/pods/b").SerializeToString()
+        )
+        await network.serve("10.0.0.2:2379", store.methods())
+        await work(StoreReader({f"etcd-{number}": network.dial(f"10.0.0.{number}:2379") for number in (1, 2)}))
+
+    monkeypatch.setattr(store_reader, "read", lambda _layout, work: virtual.run(main(work)))
+    monkeypatch.setattr(store_reader, "PAGE_KEYS", 2)
+    return commands
+
+
+def words(capsys: Captured) -> list[list[str]]:
+    return [line.split() for line in capsys.readouterr().out.splitlines()]
+
+
+def test_keys_of_all_pages(capsys: Captured) -> None:
+    keys()
+    assert words(capsys)[1:] == [
+        [r"/other\x1b[2J", "2", "2", "1"],
+        ["/pods/a", "3", "5", "2"],
+        ["/pods/b", "4", "4", "1"],
+    ]
+    keys("/pods/")
+    assert [row[0] for row in words(capsys)] == ["KEY", "/pods/a", "/pods/b"]
+
+
+def test_a_value_now_and_earlier(capsys: Captured) -> None:
+    get("/pods/a")
+    assert capsys.readouterr().out == json.dumps(BOUND, indent=2) + "\n"
+    get("/pods/a", revision=4, raw=True)
+    assert capsys.readouterr().out == json.dumps(POD)
+    get("/other\x1b[2J")
+    assert capsys.readouterr().out == "k8s:enc:\\xff\\x1b\n"
+
+
+@pytest.mark.parametrize(
+    ("command", "said"),
+    [
+        (lambda: keys("pods", name="mine"), "no key begins with 'pods'; `argosy store keys --name mine` lists all"),
+        (lambda: get("/pods/"), "there is no key '/pods/'"),
+        (lambda: get(""), "there is no key ''"),
+        (lambda: get("/pods/b", revision=3), "there is no key '/pods/b' at revision 3"),
+        (lambda: get("/pods/a", revision=99), "revision 99: required revision is a future revision"),
+        (lambda: watch(since="/none"), "there is no key '/none'"),
+    ],
+)
+def test_what_is_not_there(command: Callable[[], None], said: str) -> None:
+    with pytest.raises((ValueError, NotRead), match=said):
+        command()
+
+
+CHANGES = ["3  created  /pods/a", "4  created  /pods/b", "5  changed  /pods/a  spec.nodeName status"]
+
+
+@pytest.mark.parametrize(("since", "past"), [("", []), ("0", CHANGES), ("5", CHANGES[2:]), ("/pods/b", CHANGES[1:])])
+def test_changes(capsys: Captured, since: str, past: list[str]) -> None:
+    watch("/pods/", since=since, for_="1s")
+    assert capsys.readouterr().out.splitlines() == [*past, "6  deleted  /pods/b"]
+
+
+def test_what_is_compacted_is_said_and_passed_over(capsys: Captured, written: list[tuple[Kind, bytes]]) -> None:
+    written.append((Kind.COMPACT, pb.CompactionRequest(revision=4).SerializeToString()))
+    watch("/pods/", since="/pods/a", for_="100ms")
+    printed = capsys.readouterr()
+    assert "forgotten what was before revision 4" in printed.err
+    assert printed.out.splitlines() == CHANGES[1:]
+
+
+def test_members(capsys: Captured) -> None:
+    members()
+    assert words(capsys)[1:] == [["etcd-1", "no", "answer", *"----"], ["etcd-2", "leader", "1", "4", "4", "5"]]
