@@ -4,7 +4,46 @@ Each expression is looked for in the lines that the page shows. Its groups may b
 without groups is found need not be printed at all.
 """
 
+_APPLIED = r"^\S+/web (created)$"
+"""Another test may have left it."""
+
 LEEWAY: dict[str, tuple[str, ...]] = {
+    "audit": (r'"requestURI":"[^"?]*([^"]*)".*"userAgent":"([^"]*)"',),
+    "autoscaling": (
+        r"CPU(\(%\)).*MEMORY(\(%\))",  # `CPU%` in older kubectls
+        r"cpu: (\d+)%/",
+        r"New size: (\d+)",
+        r"^worker .* False +(False)",  # active in office hours
+    ),
+    "extending": (
+        r"^(?:GROUP|KIND|VERSION|FIELD):",  # kubectl 1.27 has changed what `explain` prints
+        r"^(error: failed to create \w+: )",
+    ),
+    "faults": (r"is the link of (.*)\)", r"^ +([\d.]+ s  for .*)"),  # by which components there are
+    "ingress": (_APPLIED,),
+    "networking": (_APPLIED,),
+    "scale": (r"CrashLoopBackOff +(\d.*\))",),
     "sdk": (r"state: (.*)", r"pod/hello-\w+-\w+( and 1 more like it): ", r"test_a_website_answers-(\w+)"),
+    "storage": (r"^pod/scratch (configured)",),
+    "store": (
+        r"the store has (\d.*)\.$",  # the shared cluster has one member
+        r"kube-root-ca\.crt( .*)",
+    ),
+    "tour": (
+        r'^(I\d+ .*")POST(" url=")https.*s(\?.*")201 Created(.*)',  # kubectl's own log, which its versions differ in
+        r"evaluated=(\d+)",
+        r"^ +(\d+) ps",
+        r"KUBE-SEP-(\w+)",
+        # Controllers work side by side, and an agent reports as often as it finds something new.
+        r"created  /registry/(?:endpoints|discovery)",
+        r"changed  \S+  status$",
+    ),
+    "workloads": (
+        r"^ResizeCompleted( ResizeCompleted)",
+        r"^(Warning): ignoring DaemonSet",
+        r"^long +Suspended +0/1( .*)",
+        r"^node/node-\d( )uncordoned",
+        r"^error when evicting (pods/\S+ -n \S+ )\(will retry",
+    ),
 }
 """By the page's name, without `.md`."""

@@ -12,11 +12,13 @@ from collections.abc import Iterator, Sequence
 from tests.pages.blocks import CUT
 
 _AGE = r"\d+[smhd](?:\d+[smh])?"
+_REPEATED = rf"(?: \(x\d+ over {_AGE}\))?"
+"""After the age of an event."""
 _DURATION = r"\d+(?:\.\d+)? (?:s|ms)"
 _RANDOM = "[bcdfghjklmnpqrstvwxz2456789]"
 """What generated names are made of."""
 _DAY, _MONTH = "(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun)", "(?:Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)"
-_CLOCK = r"\d\d:\d\d:\d\d(?:\.\d+)?"
+_CLOCK = r"\d\d:\d\d:\d\d(?:[.,]\d+)?"
 _MEMBER = r"\b{}-\d+\b"
 
 VARYING: tuple[tuple[str, str], ...] = (
@@ -29,31 +31,22 @@ VARYING: tuple[tuple[str, str], ...] = (
     (rf"(?<=\w-)(?:{_RANDOM}{{6,10}}-)?{_RANDOM}{{5}}\b", rf"(?:{_RANDOM}{{6,10}}-)?{_RANDOM}{{5}}"),
     (rf"(?<=\w[-=]){_RANDOM}{{8,10}}\b", f"{_RANDOM}{{6,10}}"),
     (r"\b(?=\d*[a-f])(?=[a-f]*\d)[0-9a-f]{8,}\b", "[0-9a-f]{8,}"),
-    (r"(?<=[\w\]]:)\d{5}\b|(?<=127\.0\.0\.1:)(?:6[4-9]\d\d)\b", r"\d{4,5}"),
+    (r"(?<=[\w\]]:)\d{5}\b|(?:(?<=127\.0\.0\.1:)|(?<=localhost:))(?:6[4-9]|8[01])\d\d\b", r"\d{4,5}"),
     (r"(?:(?<=\bpid[ =])|(?<=\bterm[ =])|(?<=\brevision[ =])|(?<=\bFault )|(?<=\bheal ))\d+\b", r"\d+"),
-    (r"(?:(?<=resourceVersion: \")|(?<=resourceVersion\":\")|(?<=resourceVersion\": \"))\d+", r"\d+"),
+    (r'(?:(?<=resourceVersion )|(?<=resourceVersion: ")|(?<=resourceVersion":")|(?<=resourceVersion": "))\d+', ""),
+    (r"^\d+(?=  (?:created|changed|deleted)  /)", r"\d+"),
     # A bare `400m` is a quantity, unless its column or the next word says that it is an age.
-    (r"(?<![^\s(])(?:(?:\d+m)?\d+s|\d+h\d+m|\d+d\d+h|\d+[mhd](?= ago))(?![^\s),.])", _AGE),
+    (rf"(?<![^\s(])(?:(?:\d+m)?\d+s|\d+h\d+m|\d+d\d+h|\d+[mhd](?= ago))(?![^\s),.]){_REPEATED}", _AGE + _REPEATED),
     (rf"\b{_DURATION}\b", _DURATION),
     (r"\b\d+(?:\.\d+)?(?= ?ms\b)|\b\d+\.\d+(?=s\b)", r"\d+(?:\.\d+)?"),
     (r"\b\d+(?:\.\d+)? (?:[KMG]i?B|kB|bytes)\b", ""),
     *((_MEMBER.format(name), "") for name in ("node", "hollow", "etcd")),
 )
-VARYING_COLUMNS = frozenset(
-    (
-        "AGE",
-        "DURATION",
-        "LAST SEEN",
-        "PID",
-        "ID",
-        "SIZE",
-        "FAULT",
-        "CPU(cores)",
-        "CPU(%)",
-        "MEMORY(bytes)",
-        "MEMORY(%)",
-    )
-)
+VARYING_COLUMNS = {
+    *("AGE", "DURATION", "LAST SEEN", "PID", "ID", "SIZE", "FAULT"),
+    *("CPU(cores)", "CPU(%)", "MEMORY(bytes)", "MEMORY(%)"),
+    *("CREATED", "MODIFIED", "TERM", "COMMITTED", "APPLIED", "AT REVISION"),
+}
 _HEAD = re.compile(r"[A-Z][-A-Z0-9_ ]*(?:\([A-Za-z%]+\))?%?")
 _CELL = re.compile(r"\S+(?: \S+)*")
 _OF_NAMESPACE = re.compile(r'(?<=" deleted) from \S+ namespace$')

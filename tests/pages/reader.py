@@ -45,7 +45,7 @@ def type_page(cluster: Cluster, typed: dict[str, str], page: Path) -> None:
         for step in blocks.steps(text, clients.minor(cluster.kubectl_binary)):
             printed = _type(cluster, typed, page, step)
             if step.is_draft:
-                seen[step] = [line.expandtabs().rstrip() for line in printed.strip("\n").splitlines()]
+                seen[step] = [line.expandtabs().rstrip() for line in printed.lstrip("\n").rstrip().splitlines()]
     finally:
         if os.environ.get("PASTE") and seen:
             page.write_text(blocks.pasted(text, seen), encoding="utf-8")

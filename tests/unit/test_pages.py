@@ -47,6 +47,6 @@ def test_links_lead_somewhere() -> None:
 @pytest.mark.parametrize("name", ["metrics-adapter.yaml", "scaled-object.yaml"])
 def test_the_autoscaling_page_shows_its_examples_to_the_letter(name: str) -> None:
     page = (ROOT / "docs" / "autoscaling.md").read_text(encoding="utf-8")
-    _, _, after = page.partition(f"`deploy/examples/{name}`")
+    _, _, after = page.partition(f"`examples/{name}`")
     shown = after.partition("```yaml\n")[2].partition("```")[0]
     assert shown and (ROOT / "deploy" / "examples" / name).read_text(encoding="utf-8").endswith(f"\n{shown}")

@@ -33,8 +33,8 @@ from tests.root import ROOT
 SCALE = ROOT / "docs" / "scale.md"
 """Typed on a cluster of its own (`test_scale.py`)."""
 PAGES = sorted(page for page in (ROOT / "docs").glob("*.md") if page != SCALE)
-OF_THREE_MEMBERS = "faults"
-"""The page that harms the store."""
+WITH_FAULTS = ("faults", "tour")
+"""They also need a store of three members."""
 
 
 @pytest.fixture(scope="module")
@@ -44,7 +44,11 @@ def typed(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> dict[st
 
 @pytest.mark.parametrize(
     "page",
-    [pytest.param(page, id=page.stem, marks=[pytest.mark.apart] * (page.stem == OF_THREE_MEMBERS)) for page in PAGES],
+    [pytest.param(page, id=page.stem, marks=[pytest.mark.apart] * (page.stem in WITH_FAULTS)) for page in PAGES],
 )
 def test_commands_work_as_written(cluster: Cluster, typed: dict[str, str], page: Path) -> None:
-    type_page(cluster, typed, page)
+    try:
+        type_page(cluster, typed, page)
+    finally:
+        if page.stem in WITH_FAULTS:
+            cluster.chaos.heal()
