@@ -80,6 +80,15 @@ def of_kubeconfig(path: str, context: str) -> ClusterAccess:
     return ClusterAccess(addresses, tls, _token(user, folder, path))
 
 
+def contexts(path: str) -> tuple[str, dict[str, str]]:
+    """A kubeconfig's current context, and the namespace of each by its name, or "". Raises ValueError."""
+    config = _read(path)
+    items = config.get("contexts")
+    names = [str(item.get("name")) for item in items if isinstance(item, dict)] if isinstance(items, list) else []
+    spaces = {name: str(_entry(config, "contexts", "context", name, path).get("namespace") or "") for name in names}
+    return str(config.get("current-context") or ""), spaces
+
+
 def _addresses(name: str, cluster: dict[str, Any], path: str) -> tuple[list[str], str]:
     """(addresses, the name in the server's certificate if that is not the host's)."""
     url = urlsplit(str(cluster.get("server") or ""))
