@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Final
 
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Explanation, Finding, Reason
-from argosy.why.rules import claim, custom, deletion, node, pod, workload
-from argosy.why.rules.phrases import Verdict, count, hint, named, nearest, subject
-from argosy.why.snapshot import EVERY_KIND, Snapshot, event_time, kind_name, kind_of, seconds
+from argosy.why.rules import claim, custom, deletion, ingress, node, pod, service, workload
+from argosy.why.rules.phrases import Verdict, count, hint, listed, named, nearest, subject
+from argosy.why.snapshot import EVERY_KIND, Snapshot, event_time, kind_name, kind_of
 
 MAX_FINDINGS: Final = 5
 MAX_EVENTS: Final = 3
@@ -28,8 +29,11 @@ RULES: Final[Mapping[str, Callable[[Snapshot, JsonObject], Verdict]]] = {
     "CronJob": workload.judge_cron_job,
     "Job": workload.judge_job,
     "Pod": pod.judge,
+    "Service": service.judge,
+    "Ingress": ingress.judge,
 }
 """Of two objects with the same trouble, the one whose kind stands first here tells it."""
+_WHICH_POD: Final = re.compile(r" in pod \S+\([0-9a-f-]{36}\)$")
 _RANKS: Final = {reason: rank for rank, reason in enumerate(Reason)}
 _KIND_RANKS: Final = {kind: rank for rank, kind in enumerate(RULES)}
 
@@ -42,28 +46,35 @@ def explain(snapshot: Snapshot, obj: JsonObject) -> Explanation:
 
 def absent(snapshot: Snapshot, kind: str, namespace: str, name: str) -> Explanation:
     """Of an object that does not exist."""
-    evidence = (hint(name, snapshot.names(kind, namespace)),)
-    words = ("get", kind.lower(), "-A") if namespace else ("get", kind.lower())
-    next_step = "see which there are", snapshot.kubectl("", *words)
-    if near := nearest(name, snapshot.names(kind, namespace)):
+    asked, names = named(kind, name), snapshot.names(kind, namespace)
+    evidence = hint(name, names)
+    next_step = "see which there are", snapshot.kubectl("", "get", kind.lower(), *(["-A"] if namespace else []))
+    if elsewhere := [meta.namespace(each) for each in snapshot.namesakes(kind, name) if namespace]:
+        evidence = f"there is one in the namespace {listed(elsewhere)}"
+        next_step = "ask about that one", snapshot.why(elsewhere[0], asked)
+    elif near := nearest(name, names):
         next_step = "ask about that one", snapshot.why(namespace, named(kind, near))
-    finding = Finding(Reason.MISSING, named(kind, name), "it does not exist", evidence, *next_step)
-    return Explanation(finding.subject, namespace, False, "", (finding,))
+    finding = Finding(Reason.MISSING, asked, "it does not exist", (evidence,), *next_step)
+    return Explanation(asked, namespace, False, finding.cause, (finding,))
 
 
-def unwell(snapshot: Snapshot, namespace: str | None = None) -> list[Explanation]:
+def unwell(snapshot: Snapshot, namespace: str | None = None, kinds: Sequence[str] = ()) -> list[Explanation]:
     """All that is not well in a namespace, or in all, with the nodes; the likely root cause first.
 
     What has an owner is told by that, like pods are told once, and so is the evidence of a cause that several share.
+    With `kinds` (`Pod`), objects of these alone are told of, whoever owns them.
     """
-    found = list(_troubles(snapshot, namespace or ""))
+    if namespace and snapshot.lacks("Namespace", "", namespace):
+        return [absent(snapshot, "Namespace", "", namespace)]
+    found = list(_troubles(snapshot, namespace or "", kinds))
     found.sort(key=lambda each: (_RANKS[each[1].findings[0].reason], _KIND_RANKS.get(each[0], len(RULES))))
     told: set[tuple[str, str, str]] = set()
     result = []
-    for _, each in found:
+    for kind, each in found:
         findings = []
+        inside = each.subject.partition("/")[2] if kind == "Namespace" else each.namespace
         for finding in each.findings:
-            key = ("" if finding.reason is Reason.NODE else each.namespace, finding.subject, finding.cause)
+            key = ("" if finding.reason is Reason.NODE else inside, finding.subject, finding.cause)
             again = replace(finding, cause=f"{finding.cause} (see above)", evidence=(), advice="", command="")
             findings.append(again if key in told else finding)
             told.add(key)
@@ -71,21 +82,27 @@ def unwell(snapshot: Snapshot, namespace: str | None = None) -> list[Explanation
     return result
 
 
-def _troubles(snapshot: Snapshot, namespace: str) -> Iterator[tuple[str, Explanation]]:
+def _candidates(snapshot: Snapshot, namespace: str, kinds: Sequence[str]) -> list[JsonObject]:
+    if kinds:
+        return [obj for kind in kinds for obj in snapshot.all(kind, namespace)]
     objects = snapshot.all(EVERY_KIND, namespace)
     if namespace:
         own = snapshot.get("Namespace", "", namespace)
         objects = [*objects, *snapshot.all("Node"), *([own] if own else [])]
+    return [obj for obj in objects if not _is_told_by_owner(snapshot, obj)]
+
+
+def _troubles(snapshot: Snapshot, namespace: str, kinds: Sequence[str] = ()) -> Iterator[tuple[str, Explanation]]:
     pods = []
-    for obj in sorted(objects, key=meta.key):
+    for obj in sorted(_candidates(snapshot, namespace, kinds), key=meta.key):
         kind = kind_of(obj)
-        if _is_told_by_owner(snapshot, obj) or deletion.is_in_time(snapshot, obj):
+        if deletion.is_in_time(snapshot, obj):
             continue
         if kind == "Pod":
             pods.append(obj)
         elif kind != "Namespace" or meta.is_deleting(obj):
             verdict = _judge(snapshot, obj)
-            if verdict.findings:
+            if verdict.findings and (kinds or not verdict.may_be_meant):
                 yield kind, _explanation(obj, verdict)
     for group in pod.alike(snapshot, pods):
         verdict = pod.judge(snapshot, group[0])
@@ -118,7 +135,9 @@ def _judge(snapshot: Snapshot, obj: JsonObject, above: tuple[str, ...] = ()) -> 
         return Verdict(summary, [finding for told in inside for finding in told.findings])
     verdict = custom.judge(snapshot, obj)
     owned = snapshot.owned(obj) if "." in kind else []
-    return Verdict(verdict.summary, [*verdict.findings, *_below(snapshot, obj, owned, above)])
+    if below := _below(snapshot, obj, owned, above):
+        return Verdict(verdict.summary, [*below, *(() if verdict.may_be_meant else verdict.findings)])
+    return verdict
 
 
 def _below(
@@ -131,7 +150,8 @@ def _below(
     found = pod.of_many(snapshot, (each for each in others if kind_of(each) == "Pod"))
     for each in others:
         if kind_of(each) != "Pod" and meta.uid(each) not in path:
-            found += _judge(snapshot, each, path).findings
+            verdict = _judge(snapshot, each, path)
+            found += () if verdict.may_be_meant else verdict.findings
     return found
 
 
@@ -145,18 +165,20 @@ def _explanation(obj: JsonObject, verdict: Verdict) -> Explanation:
     return Explanation(subject(obj), meta.namespace(obj), not findings, summary, tuple(findings[:MAX_FINDINGS]))
 
 
-def _last_events(snapshot: Snapshot, obj: JsonObject, findings: Iterable[Finding]) -> tuple[str, ...]:
-    """Of the object and of the pods that findings are about."""
+def _last_events(snapshot: Snapshot, obj: JsonObject, findings: Sequence[Finding]) -> tuple[str, ...]:
+    """Of the first pod that a finding is about, or else of the object; only warnings where the cause is known."""
     names = [each.subject.removeprefix("pod/") for each in findings if each.subject.startswith("pod/")]
     pods = [snapshot.get("Pod", meta.namespace(obj), name) for name in names[:1] if meta.namespace(obj)]
     events = snapshot.events(pods[0] if pods and pods[0] else obj)
+    is_open = any(each.reason in (Reason.IN_PROGRESS, Reason.CONDITION) for each in findings)
+    events = [each for each in events if is_open or each.get("type") == "Warning"]
+    events = [each for each in events if each.get("reason") != "FailedScheduling"]  # which the findings spell out
     quoted = [line for each in findings for line in each.evidence if len(line) > 20]
     events = [each for each in events if not any(line in str(each.get("message")) for line in quoted)]
     lines = []
-    for event in sorted(events, key=lambda each: seconds(event_time(each)))[-MAX_EVENTS:]:
+    for event in events[-MAX_EVENTS:]:
+        message = _WHICH_POD.sub("", str(event.get("message") or ""))
         times = (event.get("series") or event).get("count") or 1
         again = f" (x{times})" if times > 1 else ""
-        lines.append(
-            f"{snapshot.age(event_time(event))} ago, {event.get('reason')}{again}: {event.get('message', '')}"
-        )
+        lines.append(f"{snapshot.age(event_time(event))} ago, {event.get('reason')}{again}: {message}")
     return tuple(lines)

@@ -115,6 +115,8 @@ class Explanation:
         where = f" in {self.namespace}" if self.namespace not in ("", "default") else ""
         verdict = "is well" if self.is_well else "is not well" if self.findings else "could not be judged"
         lines = [line for finding in self.findings for line in finding.lines(self.subject)]
+        if lines[:1] == [f"Cause: {self.summary}"]:
+            del lines[0]
         if self.events:
             lines += ["Last events:", *(f"  {event}" for event in self.events)]
         lines += [f"Could not look up {gap}" for gap in self.gaps]

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, TypeVar
 
@@ -30,9 +30,9 @@ if TYPE_CHECKING:
     from argosy.client import Client
 
 TIMEOUT_S: Final = 5.0
-LOG_SHARE: Final = 0.4
-"""Of the time, what a node may take for a log: one that is dead shall not use up all."""
-MAX_ROUNDS: Final = 10
+LOG_TIMEOUT_S: Final = 2.5
+"""A node that is dead shall not use up all the time."""
+MAX_ROUNDS: Final = 12
 MAX_CALLS: Final = 16
 """At once."""
 MAX_LOGS: Final = 40
@@ -53,10 +53,11 @@ async def why(
     timeout_s: float = TIMEOUT_S,
     cluster: str = places.DEFAULT_NAME,
     context: str = "",
+    kubeconfig: str = "",
     clock: Clock | None = None,
 ) -> Explanation:
     """Of `obj` as it is now: `apiVersion`, `kind` and the name and namespace in `metadata` are enough. That it does
-    not exist is a finding. `cluster` and `context` go into suggested commands as `--name` and `--context`."""
+    not exist is a finding. `cluster`, `context` and `kubeconfig` go into suggested commands."""
     kind, namespace, name = kind_of(obj), meta.namespace(obj), meta.name(obj)
 
     def ask(snapshot: Snapshot) -> Explanation:
@@ -67,7 +68,7 @@ async def why(
             return Explanation(subject(obj), namespace, False, "")
         return diagnosis.explain(snapshot, known or obj)
 
-    inquiry = _Inquiry(client, timeout_s, cluster, context, clock)
+    inquiry = _Inquiry(client, timeout_s, clock, cluster, context, kubeconfig)
     told = await inquiry.run(ask)
     return replace(told, is_well=told.is_well and not inquiry.gaps, gaps=inquiry.gap_lines())
 
@@ -76,14 +77,16 @@ async def unwell(
     client: Client,
     namespace: str | None,
     *,
+    kinds: Sequence[str] = (),
     timeout_s: float = TIMEOUT_S,
     cluster: str = places.DEFAULT_NAME,
     context: str = "",
+    kubeconfig: str = "",
     clock: Clock | None = None,
 ) -> list[Explanation]:
     """Of a namespace, or with None of all. What could not be looked up is a last explanation without findings."""
-    inquiry = _Inquiry(client, timeout_s, cluster, context, clock)
-    found = await inquiry.run(lambda snapshot: diagnosis.unwell(snapshot, namespace))
+    inquiry = _Inquiry(client, timeout_s, clock, cluster, context, kubeconfig)
+    found = await inquiry.run(lambda snapshot: diagnosis.unwell(snapshot, namespace, kinds))
     if inquiry.gaps:
         whole = named("Namespace", namespace) if namespace else "the cluster"
         found.append(Explanation(whole, "", False, "something may be left out", gaps=inquiry.gap_lines()))
@@ -93,9 +96,11 @@ async def unwell(
 class _Inquiry:
     """What has been fetched for one question."""
 
-    def __init__(self, client: Client, timeout_s: float, cluster: str, context: str, clock: Clock | None) -> None:
+    def __init__(
+        self, client: Client, timeout_s: float, clock: Clock | None, cluster: str, context: str, kubeconfig: str
+    ) -> None:
         self._client, self._timeout_s = client, timeout_s
-        self._cluster, self._context = cluster, context
+        self._cluster, self._context, self._kubeconfig = cluster, context, kubeconfig
         self._clock = clock or real_host().clock
         self._end_s = asyncio.get_running_loop().time() + timeout_s
         self._calls = asyncio.Semaphore(MAX_CALLS)
@@ -124,11 +129,14 @@ class _Inquiry:
             wanted = [each for each in snapshot.wanted if each not in self._tried]
             if not wanted:
                 return answer
-            self._tried.update(wanted)
-            room = MAX_LOGS - sum(isinstance(each, LogKey) for each in self._tried.difference(wanted))
-            logs = [each for each in wanted if isinstance(each, LogKey)][: max(0, room)]
-            lookups = self._bundled([each for each in wanted if isinstance(each, Lookup)])
-            await asyncio.gather(*map(self._fetch, lookups), *map(self._fetch_log, logs))
+            # Logs come last: the rules may find a node lost, and then want none of its logs.
+            if lookups := [each for each in wanted if isinstance(each, Lookup)]:
+                self._tried.update(lookups)
+                await asyncio.gather(*map(self._fetch, self._bundled(lookups)))
+            else:
+                room = max(0, MAX_LOGS - sum(isinstance(each, LogKey) for each in self._tried))
+                self._tried.update(logs := [each for each in wanted if isinstance(each, LogKey)])
+                await asyncio.gather(*map(self._fetch_log, logs[:room]))
         return ask(self._snapshot())
 
     def _snapshot(self) -> Snapshot:
@@ -139,6 +147,7 @@ class _Inquiry:
             complete=self._complete,
             cluster=self._cluster,
             context=self._context,
+            kubeconfig=self._kubeconfig,
         )
 
     def _bundled(self, lookups: list[Lookup]) -> Iterable[Lookup]:
@@ -190,7 +199,7 @@ class _Inquiry:
                 self._objects.setdefault(key, item)
 
     async def _fetch_log(self, key: LogKey) -> None:
-        end_s = min(self._end_s, asyncio.get_running_loop().time() + LOG_SHARE * self._timeout_s)
+        end_s = min(self._end_s, asyncio.get_running_loop().time() + min(LOG_TIMEOUT_S, self._timeout_s / 2))
         lines = self._client.pods.logs(
             key.pod,
             namespace=key.namespace,
@@ -203,8 +212,9 @@ class _Inquiry:
             async with asyncio.timeout_at(end_s), self._calls:
                 self._logs[key] = [line async for line in lines if line.strip()]
         except (ApiError, TimeoutError) as error:
-            # A run that was cleared away meanwhile has no log, and that is no failure.
-            if not isinstance(error, ApiError) or error.code not in (400, 404):
+            if isinstance(error, TimeoutError):
+                self.gaps.setdefault("its node did not answer in time", []).append(f"the log of pod/{key.pod}")
+            elif error.code not in (400, 404):  # which say that the run was cleared away meanwhile
                 self._note(f"the log of pod/{key.pod}", error)
 
     def _note(self, what: str, error: ApiError | TimeoutError) -> None:

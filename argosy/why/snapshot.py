@@ -7,13 +7,15 @@ to know nothing of the rules.
 
 from __future__ import annotations
 
+import re
 import shlex
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from argosy import places
 from argosy.objects import durations, meta
+from argosy.objects.endpoint_slice import SERVICE_LABEL
 from argosy.objects.selectors import Selector
 from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
@@ -63,12 +65,17 @@ def event_time(event: JsonObject) -> str:
     return str(last or meta.metadata(event).get("creationTimestamp") or "")
 
 
+def _field(path: str, value: str) -> str:
+    """A field selector."""
+    return f"{path}=" + re.sub(r"[\\,=]", r"\\\g<0>", value)
+
+
 class Snapshot:
     """`objects` carry `apiVersion` and `kind`; `events` are of core/v1; `logs` are the ends of containers' logs;
     `now` is in Unix seconds.
 
     `complete` names the kinds (`ConfigMap`), or lookups, of which `objects` has all that there are; left out, it is
-    every kind of which there is an object. `cluster` and `context` go into commands as `--name` and `--context`.
+    every kind of which there is an object. `cluster`, `context` and `kubeconfig` go into suggested commands.
     """
 
     def __init__(
@@ -81,16 +88,19 @@ class Snapshot:
         complete: Iterable[str | Lookup] | None = None,
         cluster: str = places.DEFAULT_NAME,
         context: str = "",
+        kubeconfig: str = "",
     ) -> None:
         self.now = now
         self.wanted: dict[Lookup | LogKey, None] = {}
         """What was asked for and is not known, in the order of asking."""
         self._logs = logs or {}
-        self._cluster, self._context = cluster, context
+        self._cluster = cluster
+        self._flags = ["--context", context] * bool(context) + ["--kubeconfig", kubeconfig] * bool(kubeconfig)
         self._objects: dict[tuple[str, str], dict[str, JsonObject]] = defaultdict(dict)
         """By kind and namespace, then by `namespace/name`; each is there under the empty namespace, too."""
         self._owned: dict[str, list[JsonObject]] = defaultdict(list)
-        self._labelled: dict[tuple[str, str, str], list[JsonObject]] = defaultdict(list)
+        self._labelled: dict[tuple[str, str], dict[str, dict[str, list[JsonObject]]]] = defaultdict(dict)
+        """By kind and namespace, key and value."""
         self._on_node: dict[str, list[JsonObject]] = defaultdict(list)
         self._events: dict[tuple[str, str, str], list[JsonObject]] = defaultdict(list)
         for obj in objects:
@@ -110,8 +120,10 @@ class Snapshot:
             self._owned[owner.get("uid", "")].append(obj)
         if kind == "Pod":
             self._on_node[meta.spec(obj).get("nodeName", "")].append(obj)
+        if kind in ("Pod", "EndpointSlice"):
             for key, value in meta.labels(obj).items():
-                self._labelled[namespace, key, value].append(obj)
+                for space in (namespace, ""):
+                    self._labelled[kind, space].setdefault(key, {}).setdefault(value, []).append(obj)
 
     def _add_event(self, event: JsonObject) -> None:
         about = event.get("involvedObject") or {}
@@ -156,9 +168,27 @@ class Snapshot:
         self.knows("Pod", namespace, labels=str(selector))
         candidates: Iterable[JsonObject] = self._objects.get(("Pod", namespace), {}).values()
         if selector.exact:
-            fewest = min((self._labelled.get((namespace, *label), []) for label in selector.exact), key=len)
+            by_label = self._labelled["Pod", namespace]
+            fewest = min((by_label.get(key, {}).get(value, []) for key, value in selector.exact), key=len)
             candidates = fewest
         return [pod for pod in candidates if selector.matches(meta.labels(pod))]
+
+    def pod_labels(self, namespace: str) -> Mapping[str, Collection[str]]:
+        """The values that each key has on any pod."""
+        self.knows("Pod", namespace)
+        return self._labelled["Pod", namespace]
+
+    def slices(self, service: JsonObject) -> list[JsonObject] | None:
+        """Its EndpointSlices; None where they are not known."""
+        namespace, name = meta.namespace(service), meta.name(service)
+        if not self.knows("EndpointSlice", namespace, labels=f"{SERVICE_LABEL}={name}"):
+            return None
+        return self._labelled["EndpointSlice", namespace].get(SERVICE_LABEL, {}).get(name, [])
+
+    def namesakes(self, kind: str, name: str) -> list[JsonObject]:
+        """In any namespace."""
+        self.knows(kind, fields=_field("metadata.name", name))
+        return [obj for obj in self._objects.get((kind, ""), {}).values() if meta.name(obj) == name]
 
     def pods_on(self, node: str) -> list[JsonObject]:
         self.knows("Pod", fields=f"spec.nodeName={node}")
@@ -172,7 +202,7 @@ class Snapshot:
     def events(self, obj: JsonObject, *reasons: str) -> list[JsonObject]:
         """Oldest first, without those of an earlier object of the same name; all, or those of these reasons."""
         kind, namespace, name = str(obj.get("kind", "")), meta.namespace(obj), meta.name(obj)
-        self.knows("Event", namespace, fields=f"involvedObject.name={name}")
+        self.knows("Event", namespace, fields=_field("involvedObject.name", name))
         found = [
             event
             for event in self._events.get((kind, namespace, name), ())
@@ -193,11 +223,8 @@ class Snapshot:
         return durations.human(max(0.0, self.now - seconds(timestamp))) if seconds(timestamp) else "an unknown time"
 
     def kubectl(self, namespace: str, *words: str) -> str:
-        """The command line; flags stand before a `--`."""
-        flags = ["-n", namespace] if namespace else []
-        flags += ["--context", self._context] if self._context else []
-        at = words.index("--") if "--" in words else len(words)
-        return shlex.join(["kubectl", *words[:at], *flags, *words[at:]])
+        """The command line, for this cluster."""
+        return shlex.join(["kubectl", *words, *(["-n", namespace] if namespace else []), *self._flags])
 
     def argosy(self, *words: str) -> str:
         """The command line, for this cluster."""

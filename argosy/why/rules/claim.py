@@ -8,7 +8,7 @@ from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
 from argosy.scheduling import volume_binding
 from argosy.why.explanation import Finding, Reason
-from argosy.why.rules.phrases import Verdict, about, hint, listed, nearest, subject
+from argosy.why.rules.phrases import Verdict, about, anew, hint, listed, nearest, subject
 from argosy.why.snapshot import Snapshot
 
 KIND = "PersistentVolumeClaim"
@@ -59,10 +59,7 @@ def judge(snapshot: Snapshot, claim: JsonObject) -> Verdict:
     events = [each for each in snapshot.events(claim) if each.get("type") == "Warning"]
     if events:
         evidence = (str(events[-1].get("message") or ""),)
-        next_step = (
-            "correct what the message names; delete the claim and apply it again",
-            about(snapshot, "delete", claim),
-        )
+        next_step = anew(snapshot, claim, "correct what the message names")
         cause = f"{provisioner or 'its provisioner'} cannot make a volume for it"
         return Verdict(phase, [Finding(Reason.STORAGE, subject(claim), cause, evidence, *next_step)])
     if class_ and storage.waits_for_consumer(class_) and not storage.selected_node(claim):
@@ -77,16 +74,16 @@ def judge(snapshot: Snapshot, claim: JsonObject) -> Verdict:
 
 
 def _no_class(snapshot: Snapshot, claim: JsonObject, name: str) -> Finding:
-    names = snapshot.names("StorageClass")
-    advice = (
-        f"a claim's class cannot be changed: delete it, and apply it with {nearest(name, names) or 'one of those'}"
-    )
-    if not names:
-        advice = "create the class; or delete the claim, and apply it without one"
+    names, namespace = snapshot.names("StorageClass"), meta.namespace(claim)
+    what = f"set storageClassName to {nearest(name, names) or 'one that exists'}"
+    next_step = anew(snapshot, claim, what)
+    for each in snapshot.all("StatefulSet", namespace):
+        templates = meta.spec(each).get("volumeClaimTemplates") or ()
+        if meta.name(claim).rpartition("-")[0] in [f"{meta.name(one)}-{meta.name(each)}" for one in templates]:
+            advice = f"{what} in {subject(each)}; that cannot be changed, so delete both and apply it again"
+            next_step = advice, about(snapshot, "delete", each, subject(claim))
     cause = f"its StorageClass {name} does not exist"
-    return Finding(
-        Reason.STORAGE, subject(claim), cause, (hint(name, names),), advice, about(snapshot, "delete", claim)
-    )
+    return Finding(Reason.STORAGE, subject(claim), cause, (hint(name, names),), *next_step)
 
 
 def _by_hand(snapshot: Snapshot, claim: JsonObject, class_: JsonObject | None) -> Verdict:

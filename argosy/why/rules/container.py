@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import signal
 from typing import Final
 
@@ -11,7 +12,7 @@ from argosy.why.explanation import Finding, Reason
 from argosy.why.rules.phrases import about, change, count, subject
 from argosy.why.snapshot import Snapshot, event_time, seconds
 
-LOG_LINES: Final = 5
+LOG_LINES: Final = 8
 SETTLED_S: Final = 60.0
 """A container that was restarted several times counts as crashing until it has run for so long."""
 _EXIT_CODES: Final = {
@@ -26,13 +27,15 @@ _EXIT_CODES: Final = {
     143: "told to stop, SIGTERM",
 }
 _SIGNALS: Final = {128 + each.value: each.name for each in signal.Signals if each.value < 32}
+_RUNTIME_PREAMBLE: Final = re.compile(r"^.*(?:OCI runtime \w+ failed|unable to start container process): ")
+_NO_LOG: Final = "its log is empty"
 _NOT_STARTED: Final = ("StartError", "ContainerCannotRun")
 
 
 def exit_text(ended: JsonObject) -> str:
     """`exit code 127 (command not found)`."""
     code = ended.get("exitCode", 0)
-    meaning = "out of memory" if ended.get("reason") == "OOMKilled" else _EXIT_CODES.get(code) or _SIGNALS.get(code)
+    meaning = "OOMKilled" if ended.get("reason") == "OOMKilled" else _EXIT_CODES.get(code) or _SIGNALS.get(code)
     return f"exit code {code} ({meaning})" if meaning else f"exit code {code}"
 
 
@@ -88,38 +91,39 @@ class Container:
     def crash(self, ended: JsonObject) -> Finding:
         """`ended` is the run that `bad_end` gave."""
         snapshot, pod = self.snapshot, self.pod
-        is_previous = state_of(self.status, "terminated") is None
         state = f"state: {self.state()}"
         message = str(ended.get("message") or "")
         if ended.get("reason") in _NOT_STARTED:
-            said = message.rpartition("unable to start container process: ")[2].removesuffix(": unknown")
+            said = _RUNTIME_PREAMBLE.sub("", message).removesuffix(": unknown")
             next_step = change(snapshot, pod, "correct its command, or use an image that has it")
             return self.finding(Reason.CANNOT_START, "cannot be started", [said, state], next_step)
         if ended.get("reason") == "OOMKilled":
-            return self._out_of_memory([f"{state}; last {exit_text(ended)}", *self._logs()])
+            return self._out_of_memory([f"it ended with {exit_text(ended)}", state, *self._logs()])
         for probe in ("liveness", "startup"):
             if self._was_killed_by(probe, ended):
                 return self._probe(probe, f"is restarted because its {probe} probe fails")
         evidence = [state, f"its last message: {message}" if message else "", *self._logs()]
         if ended.get("exitCode", 0) == 0:
-            cause = "keeps ending with exit code 0, and is restarted because it is expected to run on"
+            cause = "ends with exit code 0, but is expected to keep running"
             next_step = change(snapshot, pod, "give it a command that keeps running, or make it a Job")
             return self.finding(Reason.CRASH, cause, evidence, next_step)
         verb = "failed" if meta.spec(pod).get("restartPolicy") == "Never" else "crashes"
-        return self.finding(Reason.CRASH, f"{verb} with {exit_text(ended)}", evidence, self._read_log(is_previous))
+        next_step = self._read_log() or change(snapshot, pod, "check its command, arguments and variables")
+        return self.finding(Reason.CRASH, f"{verb} with {exit_text(ended)}", evidence, next_step)
 
     def unready(self) -> Finding:
         """Of one that runs."""
         since = self.snapshot.age((state_of(self.status, "running") or {}).get("startedAt"))
+        follow = "follow its log", about(self.snapshot, "logs", self.pod, "-c", self.name, "--follow")
         if self.runs_once:
             evidence = [f"it has run for {since}, and the other containers wait for it", *self._logs()]
-            return self.finding(Reason.IN_PROGRESS, "has not finished", evidence, self._read_log(False))
+            return self.finding(Reason.IN_PROGRESS, "has not finished", evidence, follow)
         probe = "startup" if self.spec.get("startupProbe") and not self.status.get("started") else "readiness"
         if self._failure(probe):
             return self._probe(probe, f"runs, but its {probe} probe fails")
         evidence = [f"it has run for {since}", self._probe_text(probe), *self._logs()]
         cause = f"runs, but has not passed its {probe} probe yet"
-        return self.finding(Reason.IN_PROGRESS, cause, evidence, self._read_log(False))
+        return self.finding(Reason.IN_PROGRESS, cause, evidence, follow)
 
     def _out_of_memory(self, evidence: list[str]) -> Finding:
         limit = ((self.spec.get("resources") or {}).get("limits") or {}).get("memory")
@@ -154,9 +158,8 @@ class Container:
 
     def _probe(self, probe: str, cause: str) -> Finding:
         evidence = [self._probe_text(probe), self._failure(probe), f"state: {self.state()}", *self._logs()]
-        advice = f"see whether the program is at fault, or the {probe}Probe"
-        is_previous = probe != "readiness" and state_of(self.status, "terminated", "lastState") is not None
-        return self.finding(Reason.PROBE, cause, evidence, (advice, self._read_log(is_previous)[1]))
+        next_step = change(self.snapshot, self.pod, f"unless the program is at fault, correct its {probe}Probe")
+        return self.finding(Reason.PROBE, cause, evidence, next_step)
 
     def _probe_text(self, probe: str) -> str:
         spec = self.spec.get(f"{probe}Probe") or {}
@@ -168,8 +171,11 @@ class Container:
         command = (spec.get("exec") or {}).get("command")
         return f"the probe runs {command[0]}" if command else ""
 
-    def _read_log(self, previous: bool) -> tuple[str, str]:
-        flags = ["--previous"] if previous else []
+    def _read_log(self) -> tuple[str, str] | None:
+        """Of the run that ended; None if it is known to have written nothing."""
+        if self._logs() == [_NO_LOG]:
+            return None
+        flags = ["--previous"] if state_of(self.status, "terminated") is None else []
         return "read its whole log", about(self.snapshot, "logs", self.pod, "-c", self.name, *flags)
 
     def _logs(self) -> list[str]:
@@ -182,7 +188,7 @@ class Container:
             lines += ["log of the previous run:", *(f"| {line}" for line in before[-LOG_LINES:])]
         if now:
             lines += ["log:", *(f"| {line}" for line in now[-LOG_LINES:])]
-        return lines if lines or now is None else ["its log is empty"]
+        return lines if lines or now is None else [_NO_LOG]
 
 
 def containers_of(snapshot: Snapshot, pod: JsonObject) -> list[Container]:

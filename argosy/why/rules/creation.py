@@ -40,7 +40,12 @@ def finding(snapshot: Snapshot, workload: JsonObject, message: str) -> Finding:
         return Finding(Reason.POD_SECURITY, name, cause, violations, "change that in its template", edit)
     if found := _ACCOUNT.search(said):
         names = snapshot.names("ServiceAccount", namespace)
-        near = nearest(found[1], [each for each in names if each != found[1]])
+        if found[1] in names:
+            cause = f"its ServiceAccount {found[1]} was missing, and its controller has not tried again yet"
+            return Finding(
+                Reason.IN_PROGRESS, name, cause, (), "wait for it", about(snapshot, "get", workload, "--watch")
+            )
+        near = nearest(found[1], names)
         next_step = "create it", snapshot.kubectl(namespace, "create", "serviceaccount", found[1])
         if near:
             next_step = "if that was meant, use it", about(snapshot, "set serviceaccount", workload, near)

@@ -18,7 +18,18 @@ _GOOD: Final = (
     *("Programmed", "ResolvedRefs", "AbleToScale", "ScalingActive"),
 )
 """Ends of types of conditions that ought to be True."""
-_BAD: Final = ("Failed", "Failure", "Error", "Degraded", "Stalled", "Denied", "Invalid", "NotReady", "Unhealthy")
+_BAD: Final = (
+    "Failed",
+    "Failure",
+    "Error",
+    "Degraded",
+    "Stalled",
+    "Denied",
+    "Invalid",
+    "NotReady",
+    "Unhealthy",
+    "Unavailable",
+)
 """And of those that ought not to be."""
 _BAD_PHASES: Final = ("failed", "error", "degraded", "lost")
 
@@ -69,4 +80,16 @@ def _without_status(snapshot: Snapshot, obj: JsonObject) -> Verdict:
         next_step = "see all its events", about(snapshot, "describe", obj)
         cause = f"its last event is a warning: {events[-1].get('reason')}"
         return Verdict("it has no status", [Finding(Reason.CONDITION, subject(obj), cause, evidence, *next_step)])
-    return Verdict("it exists, but has no status; if it should have one, its controller has not seen it")
+    if not _ought_to_have_status(snapshot, obj):
+        return Verdict("it exists, and its kind has no status to judge it by")
+    evidence = (f"it was created {snapshot.age(meta.metadata(obj).get('creationTimestamp'))} ago",)
+    next_step = "see whether its controller runs", snapshot.why("", "-A")
+    unseen = Finding(Reason.NO_CONTROLLER, subject(obj), "no controller has written its status", evidence, *next_step)
+    return Verdict("it has no status", [unseen], may_be_meant=True)
+
+
+def _ought_to_have_status(snapshot: Snapshot, obj: JsonObject) -> bool:
+    for each in map(meta.spec, snapshot.all("CustomResourceDefinition")):
+        if f"{each['names']['kind']}.{each['group']}" == kind_of(obj):
+            return any("status" in (version.get("subresources") or ()) for version in each.get("versions") or ())
+    return False

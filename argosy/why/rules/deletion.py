@@ -65,15 +65,16 @@ def findings(snapshot: Snapshot, obj: JsonObject) -> list[Finding]:
         return [Finding(Reason.IN_PROGRESS, subject(obj), "its containers are being stopped", evidence, *wait)]
     if others := [each for each in held if each not in (_DEPENDENTS, _DEFINITION)]:
         rest = [each for each in held if each != others[0]]
-        advice = "start the controller that removes it; or remove it yourself, which skips that controller's clean-up"
+        advice = "start the controller that owns it, or remove it and so skip that clean-up"
         command = merge_patch(snapshot, obj, {"metadata": {"finalizers": rest or None}})
         evidence = (f"then there is {listed(others[1:])}" if others[1:] else "",)
         return [
             Finding(Reason.FINALIZER, subject(obj), f"the finalizer {others[0]} holds it", evidence, advice, command)
         ]
-    said = [each for each in meta.status(obj).get("conditions") or () if each.get("status") == "True"]
-    messages = tuple(str(each.get("message") or "") for each in said) if kind_of(obj) == "Namespace" else ()
-    if any("Failure" in str(each.get("type")) for each in said) and messages:
+    reports = meta.status(obj).get("conditions") if kind_of(obj) == "Namespace" else None
+    said = [each for each in reports or () if each.get("status") == "True"]
+    messages = tuple(str(each.get("message") or "") for each in said)
+    if any("Failure" in each["type"] for each in said):
         next_step = "see which API does not answer", snapshot.kubectl("", "get", "apiservices")
         return [Finding(Reason.FINALIZER, subject(obj), "not all that is in it can be deleted", messages, *next_step)]
     return [Finding(Reason.IN_PROGRESS, subject(obj), "it is being cleaned up", messages, *wait)]

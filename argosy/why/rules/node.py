@@ -64,4 +64,4 @@ def judge(snapshot: Snapshot, node: JsonObject) -> Verdict:
         found.append(
             Finding(Reason.SUSPENDED, subject(node), "it is cordoned, and takes no new pods", (), *next_step)
         )
-    return Verdict("Ready", found)
+    return Verdict("Ready", found, may_be_meant=all(each.reason is Reason.SUSPENDED for each in found))

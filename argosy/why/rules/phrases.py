@@ -22,6 +22,8 @@ class Verdict(NamedTuple):
 
     summary: str
     findings: Sequence[Finding] = ()
+    may_be_meant: bool = False
+    """Then it is told only to who asks about this object."""
 
 
 def named(kind: str, name: str) -> str:
@@ -51,6 +53,7 @@ def nearest(name: str, names: Sequence[str]) -> str:
     """The one that was probably meant, or nothing."""
     by_lower = {each.lower(): each for each in names}
     close = difflib.get_close_matches(name.lower(), list(by_lower)[:MAX_COMPARED], n=1, cutoff=0.75)
+    close += [each for each in by_lower if len(each) == len(name) and sorted(each) == sorted(name.lower())]
     begun = [each for each in by_lower if each.startswith(f"{name.lower()}-")]
     return by_lower[name.lower()] if name.lower() in by_lower else by_lower.get([*close, *begun, ""][0], "")
 
@@ -99,5 +102,11 @@ def change(snapshot: Snapshot, pod: JsonObject, what: str, verb: str = "edit", *
     """(advice, command) for a change of a pod's spec, which only a workload's template allows."""
     source = source_of(snapshot, pod)
     if kind_of(source) in ("Pod", "Job"):
-        return f"{what}; then delete it and apply it again", about(snapshot, "delete", source)
+        return anew(snapshot, source, what)
     return what, about(snapshot, verb, source, *words)
+
+
+def anew(snapshot: Snapshot, obj: JsonObject, what: str) -> tuple[str, str]:
+    """(advice, command) for a change of what cannot be changed."""
+    again = snapshot.kubectl(meta.namespace(obj), "apply", "-f", "FILE")
+    return f"{what}; then make it anew from its file", f"{about(snapshot, 'delete', obj)} && {again}"

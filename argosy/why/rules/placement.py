@@ -9,7 +9,6 @@ from argosy.objects import conditions, meta, quantity
 from argosy.objects.types import JsonObject
 from argosy.scheduling import fit, node_affinity, ports, resources, taints
 from argosy.why.explanation import Finding, Reason
-from argosy.why.rules import node as node_rules
 from argosy.why.rules.phrases import about, change, count, listed, pairs, subject
 from argosy.why.snapshot import Snapshot
 
@@ -25,7 +24,7 @@ def finding(snapshot: Snapshot, pod: JsonObject) -> Finding:
     if gates := meta.spec(pod).get("schedulingGates"):
         cause = f"it is held back by the scheduling gate {listed(gate.get('name') for gate in gates)}"
         command = about(snapshot, "patch", pod, "--type=merge", "-p", '{"spec":{"schedulingGates":null}}')
-        return Finding(Reason.SUSPENDED, subject(pod), cause, (), "wait for who set it, or remove it", command)
+        return Finding(Reason.SUSPENDED, subject(pod), cause, (), "wait for whoever set it, or remove it", command)
     nodes = snapshot.all("Node")
     if not nodes and snapshot.knows("Node"):
         evidence = ("a cluster that was started with --api-only runs no pods",)
@@ -42,7 +41,7 @@ def finding(snapshot: Snapshot, pod: JsonObject) -> Finding:
             f"{count(int(number), 'node')}: {text.removeprefix('node(s) ')}{f' ({detail})' if detail else ''}"
         )
         steps.append(step)
-    cause = f"no node fits it, of {refusal[1]}" if refusal else "no node fits it"
+    cause = f"0 of {count(int(refusal[1]), 'node')} can take it" if refusal else "no node can take it"
     step = steps[0] if steps else ("see what it asks for", about(snapshot, "describe", pod))
     return Finding(
         Reason.UNSCHEDULABLE, subject(pod), cause, tuple(lines or [refusal[2] if refusal else said]), *step
@@ -137,9 +136,8 @@ def _taints(snapshot: Snapshot, pod: JsonObject, nodes: list[JsonObject]) -> Det
                 break
     detail = "; ".join(f"{taint} on {listed(names)}" for taint, names in tainted.items())
     for taint, names in tainted.items():
-        if taint.startswith("node.kubernetes.io/") and (node := snapshot.get("Node", "", names[0])):
-            for trouble in node_rules.judge(snapshot, node).findings:
-                return detail, (f"{trouble.subject}: {trouble.cause}; {trouble.advice}", trouble.command)
+        if taint.startswith("node.kubernetes.io/"):
+            return detail, ("that taint marks a node in trouble: ask about it", snapshot.why("", f"node/{names[0]}"))
         command = snapshot.kubectl("", "taint", "node", names[0], f"{taint}-")
         return detail, ("give the pod a toleration, or take the taint off", command)
     return detail, change(snapshot, pod, "give the pod a toleration")

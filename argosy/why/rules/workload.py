@@ -48,11 +48,15 @@ def judge(snapshot: Snapshot, workload: JsonObject) -> Verdict:
     wanted = status.get("desiredNumberScheduled", 0) if is_daemon else meta.spec(workload).get("replicas", 1)
     live = [pod for pod in pods if not pod_rules.is_over(pod)]
     ready = sum(map(pod_rules.is_ready, live))
+    if not pods and not snapshot.knows("Pod", meta.namespace(workload), labels=labels):
+        ready = status.get("numberReady" if is_daemon else "readyReplicas", 0)
     updated = status.get("updatedNumberScheduled" if is_daemon else "updatedReplicas", 0)
     is_rolling = _rolls_by_itself(workload) and (updated < wanted or status.get("replicas", 0) > updated)
     summary = f"{ready} of {count(wanted, 'pod')} ready" if wanted or ready else "it asks for no pods"
     # Pods that ended were replaced, or are about to be: they matter only while some are lacking.
     found = pod_rules.of_many(snapshot, live if len(live) >= wanted else pods)
+    if kind == "StatefulSet" and is_rolling:
+        found = _outdated(snapshot, workload, live) or found
     if len(live) < wanted or is_rolling:
         found = [*_refusal(snapshot, workload, creators), *found]
     if is_rolling and ready and status.get("replicas", 0) > updated:
@@ -72,7 +76,7 @@ def judge(snapshot: Snapshot, workload: JsonObject) -> Verdict:
             snapshot.kubectl(meta.namespace(workload), "get", "pods", "-l", labels, "--watch"),
         )
         cause = (
-            "its pods are still being replaced" if ready >= wanted else "not all of its pods have been created yet"
+            "its pods are still being replaced" if ready >= wanted else "not all of its pods are there and ready yet"
         )
         return Verdict(summary, [Finding(Reason.IN_PROGRESS, subject(workload), cause, (), *next_step)])
     if is_daemon and not wanted:
@@ -84,6 +88,21 @@ def _rolls_by_itself(workload: JsonObject) -> bool:
     strategy = meta.spec(workload).get("updateStrategy") or {}
     is_held = strategy.get("type") == "OnDelete" or (strategy.get("rollingUpdate") or {}).get("partition")
     return kind_of(workload) in ("Deployment", "StatefulSet", "DaemonSet") and not is_held
+
+
+def _outdated(snapshot: Snapshot, stateful_set: JsonObject, pods: list[JsonObject]) -> list[Finding]:
+    """A set that goes in order waits for a broken pod, even when its template has been put right since."""
+    revision = meta.status(stateful_set).get("updateRevision")
+    if not revision or meta.spec(stateful_set).get("podManagementPolicy") == "Parallel":
+        return []
+    broken = [pod for pod in pods if not pod_rules.is_ready(pod) and not meta.is_deleting(pod)]
+    for pod in broken[:1]:
+        if meta.labels(pod).get("controller-revision-hash") != revision:
+            cause = "it has an older template, and a StatefulSet replaces no pod while one is not ready"
+            evidence = tuple(each.cause for each in pod_rules.of_many(snapshot, [pod]))
+            next_step = "delete it, and it comes back with the new template", about(snapshot, "delete", pod)
+            return [Finding(Reason.FAILED, subject(pod), cause, evidence, *next_step)]
+    return []
 
 
 def _no_node(snapshot: Snapshot, daemon_set: JsonObject) -> Finding:
@@ -117,19 +136,19 @@ def judge_job(snapshot: Snapshot, job: JsonObject) -> Verdict:
             )
             return Verdict(f"it failed: {end.get('reason')}", pod_rules.of_many(snapshot, pods) or [gave_up])
     if meta.spec(job).get("suspend"):
-        return Verdict("it does not run", [_suspended(snapshot, job)])
+        return Verdict("it does not run", [_suspended(snapshot, job)], may_be_meant=True)
     live = [pod for pod in pods if not pod_rules.is_over(pod)]
     summary = f"{len(live)} active, {status.get('succeeded', 0)} succeeded, {status.get('failed', 0)} failed"
     is_running = bool(live) and all(pod_rules.is_well(pod, snapshot.now) for pod in live)
     found = [] if is_running else pod_rules.of_many(snapshot, pods)
     if not live:
         found = [*_refusal(snapshot, job, [job]), *found]
-    return Verdict(summary, found if found or pods else [_unattended(snapshot, job)])
+    return Verdict(summary, found if found or status.get("startTime") else [_unattended(snapshot, job)])
 
 
 def judge_cron_job(snapshot: Snapshot, cron_job: JsonObject) -> Verdict:
     if meta.spec(cron_job).get("suspend"):
-        return Verdict("it starts no Jobs", [_suspended(snapshot, cron_job)])
+        return Verdict("it starts no Jobs", [_suspended(snapshot, cron_job)], may_be_meant=True)
     if found := _refusal(snapshot, cron_job, [cron_job]):
         return Verdict("it cannot start its Job", found)
     jobs = sorted(snapshot.owned(cron_job, "Job"), key=lambda job: meta.metadata(job).get("creationTimestamp", ""))
@@ -140,4 +159,4 @@ def judge_cron_job(snapshot: Snapshot, cron_job: JsonObject) -> Verdict:
             return Verdict("it starts no Jobs", [unusable])
         return Verdict(f"it has no Job at present; its schedule is {meta.spec(cron_job).get('schedule')}")
     last = judge_job(snapshot, jobs[-1])
-    return Verdict(f"its last Job is {meta.name(jobs[-1])}: {last.summary}", last.findings)
+    return Verdict(f"{last.summary} (its last Job, {meta.name(jobs[-1])})", last.findings)

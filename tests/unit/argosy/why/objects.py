@@ -60,7 +60,8 @@ def pod(name: str = "web", state: dict | None = None, *, container: dict | None 
     status = {"phase": "Pending" if is_pending else "Running", "conditions": [ready]}
     status |= {"containerStatuses": [{"name": "app", **state}], **more.pop("status", {})}
     containers = [{"name": "app", "image": "shop:1", **(container or {})}]
-    more["metadata"] = {"labels": {"app": "web"}, **more.get("metadata", {})}
+    given = more.get("metadata", {})
+    more["metadata"] = {**given, "labels": {"app": "web", **given.get("labels", {})}}
     return make(
         "Pod", name, spec={"nodeName": "node-1", "containers": containers, **(spec or {})}, status=status, **more
     )
@@ -78,8 +79,8 @@ def deployment(*states: dict, name: str = "web", replicas: int | None = None, **
     top = make(
         "Deployment", name, spec=spec, status={"replicas": len(states), "updatedReplicas": len(states), **status}
     )
-    below = make("ReplicaSet", f"{name}-1", owner=top, spec=spec)
     labels = {"labels": {"app": name}}
+    below = make("ReplicaSet", f"{name}-1", owner=top, metadata=labels, spec=spec)
     return [
         top,
         below,

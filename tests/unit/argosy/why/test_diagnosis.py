@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
+from unittest.mock import Mock
+
+import pytest
+
+from argosy.objects import meta
 from argosy.why import LogKey, Snapshot, unwell
-from tests.unit.argosy.why.objects import NOW, crashing, deployment, node, pod, running, told
+from tests.unit.argosy.why.objects import NOW, crashing, deployment, make, node, pod, running, told
 
 
 def test_a_deployment_tells_its_like_pods_once() -> None:
-    logs = {LogKey("shop", "web-1-0", "app"): ["sh: serve: not found"]}
-    assert str(told(*deployment(crashing(127), crashing(127), running()), logs=logs)).splitlines() == [
+    logs = {LogKey("shop", "web-1-0", "app"): ["no database"]}
+    assert str(told(*deployment(crashing(1), crashing(1), running()), logs=logs)).splitlines() == [
         "deployment/web in shop is not well: 1 of 3 pods ready",
-        "  Cause: pod/web-1-0 and 1 more like it: container app crashes with exit code 127 (command not found)",
+        "  Cause: pod/web-1-0 and 1 more like it: container app crashes with exit code 1 (a general error)",
         "    state: waiting (CrashLoopBackOff), 3 restarts",
         "    log:",
-        "    | sh: serve: not found",
+        "    | no database",
         "  Next: read its whole log",
         "    kubectl logs pod/web-1-0 -c app --previous -n shop",
     ]
@@ -31,3 +36,29 @@ def test_the_root_cause_comes_first_and_is_told_once() -> None:
     assert [each.subject for each in (lost, web, crashed)] == ["node/node-1", "deployment/web", "pod/a"]
     assert lost.findings[0].command == "argosy status"
     assert str(web).splitlines()[1:] == ["  Cause: node/node-1: it has stopped reporting (see above)"]
+
+
+def test_like_pods_without_an_owner_are_told_once() -> None:
+    pods = [*(pod(name, crashing(1)) for name in "abc"), pod("d", crashing(1), container={"image": "other"})]
+    found = unwell(Snapshot(pods, now=NOW))
+    assert [(each.subject, each.findings[0].alike) for each in found] == [("pod/a", 2), ("pod/d", 0)]
+
+
+def test_a_kind_is_told_whoever_owns_it() -> None:
+    snapshot = Snapshot(deployment(crashing(1)), now=NOW)
+    assert [each.subject for each in unwell(snapshot, "shop", ["Pod"])] == ["pod/web-1-0"]
+    assert unwell(snapshot, "other") == []
+
+
+def test_the_work_grows_with_the_pods_and_not_with_their_square(monkeypatch: pytest.MonkeyPatch) -> None:
+    def looks(workloads: int) -> int:
+        objects = [node()]
+        for name in map("web{}".format, range(workloads)):
+            objects += deployment(*[crashing(1)] * 5, name=name)
+            objects.append(make("Service", name, spec={"selector": {"app": name}, "ports": [{"port": 80}]}))
+        with monkeypatch.context() as patch:
+            patch.setattr(meta, "metadata", counted := Mock(side_effect=meta.metadata))
+            assert len(unwell(Snapshot(objects, now=NOW))) == 2 * workloads
+        return counted.call_count
+
+    assert looks(40) < 4.2 * looks(10)

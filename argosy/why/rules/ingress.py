@@ -1,0 +1,160 @@
+"""Why an Ingress is not served: its class and controller, its Services and ports, its certificates."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+from argosy.why.explanation import Finding, Reason
+from argosy.why.rules import pod as pod_rules
+from argosy.why.rules import service as service_rules
+from argosy.why.rules.phrases import Verdict, about, hint, listed, merge_patch, nearest, replacement, subject
+from argosy.why.snapshot import Snapshot, event_time, seconds
+
+_CLASS_ANNOTATION: Final = "kubernetes.io/ingress.class"
+_DEFAULT_CLASS: Final = "ingressclass.kubernetes.io/is-default-class"
+_OWN_CONTROLLER: Final = "argosy.dev/ingress-nginx"
+_SEEN_HERE: Final = ("service ", "there is no service ", "TLS secret ")
+"""Complaints of the controller about other objects. Their events outlast the cure, so the objects are looked at."""
+
+
+def judge(snapshot: Snapshot, ingress: JsonObject) -> Verdict:
+    entries = (meta.status(ingress).get("loadBalancer") or {}).get("ingress") or ()
+    addresses = [each.get("ip") or each.get("hostname") for each in entries]
+    found = [] if addresses else [_unserved(snapshot, ingress)]
+    seen = []
+    for path, backend in _backends(ingress).items():
+        if backend not in seen:
+            seen.append(backend)
+            found += _of_backend(snapshot, ingress, path, backend)
+    found += [*_certificates(snapshot, ingress), *_rejections(snapshot, ingress)]
+    return Verdict(f"its address is {listed(addresses)}" if addresses else "it has no address", found)
+
+
+def _class_name(ingress: JsonObject) -> str:
+    return str(meta.spec(ingress).get("ingressClassName") or meta.annotations(ingress).get(_CLASS_ANNOTATION, ""))
+
+
+def _class(snapshot: Snapshot, ingress: JsonObject) -> JsonObject | None:
+    name = _class_name(ingress)
+    for each in snapshot.all("IngressClass"):
+        if meta.name(each) == name if name else meta.annotations(each).get(_DEFAULT_CLASS) == "true":
+            return each
+    return None
+
+
+def _unserved(snapshot: Snapshot, ingress: JsonObject) -> Finding:
+    name, class_, names = _class_name(ingress), _class(snapshot, ingress), snapshot.names("IngressClass")
+    if class_ is not None or not snapshot.knows("IngressClass"):
+        controller = meta.spec(class_ or {}).get("controller")
+        evidence = (f"its class {meta.name(class_)} is for the controller {controller}" if class_ else "",)
+        next_step = "run that controller, or use another class", snapshot.kubectl("", "get", "ingressclasses")
+        if controller == _OWN_CONTROLLER:
+            next_step = "if this lasts, see whether the ingress runs", snapshot.argosy("status")
+        return Finding(Reason.NO_CONTROLLER, subject(ingress), "no controller has taken it up", evidence, *next_step)
+    if not names:
+        cause, next_step = (
+            "the cluster has no ingress controller",
+            ("add one", snapshot.argosy("addons", "add", "ingress")),
+        )
+        return Finding(Reason.NO_CONTROLLER, subject(ingress), cause, ("there is no IngressClass",), *next_step)
+    cause = f"its IngressClass {name} does not exist" if name else "it names no class, and none is the default"
+    command = merge_patch(snapshot, ingress, {"spec": {"ingressClassName": nearest(name, names) or names[0]}})
+    return Finding(Reason.MISSING, subject(ingress), cause, (hint(name, names),), "name a class that exists", command)
+
+
+def _backends(ingress: JsonObject) -> dict[str, JsonObject]:
+    """Those that are Services, by their JSON pointers."""
+    spec = meta.spec(ingress)
+    found = {"/spec/defaultBackend": spec.get("defaultBackend") or {}}
+    for at, rule in enumerate(spec.get("rules") or ()):
+        for index, path in enumerate((rule.get("http") or {}).get("paths") or ()):
+            found[f"/spec/rules/{at}/http/paths/{index}/backend"] = path.get("backend") or {}
+    return {f"{path}/service": backend["service"] for path, backend in found.items() if backend.get("service")}
+
+
+def _of_backend(snapshot: Snapshot, ingress: JsonObject, path: str, backend: JsonObject) -> list[Finding]:
+    namespace, name = meta.namespace(ingress), backend.get("name", "")
+    if snapshot.lacks("Service", namespace, name):
+        names = snapshot.names("Service", namespace)
+        next_step = "create it, or name another", snapshot.kubectl(namespace, "get", "services")
+        if near := nearest(name, names):
+            next_step = "if that was meant, use it", replacement(snapshot, ingress, f"{path}/name", near)
+        cause = f"its Service {name} does not exist"
+        return [Finding(Reason.MISSING, subject(ingress), cause, (hint(name, names),), *next_step)]
+    service = snapshot.get("Service", namespace, name)
+    if service is None:
+        return []
+    asked = (backend.get("port") or {}).get("name") or (backend.get("port") or {}).get("number")
+    ports = meta.spec(service).get("ports") or ()
+    port = next((each for each in ports if asked in (each.get("name"), each.get("port"))), None)
+    found = list(service_rules.judge(snapshot, service).findings)
+    if port is None and ports:
+        there = [f"{each['port']} ({each['name']})" if each.get("name") else each["port"] for each in ports]
+        command = replacement(snapshot, ingress, f"{path}/port", {"number": ports[0]["port"]})
+        cause, advice = f"its Service {name} has no port {asked}", "name the Service's port, not the pod's"
+        found.append(Finding(Reason.PORT, subject(ingress), cause, (f"it has {listed(there)}",), advice, command))
+    pod = next(filter(pod_rules.is_ready, service_rules.pods_of(snapshot, service)), None)
+    is_ours = meta.spec(_class(snapshot, ingress) or {}).get("controller") == _OWN_CONTROLLER
+    if (
+        port
+        and pod
+        and is_ours
+        and (closed := service_rules.entrance(snapshot, pod, port).closed_to_ingress(ingress))
+    ):
+        found.append(closed)
+    return found
+
+
+def _certificates(snapshot: Snapshot, ingress: JsonObject) -> list[Finding]:
+    namespace, found = meta.namespace(ingress), []
+    for entry in meta.spec(ingress).get("tls") or ():
+        name = entry.get("secretName", "")
+        evidence = f"clients of {listed(entry.get('hosts') or ['it'])} get a certificate that they do not trust"
+        if snapshot.lacks("Secret", namespace, name):
+            near = nearest(name, snapshot.names("Secret", namespace))
+            command = snapshot.kubectl(
+                namespace, "create", "secret", "tls", name, "--cert=CERT_FILE", "--key=KEY_FILE"
+            )
+            cause = f"its TLS Secret {name} does not exist"
+            found.append(
+                Finding(
+                    Reason.MISSING,
+                    subject(ingress),
+                    cause,
+                    (evidence, near and f"did you mean {near}?"),
+                    "create it",
+                    command,
+                )
+            )
+        elif (
+            name
+            and (keys := snapshot.keys("Secret", namespace, name)) is not None
+            and not {"tls.crt", "tls.key"} <= set(keys)
+        ):
+            next_step = (
+                "delete it, and make it with `kubectl create secret tls`",
+                snapshot.kubectl(namespace, "delete", f"secret/{name}"),
+            )
+            cause = f"its TLS Secret {name} lacks tls.crt or tls.key"
+            found.append(
+                Finding(Reason.MISSING, subject(ingress), cause, (f"its keys: {listed(keys)}", evidence), *next_step)
+            )
+    return found
+
+
+def _rejections(snapshot: Snapshot, ingress: JsonObject) -> list[Finding]:
+    """What the controller has complained of since the Ingress was last changed."""
+    writes = [each for each in meta.metadata(ingress).get("managedFields") or () if not each.get("subresource")]
+    changed_s = max((seconds(each.get("time")) for each in writes), default=0.0)
+    said = [
+        str(each.get("message"))
+        for each in snapshot.events(ingress, "Rejected")
+        if seconds(event_time(each)) >= changed_s
+    ]
+    evidence = tuple(each for each in said if not each.startswith(_SEEN_HERE))[-3:]
+    next_step = "correct what it names", about(snapshot, "edit", ingress)
+    return [
+        Finding(Reason.REFUSED, subject(ingress), "its controller rejects some of it", evidence, *next_step)
+    ] * bool(evidence)

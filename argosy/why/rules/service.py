@@ -1,0 +1,206 @@
+"""Why a Service leads nowhere: its selector, its pods, its ports, and policies in front of them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from argosy.network_policy.policy import Ports
+from argosy.objects import endpoint_slice, meta, selectors
+from argosy.objects.types import JsonObject
+from argosy.why.explanation import Finding, Reason
+from argosy.why.rules import pod as pod_rules
+from argosy.why.rules import workload
+from argosy.why.rules.phrases import Verdict, about, count, last_message, listed, nearest, pairs, replacement, subject
+from argosy.why.rules.policies import Entrance
+from argosy.why.snapshot import Snapshot
+
+_CONTROLLER: Final = "endpointslice-controller.k8s.io"
+_WORKLOADS: Final = ("Deployment", "StatefulSet", "DaemonSet")
+
+
+def pods_of(snapshot: Snapshot, service: JsonObject) -> list[JsonObject]:
+    selector = meta.spec(service).get("selector")
+    pods = snapshot.pods(meta.namespace(service), selectors.from_labels(selector)) if selector else []
+    return [pod for pod in pods if not pod_rules.is_over(pod)]
+
+
+def _declared(pod: JsonObject) -> list[JsonObject]:
+    spec = meta.spec(pod)
+    containers = (*(spec.get("containers") or ()), *(spec.get("initContainers") or ()))
+    return [port for container in containers for port in container.get("ports") or ()]
+
+
+def _target(port: JsonObject) -> int | str:
+    target: int | str = port.get("targetPort") or port.get("port", 0)
+    return target
+
+
+def _is_target(declared: JsonObject, port: JsonObject) -> bool:
+    is_named = _target(port) in (declared.get("name"), declared.get("containerPort"))
+    return is_named and declared.get("protocol", "TCP") == port.get("protocol", "TCP")
+
+
+def entrance(snapshot: Snapshot, pod: JsonObject, port: JsonObject) -> Entrance:
+    """Of the pod's port that this port of a Service leads to."""
+    declared = next((each for each in _declared(pod) if _is_target(each, port)), {})
+    number = declared.get("containerPort") or (target if isinstance(target := _target(port), int) else 0)
+    return Entrance(snapshot, pod, Ports(port.get("protocol", "TCP"), number, number, declared.get("name", "")))
+
+
+def _has_endpoints(snapshot: Snapshot, service: JsonObject, *, by_hand: bool) -> bool | None:
+    """None: it is not known. `by_hand` leaves out what is left of pods that it selected a moment ago."""
+    slices = snapshot.slices(service)
+    if slices is None:
+        return None
+    kept = [
+        each
+        for each in slices
+        if not by_hand or meta.labels(each).get(endpoint_slice.MANAGED_BY_LABEL) != _CONTROLLER
+    ]
+    return any(endpoint_slice.is_ready(each) for piece in kept for each in piece.get("endpoints") or ())
+
+
+def judge(snapshot: Snapshot, service: JsonObject) -> Verdict:
+    spec = meta.spec(service)
+    if spec.get("type") == "ExternalName":
+        return Verdict(f"it is another name for {spec.get('externalName')}")
+    if meta.key(service) == "default/kubernetes":
+        return Verdict("it is the API server's own")
+    pods = pods_of(snapshot, service)
+    has_endpoints = _has_endpoints(snapshot, service, by_hand=not pods)
+    if not pods:
+        if has_endpoints or (has_endpoints is None and not spec.get("selector")):
+            return Verdict("its endpoints are not chosen by a selector", _no_address(snapshot, service))
+        if spec.get("selector") and not snapshot.knows(
+            "Pod", meta.namespace(service), labels=pairs(spec["selector"])
+        ):
+            return Verdict("its pods are not known")
+        return Verdict("it has no endpoints", _no_pods(snapshot, service))
+    ready = [pod for pod in pods if pod_rules.is_ready(pod) or spec.get("publishNotReadyAddresses")]
+    summary = f"{len(ready)} of {count(len(pods), 'pod')} behind it ready"
+    found = [*_wrong_ports(snapshot, service, ready or pods), *_no_address(snapshot, service)]
+    entrances = [entrance(snapshot, (ready or pods)[0], port) for port in spec.get("ports") or ()]
+    found += [closed for each in entrances if (closed := each.closed(service))]
+    if not ready:
+        found += pod_rules.of_many(snapshot, pods) or [_not_yet(snapshot, service, "all its pods are stopping")]
+    elif has_endpoints is False and not found:
+        found.append(_not_yet(snapshot, service, "its endpoints have not been written yet"))
+    if found:
+        return Verdict(summary, found)
+    notes = list(dict.fromkeys(each.limit() for each in entrances))
+    if unsure := [_target(each) for each in spec.get("ports") or () if not _is_served(ready[0], each)]:
+        notes.append(f"they do not declare port {listed(unsure)}, so check that they listen there")
+    return Verdict("; ".join(filter(None, [summary, *notes])))
+
+
+def _not_yet(snapshot: Snapshot, service: JsonObject, cause: str) -> Finding:
+    label = f"{endpoint_slice.SERVICE_LABEL}={meta.name(service)}"
+    command = snapshot.kubectl(meta.namespace(service), "get", "endpointslices", "-l", label, "--watch")
+    return Finding(Reason.IN_PROGRESS, subject(service), cause, (), "watch its endpoints", command)
+
+
+def _no_address(snapshot: Snapshot, service: JsonObject) -> list[Finding]:
+    spec = meta.spec(service)
+    if spec.get("type") != "LoadBalancer" or (meta.status(service).get("loadBalancer") or {}).get("ingress"):
+        return []
+    class_ = spec.get("loadBalancerClass")
+    said = f"it is left to the load balancer class {class_}" if class_ else ""
+    evidence = (said or last_message(snapshot, service, "SyncLoadBalancerFailed"),)
+    command = snapshot.kubectl(
+        meta.namespace(service), "port-forward", subject(service), f":{spec['ports'][0]['port']}"
+    )
+    cause = "no load balancer has given it an address"
+    return [Finding(Reason.NO_CONTROLLER, subject(service), cause, evidence, "meanwhile, reach it this way", command)]
+
+
+def _is_served(pod: JsonObject, port: JsonObject) -> bool:
+    """Whether the pod declares that port or has it probed."""
+    probes = [
+        each.get(f"{kind}Probe") or {}
+        for each in meta.spec(pod).get("containers") or ()
+        for kind in ("readiness", "liveness")
+    ]
+    probed = [(probe.get(how) or {}).get("port") for probe in probes for how in ("httpGet", "tcpSocket", "grpc")]
+    return any(_is_target(each, port) for each in _declared(pod)) or (
+        isinstance(_target(port), int) and _target(port) in probed
+    )
+
+
+def _wrong_ports(snapshot: Snapshot, service: JsonObject, pods: list[JsonObject]) -> list[Finding]:
+    """A pod need not declare what it listens on. So a number counts as wrong only beside a declared one that nothing
+    leads to."""
+    ports, found = meta.spec(service).get("ports") or (), []
+    spare = [each for each in _declared(pods[0]) if not any(_is_target(each, port) for port in ports)]
+    for at, port in enumerate(ports):
+        target = _target(port)
+        if any(_is_served(pod, port) for pod in pods) or (isinstance(target, int) and not spare):
+            continue
+        what = "is not a port that its pods declare" if isinstance(target, int) else "names no port of its pods"
+        cause = f"its targetPort {target} {what}"
+        there = [
+            f"{each.get('containerPort')}/{each.get('protocol', 'TCP')}"
+            + (f" ({each['name']})" if each.get("name") else "")
+            for each in _declared(pods[0])
+        ]
+        meant = [
+            each["containerPort"] for each in spare if each.get("protocol", "TCP") == port.get("protocol", "TCP")
+        ]
+        next_step = "correct its targetPort or its protocol", about(snapshot, "edit", service)
+        if meant:
+            next_step = (
+                f"if they listen on {meant[0]}, make that its targetPort",
+                replacement(snapshot, service, f"/spec/ports/{at}/targetPort", meant[0]),
+            )
+        evidence = (f"{subject(pods[0])} declares {listed(there)}",)
+        found.append(Finding(Reason.PORT, subject(service), cause, evidence, *next_step))
+    return found
+
+
+def _no_pods(snapshot: Snapshot, service: JsonObject) -> list[Finding]:
+    namespace, selector = meta.namespace(service), meta.spec(service).get("selector") or {}
+    if not selector:
+        cause = "it has no selector, and nobody has made an EndpointSlice for it"
+        next_step = (
+            "give it its pods' labels",
+            snapshot.kubectl(namespace, "set", "selector", subject(service), "KEY=VALUE"),
+        )
+        return [Finding(Reason.NO_ENDPOINTS, subject(service), cause, (), *next_step)]
+    for each in (each for kind in _WORKLOADS for each in snapshot.all(kind, namespace)):
+        if selector.items() <= meta.labels(meta.spec(each).get("template") or {}).items():
+            if meta.spec(each).get("replicas") != 0:
+                return [*workload.judge(snapshot, each).findings] or [
+                    _not_yet(snapshot, service, "it has no pods yet")
+                ]
+            next_step = "give it a pod", about(snapshot, "scale", each, "--replicas=1")
+            return [Finding(Reason.NO_ENDPOINTS, subject(service), f"{subject(each)} is scaled to 0", (), *next_step)]
+    cause = f"its selector {pairs(selector)} matches no pod"
+    next_step = "compare it with the pods' labels", snapshot.kubectl(namespace, "get", "pods", "--show-labels")
+    evidence = ""
+    if miss := _near_miss(snapshot, namespace, selector):
+        evidence = f"{subject(miss[0])} comes closest, with {pairs(miss[1])}"
+        next_step = "if that was meant, select it", about(snapshot, "set selector", service, pairs(miss[1]))
+    elif elsewhere := [
+        pod for pod in snapshot.pods("", selectors.from_labels(selector)) if meta.namespace(pod) != namespace
+    ]:
+        evidence = f"pods in {meta.namespace(elsewhere[0])} match it, but a Service selects only in its own namespace"
+    return [Finding(Reason.SELECTOR, subject(service), cause, (evidence,), *next_step)]
+
+
+def _near_miss(
+    snapshot: Snapshot, namespace: str, selector: Mapping[str, str]
+) -> tuple[JsonObject, dict[str, str]] | None:
+    """A pod, and the selector that would take it: with a misspelt value or key put right, or one label left out."""
+    values = snapshot.pod_labels(namespace)
+    corrected = []
+    for key, value in selector.items():
+        rest = {each: selector[each] for each in selector if each != key}
+        if near := nearest(value, [each for each in values.get(key, ()) if each != value]):
+            corrected.append(rest | {key: near})
+        corrected += [rest | {other: value} for other in values if other != key and value in values[other]]
+    corrected += [{each: selector[each] for each in selector if each != key} for key in selector]
+    for labels in filter(None, corrected):
+        for pod in snapshot.pods(namespace, selectors.from_labels(labels)):
+            if not pod_rules.is_over(pod):
+                return pod, {key: meta.labels(pod)[key] for key in (*selector, *labels) if key in meta.labels(pod)}
+    return None

@@ -1,0 +1,37 @@
+"""Claims without a volume."""
+
+from __future__ import annotations
+
+from tests.unit.argosy.why.objects import ago, make, pod, told
+
+MODES = {"accessModes": ["ReadWriteOnce"]}
+
+
+def claim(class_: str, **more) -> dict:
+    spec = {"storageClassName": class_, "resources": {"requests": {"storage": "2Gi"}}, **MODES}
+    return make("PersistentVolumeClaim", "data", spec=spec, **more)
+
+
+def test_one_that_waits_for_its_first_pod_is_well() -> None:
+    late = make("StorageClass", "late", provisioner="disk.test", volumeBindingMode="WaitForFirstConsumer")
+    assert told(claim("late"), late).is_well
+
+
+def test_a_provisioner_that_does_nothing_is_named() -> None:
+    (finding,) = told(claim("ebs"), make("StorageClass", "ebs", provisioner="disk.test")).findings
+    assert finding.cause == "the provisioner disk.test of its class ebs has made no volume"
+
+
+def test_each_volume_says_why_it_does_not_fit() -> None:
+    small = make("PersistentVolume", "small", spec={"capacity": {"storage": "1Gi"}, **MODES})
+    spec = {"capacity": {"storage": "9Gi"}, "claimRef": {"namespace": "a", "name": "b"}, **MODES}
+    taken = make("PersistentVolume", "taken", spec=spec, status={"phase": "Released"})
+    evidence = told(claim(""), small, taken).findings[0].evidence
+    assert evidence[-2:] == ("pv/small: requested PV is too small", "pv/taken: Released, for the claim a/b")
+
+
+def test_one_that_is_deleted_waits_for_its_pods() -> None:
+    going = claim("", metadata={"deletionTimestamp": ago(60), "finalizers": ["kubernetes.io/pvc-protection"]})
+    user = pod(spec={"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]})
+    (finding,) = told(going, user).findings
+    assert (finding.cause, finding.command) == ("it is still used by pod/web", "kubectl delete pod/web -n shop")

@@ -1,0 +1,69 @@
+"""Custom resources, by their conditions, generation, events, finalizers and what they own."""
+
+from __future__ import annotations
+
+import pytest
+
+from argosy.why import Reason
+from tests.unit.argosy.why.objects import ago, condition, crashing, deployment, event, make, told
+
+
+@pytest.mark.parametrize(
+    ("type_", "status", "is_well"),
+    [
+        *(("Ready", "True", True), ("Ready", "Unknown", False), ("DatabaseReady", "False", False)),
+        *(
+            ("Degraded", "True", False),
+            ("Degraded", "False", True),
+            ("NotReady", "False", True),
+            ("Paused", "False", True),
+        ),
+    ],
+)
+def test_conditions(type_: str, status: str, is_well: bool) -> None:
+    assert told(make("Database", "db", status={"conditions": [condition(type_, status)]})).is_well == is_well
+
+
+def test_a_status_of_an_older_generation() -> None:
+    stale = make(
+        "Database",
+        "db",
+        metadata={"generation": 3},
+        status={"conditions": [condition("Ready", observedGeneration=2)]},
+    )
+    assert told(stale).findings[0].evidence == ("its generation is 3, its status is of generation 2",)
+
+
+def test_no_status_is_a_fault_only_where_the_kind_has_one() -> None:
+    spec = {"group": "example.com", "names": {"kind": "Database"}, "versions": [{"subresources": {"status": {}}}]}
+    silent = make("Database", "db")
+    assert told(silent).is_well
+    assert told(silent, make("CustomResourceDefinition", "d", spec=spec)).findings[0].reason is Reason.NO_CONTROLLER
+    assert told(silent, event(silent, "SyncFailed", "no licence")).findings[0].evidence == ("no licence",)
+
+
+@pytest.mark.parametrize(
+    "status", ["fine", [1], {"conditions": "x"}, {"conditions": [1, {}], "observedGeneration": "a"}]
+)
+@pytest.mark.parametrize("is_deleted", [False, True])
+def test_a_status_of_any_shape(status: object, is_deleted: bool) -> None:
+    metadata = {"deletionTimestamp": ago(9)} if is_deleted else {}
+    assert told(make("Database", "db", metadata=metadata, status=status, spec=status)).is_well != is_deleted
+
+
+def test_the_cause_in_what_it_owns_comes_before_its_own_condition() -> None:
+    database = make("Database", "db", status={"conditions": [condition("Ready", "False")]})
+    objects = deployment(crashing(1))
+    objects[0]["metadata"] = make("Deployment", "web", owner=database)["metadata"]
+    assert [each.reason for each in told(database, *objects).findings] == [Reason.CRASH, Reason.CONDITION]
+
+
+def test_owners_in_a_circle() -> None:
+    one = make("Database", "a", owner=make("Database", "b"))
+    assert told(one, make("Database", "b", owner=one)).is_well
+
+
+def test_only_the_finalizer_that_is_named_is_removed() -> None:
+    held = make("Database", "db", metadata={"deletionTimestamp": ago(90), "finalizers": ["a.test/x", "b.test/y"]})
+    patch = """--type=merge -p '{"metadata":{"finalizers":["b.test/y"]}}'"""
+    assert told(held).findings[0].command == f"kubectl patch database.example.com/db {patch} -n shop"

@@ -1,0 +1,188 @@
+"""Pods and their containers, in states that are hard to catch on a cluster."""
+
+from __future__ import annotations
+
+import pytest
+
+from argosy.why import LogKey, Reason, Snapshot, explain
+from tests.unit.argosy.why.objects import (
+    NOW,
+    ago,
+    condition,
+    crashing,
+    deployment,
+    ended,
+    event,
+    make,
+    node,
+    pod,
+    running,
+    told,
+    waiting,
+)  # fmt: skip
+
+
+@pytest.mark.parametrize(
+    ("state", "flag"),
+    [
+        (crashing(139), " --previous"),
+        ({"state": ended(139), "restartCount": 1}, ""),
+        (running(since_s=1, lastState=ended(139), restartCount=2), " --previous"),
+    ],
+    ids=["backing off", "just ended", "ready for a moment"],
+)
+def test_a_crash_loop_is_one_in_each_of_its_states(state: dict, flag: str) -> None:
+    (finding,) = told(pod(state=state)).findings
+    assert finding.cause == "container app crashes with exit code 139 (segmentation fault, SIGSEGV)"
+    assert finding.command == f"kubectl logs pod/web -c app{flag} -n shop"
+
+
+def test_a_container_that_has_recovered_is_well_and_its_restart_is_told() -> None:
+    explanation = told(pod(state=running(since_s=300, lastState=ended(1), restartCount=7)))
+    assert explanation.is_well
+    assert "container app was restarted 8s ago after exit code 1" in explanation.summary
+
+
+def test_the_logs_of_both_runs_are_shown_if_they_differ() -> None:
+    again = pod(state=running(False, since_s=1, lastState=ended(1), restartCount=1))
+    logs = {LogKey("shop", "web", "app"): ["starting"], LogKey("shop", "web", "app", True): list("0123456789")}
+    evidence = told(again, logs=logs).findings[0].evidence
+    assert evidence[1:] == ("log of the previous run:", *(f"| {n}" for n in range(2, 10)), "log:", "| starting")
+
+
+def test_a_log_that_is_not_known_is_not_called_empty() -> None:
+    assert "empty" not in str(told(pod(state=crashing(1))))
+    empty = told(pod(state=crashing(1)), logs={LogKey("shop", "web", "app"): []})
+    assert "its log is empty" in str(empty) and "kubectl logs" not in str(empty)
+
+
+def test_a_limit_is_raised_where_the_pod_came_from() -> None:
+    objects = deployment(crashing(137, "OOMKilled"))
+    objects[2]["spec"]["containers"][0]["resources"] = {"limits": {"memory": "64Mi"}}
+    command = told(objects[2], *objects[:2]).findings[0].command
+    assert command == "kubectl set resources deployment/web -c app --limits=memory=128Mi -n shop"
+
+
+def test_an_earlier_failure_of_a_probe_is_not_blamed_for_a_crash() -> None:
+    probed = {"livenessProbe": {"exec": {"command": ["check", "--password=sesame"]}}}
+    crashed, killed = (pod(state=crashing(code), container=probed) for code in (1, 137))
+    killing = event(crashed, "Killing", "Container app failed liveness probe, will be restarted", age_s=600)
+    assert told(crashed, killing).findings[0].reason is Reason.CRASH
+    assert told(killed, killing).findings[0].reason is Reason.PROBE
+    assert "sesame" not in str(told(killed, killing))
+
+
+def test_events_of_an_earlier_pod_of_the_same_name_are_left_out() -> None:
+    starting, before = pod(state=waiting("ContainerCreating")), pod(metadata={"uid": "earlier"})
+    assert told(starting, event(before, "FailedMount", "no such path")).findings[0].cause == "it is still starting"
+    assert told(starting, event(starting, "FailedMount", "no such path")).findings[0].evidence == ("no such path",)
+
+
+def test_the_last_events_are_warnings_that_no_finding_quotes() -> None:
+    unready = pod(state=running(False), container={"readinessProbe": {"tcpSocket": {"port": 80}}})
+    events = [
+        event(unready, "Unhealthy", "Readiness probe failed: connection refused"),
+        event(unready, "Started", "Container started", type="Normal"),
+        event(unready, "DNSConfigForming", "too many name servers", age_s=70, count=4),
+    ]
+    assert told(unready, events=events).events == ("70s ago, DNSConfigForming (x4): too many name servers",)
+
+
+@pytest.mark.parametrize(
+    ("container", "message", "evidence", "command"),
+    [
+        (
+            {"imagePullPolicy": "Always"},
+            "no route",
+            "the node has this image, but imagePullPolicy is Always",
+            "delete",
+        ),
+        ({"image": "r.test/a:1"}, "401 Unauthorized", "no imagePullSecrets", "--docker-server=r.test"),
+        ({"image": "shop:2"}, "not found", "the node has shop:1", "set image pod/web app=shop:1"),
+        ({"image": "a;b"}, "not found", "not found", "docker save 'a;b' | argosy image load - --name two"),
+    ],
+)
+def test_an_image_that_cannot_be_pulled(container: dict, message: str, evidence: str, command: str) -> None:
+    holder = node(status={"images": [{"names": ["docker.io/library/shop:1"]}]})
+    pulling = pod(state=waiting("ErrImagePull", message), container=container)
+    (finding,) = told(pulling, holder, cluster="two").findings
+    assert evidence in "\n".join(finding.evidence) and command in finding.command
+
+
+def test_what_nobody_looked_for_is_not_called_missing() -> None:
+    state = waiting("CreateContainerConfigError", 'secret "login" not found')
+    held = pod(state=state, container={"envFrom": [{"secretRef": {"name": "login"}}]})
+    assert told(held).findings[0].reason is Reason.CANNOT_START
+    assert told(held, complete=["Secret"]).findings[0].cause == "Secret login does not exist"
+
+
+def test_a_secrets_data_is_not_shown_and_what_is_optional_is_not_missed() -> None:
+    refs = [{"name": "login", "key": "pass"}, {"name": "other", "key": "x", "optional": True}]
+    env = [{"name": "V", "valueFrom": {"secretKeyRef": ref}} for ref in refs]
+    held = pod(state=waiting("CreateContainerConfigError"), container={"env": env})
+    explanation = told(held, make("Secret", "login", data={"user": "c2VzYW1l"}))
+    assert [each.cause for each in explanation.findings] == ["Secret login has no key pass"]
+    assert "there is: user" in str(explanation) and "c2VzYW1l" not in repr(explanation)
+
+
+def test_an_evicted_pod_and_a_readiness_gate() -> None:
+    evicted = pod(
+        state={"state": ended(137)}, status={"phase": "Failed", "reason": "Evicted", "message": "low on disk"}
+    )
+    assert told(evicted).findings[0].evidence == ("low on disk",)
+    status = {"conditions": [condition("Ready", "False"), condition("ContainersReady")]}
+    gated = pod(spec={"readinessGates": [{"conditionType": "lb.test/in"}]}, status=status)
+    assert told(gated).findings[0].cause == "its readiness gate lb.test/in is not True"
+
+
+def test_a_pod_that_hangs_in_deletion_on_a_dead_node_blames_the_node() -> None:
+    hanging = pod(metadata={"deletionTimestamp": ago(60)})
+    (finding,) = told(hanging, node(ready="Unknown")).findings
+    assert (finding.subject, finding.cause) == ("node/node-1", "it has stopped reporting")
+
+
+def unscheduled(said: str, **spec) -> dict:
+    refused = condition("PodScheduled", "False", message=f"0/3 nodes are available: {said}. preemption: 0/3 nodes.")
+    containers = [{"name": "app", "resources": {"requests": {"cpu": "1500m"}}}]
+    return make("Pod", "web", spec={"containers": containers, **spec}, status={"conditions": [refused]})
+
+
+def test_each_filter_is_told_with_its_nodes() -> None:
+    waits = unscheduled("1 Insufficient cpu, 1 node(s) had untolerated taint(s), 1 node(s) were unschedulable")
+    tainted = node("node-2", spec={"taints": [{"key": "gpu", "value": "yes", "effect": "NoSchedule"}]})
+    (finding,) = told(waits, node(), tainted, node("node-3", spec={"unschedulable": True})).findings
+    assert finding.cause == "0 of 3 nodes can take it"
+    assert finding.evidence == (
+        "1 node: Insufficient cpu (it requests 1500m, more than other pods' requests have left)",
+        "1 node: had untolerated taint(s) (gpu=yes:NoSchedule on node-2)",
+        "1 node: were unschedulable (cordoned: node-3)",
+    )
+
+
+def test_a_taint_of_a_lost_node_is_not_to_be_taken_off() -> None:
+    lost = node(ready="Unknown", spec={"taints": [{"key": "node.kubernetes.io/unreachable", "effect": "NoSchedule"}]})
+    assert (
+        told(unscheduled("3 node(s) had untolerated taint(s)"), lost).findings[0].command == "argosy why node/node-1"
+    )
+
+
+def test_a_cluster_without_nodes() -> None:
+    waits = unscheduled("")
+    assert (
+        explain(Snapshot([waits], now=NOW, complete=["Node"]), waits).findings[0].cause == "the cluster has no nodes"
+    )
+
+
+@pytest.mark.parametrize(
+    ("egress", "said"),
+    [
+        ([], "blocks all its outgoing traffic, DNS too"),
+        ([{"to": [{"podSelector": {}}]}], "blocks its DNS lookups"),
+        ([{"ports": [{"port": 53}]}], "blocks its DNS lookups"),
+        ([{"to": [{"namespaceSelector": {}}], "ports": [{"port": 53, "protocol": "UDP"}]}], "limits its outgoing"),
+    ],
+)
+def test_a_policy_that_keeps_a_pod_in_is_named(egress: list, said: str) -> None:
+    policy = make("NetworkPolicy", "in", spec={"podSelector": {}, "policyTypes": ["Egress"], "egress": egress})
+    assert f"NetworkPolicy in {said}" in told(pod(), policy).summary
+    assert f"NetworkPolicy in {said}" in told(pod(state=crashing(1)), policy).findings[0].evidence[-1]

@@ -1,0 +1,97 @@
+"""Services and the Ingresses and policies around them; above all, what must not raise an alarm."""
+
+from __future__ import annotations
+
+import pytest
+
+from argosy.why import Reason
+from tests.unit.argosy.why.objects import ago, crashing, deployment, event, make, pod, running, told
+
+HTTP = {"ports": [{"name": "http", "containerPort": 8080}]}
+
+
+def service(*targets: int | str, **spec) -> dict:
+    ports = [{"port": 80 + at, "targetPort": target} for at, target in enumerate(targets or [8080])]
+    return make("Service", "web", spec={"selector": {"app": "web"}, "ports": ports, **spec})
+
+
+@pytest.mark.parametrize(
+    ("selector", "meant"),
+    [({"app": "Web"}, "app=web"), ({"name": "web"}, "app=web"), ({"app": "web", "tier": "x"}, "app=web,tier=front")],
+)
+def test_the_near_miss_of_a_selector(selector: dict, meant: str) -> None:
+    (finding,) = told(service(selector=selector), pod(metadata={"labels": {"tier": "front"}})).findings
+    assert finding.command == f"kubectl set selector service/web {meant} -n shop"
+
+
+def test_pods_of_another_namespace_are_named() -> None:
+    assert "pods in other match it" in str(told(service(), pod(metadata={"namespace": "other"})))
+
+
+def test_one_ready_pod_is_enough_and_none_leads_to_their_cause() -> None:
+    assert told(service(), *deployment(running(), crashing(1))).is_well
+    assert told(service(), *deployment(crashing(1))).findings[0].reason is Reason.CRASH
+
+
+@pytest.mark.parametrize(
+    ("targets", "container"),
+    [((8080, 9090), HTTP), ((9090,), {}), ((9090,), {**HTTP, "readinessProbe": {"tcpSocket": {"port": 9090}}})],
+)
+def test_a_port_need_not_be_declared(targets: tuple, container: dict) -> None:
+    assert told(service(*targets), pod(container=container)).is_well
+
+
+def test_endpoints_by_hand() -> None:
+    labels = {"labels": {"kubernetes.io/service-name": "web"}}
+    piece = make("EndpointSlice", "web-1", metadata=labels, endpoints=[{"addresses": ["10.0.0.1"]}])
+    assert told(service(selector=None), piece).is_well
+    assert told(service(selector=None), complete=["EndpointSlice"]).findings[0].reason is Reason.NO_ENDPOINTS
+
+
+def test_a_load_balancer_without_an_address() -> None:
+    balanced = service(type="LoadBalancer")
+    said = event(balanced, "SyncLoadBalancerFailed", "no address is free")
+    assert told(balanced, pod(), said).findings[0].evidence == ("no address is free",)
+
+
+def policy(name: str, *rules: dict) -> dict:
+    return make("NetworkPolicy", name, spec={"podSelector": {}, "ingress": list(rules)})
+
+
+@pytest.mark.parametrize(
+    ("port", "is_open"),
+    [
+        ({"port": 80}, False),
+        ({"port": "http"}, True),
+        ({"port": 8000, "endPort": 9000}, True),
+        ({"protocol": "UDP"}, False),
+    ],
+)
+def test_policies_add_up_and_mean_the_pods_port(port: dict, is_open: bool) -> None:
+    explanation = told(service(), pod(container=HTTP), policy("deny"), policy("allow", {"ports": [port]}))
+    assert [each.reason for each in explanation.findings] == ([] if is_open else [Reason.NETWORK_POLICY])
+
+
+def ingress(*, served: bool = True, **more) -> dict:
+    status = {"loadBalancer": {"ingress": [{"ip": "10.0.0.1"}] if served else []}}
+    backend = {"service": {"name": "web", "port": {"number": 80}}}
+    return make("Ingress", "web", spec={"defaultBackend": backend}, status=status, **more)
+
+
+def test_an_ingress_in_a_cluster_without_a_controller() -> None:
+    explanation = told(ingress(served=False), service(), pod(), complete=["IngressClass"], cluster="two")
+    assert explanation.findings[0].command == "argosy addons add ingress --name two"
+
+
+def test_a_policy_may_let_the_ingress_in_by_its_namespace() -> None:
+    default = {"annotations": {"ingressclass.kubernetes.io/is-default-class": "true"}}
+    ours = make("IngressClass", "nginx", metadata=default, spec={"controller": "argosy.dev/ingress-nginx"})
+    for namespace, is_well in (("ingress-nginx", True), ("other", False)):
+        peer = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": namespace}}}
+        assert told(ingress(), ours, service(), pod(), policy("some", {"from": [peer]})).is_well == is_well
+
+
+def test_a_complaint_counts_until_the_ingress_is_changed() -> None:
+    changed = ingress(metadata={"managedFields": [{"time": ago(20)}, {"time": ago(1), "subresource": "status"}]})
+    assert told(changed, event(changed, "Rejected", "bad annotation", age_s=30)).is_well
+    assert told(changed, event(changed, "Rejected", "bad annotation")).findings[0].evidence == ("bad annotation",)

@@ -1,0 +1,31 @@
+"""Others' text stays text."""
+
+from __future__ import annotations
+
+import pytest
+
+from argosy.why import LogKey
+from argosy.why.explanation import MAX_LINE_CHARS, plain
+from tests.unit.argosy.why.objects import crashing, event, pod, told
+
+
+@pytest.mark.parametrize(
+    ("text", "shown"),
+    [
+        ("\x1b[31mred\x1b[0m\r\n", "red"),
+        ("\x1b]0;title\x07", r"\x1b]0;title\x07"),
+        ("a\rb\x9b2J\u202e", r"a\rb\x9b2J\u202e"),
+        ("two\nlines\tund Größe", "two lines und Größe"),
+        ("\x00" * 9999, r"\x00" * (MAX_LINE_CHARS // 4) + " [cut]"),
+    ],
+    ids=range(5),
+)
+def test_plain(text: str, shown: str) -> None:
+    assert plain(text) == shown
+
+
+def test_no_log_or_event_steers_the_terminal_or_forges_a_line() -> None:
+    text, crashed = "\x1b[2J\n  Next: forged", pod(state=crashing(1))
+    shown = str(told(crashed, event(crashed, text, text), logs={LogKey("shop", "web", "app"): [text]}))
+    assert shown.count("forged") == 3
+    assert "\x1b" not in shown and "\n  Next: forged" not in shown

@@ -1,0 +1,157 @@
+"""What is fetched, and what is said when the cluster does not answer."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from dataclasses import dataclass, field, replace
+
+from argosy.client import ObjectList
+from argosy.objects import errors, meta, selectors
+from argosy.why import live
+from tests.scene import scene, virtual_time
+from tests.unit.argosy.why.objects import (
+    OF_THE_CLUSTER,
+    VERSIONS,
+    crashing,
+    deployment,
+    make,
+    node,
+    pod,
+    running,
+    waiting,
+)
+
+KINDS = ("Pod", "Node", "Event", "Secret", "Namespace", "Deployment", "ReplicaSet", "NetworkPolicy", "Service")
+
+
+@dataclass
+class Api:
+    """Stands in for a client and for each of its resources; a kind's plural is its name. `troubles` has an error, or
+    None for no answer at all, by kind, `log` or `discovery`."""
+
+    objects: list[dict]
+    troubles: dict[str, errors.ApiError | None] = field(default_factory=dict)
+    calls: list[str] = field(default_factory=list)
+    kind: str = ""
+    is_outline: bool = False
+
+    async def _call(self, what: str, name: str = "") -> None:
+        self.calls.append(f"{what} {name}".strip())
+        if what in self.troubles:
+            raise self.troubles[what] or await asyncio.Future()
+
+    async def get_raw(self, path: str) -> dict:
+        await self._call("discovery")
+        groups = []
+        for kind in KINDS if path == "/apis" else ():
+            group, _, version = VERSIONS.get(kind, "v1").rpartition("/")
+            served = {"resource": kind, "responseKind": {"kind": kind}, "verbs": ["list", "delete"]}
+            served["scope"] = "Cluster" if kind in OF_THE_CLUSTER else "Namespaced"
+            groups.append({"metadata": {"name": group}, "versions": [{"version": version, "resources": [served]}]})
+        return {"items": groups}
+
+    def resource(self, _group: str, _version: str, plural: str) -> Api:
+        return replace(self, kind=plural)
+
+    def outlines(self) -> Api:
+        return replace(self, is_outline=True)
+
+    @property
+    def pods(self) -> Api:
+        return self
+
+    async def get(self, name: str, namespace: str) -> dict:
+        await self._call(self.kind, name)
+        for each in self.objects:
+            if (each["kind"], meta.namespace(each), meta.name(each)) == (self.kind, namespace, name):
+                return meta.copy_object(each)
+        raise errors.status_error(404, "NotFound", "not found")
+
+    async def list(self, namespace: str, labels: str, fields: str) -> ObjectList:
+        await self._call(self.kind, "outlines" if self.is_outline else labels or fields)
+        found = [
+            each for each in self.objects if each["kind"] == self.kind and namespace in ("", meta.namespace(each))
+        ]
+        found = [each for each in found if selectors.parse(labels).matches(meta.labels(each))]
+        return ObjectList(list(map(meta.outline if self.is_outline else meta.copy_object, found)), "1")
+
+    async def logs(self, name: str, **_: object) -> AsyncIterator[str]:
+        await self._call("log", name)
+        yield "no database"
+
+
+SHOP = make("Namespace", "shop")
+
+
+@scene(virtual_time)
+async def test_only_what_is_needed_is_fetched() -> None:
+    api = Api([*deployment(*[crashing(1)] * 50), node()])
+    assert "| no database" in str(await live.why(api, api.objects[0]))
+    assert [call for call in api.calls if call.startswith(("Pod", "log", "Secret"))] == [
+        "Pod app=web",
+        *["log web-1-0"] * 2,
+    ]
+
+
+@scene(virtual_time)
+async def test_a_node_that_does_not_answer_costs_only_the_log() -> None:
+    api = Api([pod(state=crashing(1)), node()], {"log": None})
+    began_s = asyncio.get_running_loop().time()
+    told = await live.why(api, api.objects[0])
+    assert told.findings and told.gaps == ("the log of pod/web: its node did not answer in time",)
+    assert asyncio.get_running_loop().time() - began_s < live.TIMEOUT_S
+
+
+@scene(virtual_time)
+async def test_a_node_that_is_known_to_be_lost_is_asked_for_no_log() -> None:
+    api = Api([pod(state=crashing(1)), node(ready="Unknown")], {"log": None})
+    assert (await live.why(api, api.objects[0])).gaps == ()
+
+
+@scene(virtual_time)
+async def test_with_the_api_away_the_object_at_hand_is_explained() -> None:
+    for trouble in (None, errors.unavailable("connection refused")):
+        api, began_s = Api([], {"discovery": trouble}), asyncio.get_running_loop().time()
+        told = await live.why(api, pod(state=crashing(1)))
+        assert asyncio.get_running_loop().time() - began_s <= live.TIMEOUT_S + 0.01
+        assert "exit code 1" in told.findings[0].cause and told.gaps
+        (whole,) = await live.unwell(api, "shop")
+        assert str(whole).startswith("namespace/shop could not be judged") and not whole.is_well
+
+
+@scene(virtual_time)
+async def test_what_may_not_be_seen_is_neither_missing_nor_well() -> None:
+    forbidden = errors.status_error(403, "Forbidden", "no")
+    held = pod(state=waiting("CreateContainerConfigError"), container={"envFrom": [{"secretRef": {"name": "a"}}]})
+    told = await live.why(Api([held, node()], {"Secret": forbidden}), held)
+    assert "does not exist" not in str(told) and told.gaps == ("secret/a: you are not allowed to",)
+    objects = deployment(running(), readyReplicas=1)
+    objects.append(make("Service", "web", spec={"selector": {"app": "web", "a": "b"}}))
+    for each in (objects[0], objects[-1]):
+        told = await live.why(Api(objects, {"Pod": forbidden}), each)
+        assert not told.is_well and not told.findings, str(told)
+
+
+@scene(virtual_time)
+async def test_secrets_are_listed_without_their_data() -> None:
+    api = Api([SHOP, make("Secret", "login", data={"a": "c2VzYW1l"})])
+    assert await live.unwell(api, "shop") == []
+    assert [call for call in api.calls if call.startswith("Secret")] == ["Secret outlines"]
+
+
+@scene(virtual_time)
+async def test_many_troubles_do_not_make_many_calls() -> None:
+    pods = [pod(f"p{at}", waiting("ContainerCreating"), container={"image": str(at)}) for at in range(200)]
+    api = Api([SHOP, node(), *pods])
+    assert len(await live.unwell(api, "shop")) == 200
+    assert len(api.calls) < 20
+
+
+@scene(virtual_time)
+async def test_what_does_not_exist_is_looked_for() -> None:
+    api = Api([pod("web"), pod("api", metadata={"namespace": "other"})])
+    assert (await live.why(api, pod("wbe"))).findings[0].command == "argosy why pod/web -n shop"
+    assert (await live.why(api, pod("api"), context="c")).findings[
+        0
+    ].command == "argosy why pod/api -n other --context c"
