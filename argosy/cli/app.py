@@ -32,6 +32,7 @@ COMMANDS: Final = {
     "token": "machines",
     "service": "machines",
     "status": "diagnosis",
+    "why": "diagnosis",
     "clusters": "clusters",
     "node": "components",
     "addons": "components",

@@ -38,6 +38,7 @@ LEEWAY: dict[str, tuple[str, ...]] = {
         r"created  /registry/(?:endpoints|discovery)",
         r"changed  \S+  status$",
     ),
+    "why": (r"state: (.*)",),
     "workloads": (
         r"^ResizeCompleted( ResizeCompleted)",
         r"^(Warning): ignoring DaemonSet",

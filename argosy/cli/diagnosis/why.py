@@ -1,0 +1,198 @@
+"""`argosy why`: why something is not as asked for, with the evidence and the next command."""
+
+from __future__ import annotations
+
+import dataclasses
+import json
+import os
+import sys
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Annotated, Final, TypedDict
+
+import typer
+
+from argosy import places
+from argosy.cli.options import NAME_VARIABLE, OutputOption, check_output, command_of, known_clusters, seconds
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from argosy.client import Client
+    from argosy.discovery import ApiResource
+    from argosy.why import Explanation
+
+NOT_WELL: Final = 1
+CANNOT_TELL: Final = 2
+"""Exit codes, as diff and grep have them."""
+
+
+class Access(TypedDict):
+    """How suggested commands reach the cluster that was asked."""
+
+    cluster: str
+    context: str
+    kubeconfig: str
+
+
+@dataclass(frozen=True)
+class Flags:
+    words: Annotated[
+        list[str] | None,
+        typer.Argument(metavar="[TYPE/NAME]…", help="As kubectl takes them: pod/web, deploy web, pods; none: all."),
+    ] = None
+    namespace: Annotated[
+        str, typer.Option("-n", "--namespace", help="The namespace. [default: the context's]", show_default=False)
+    ] = ""
+    everywhere: Annotated[bool, typer.Option("-A", "--all-namespaces", help="Look in every namespace.")] = False
+    output: OutputOption = "text"
+    name: Annotated[
+        str,
+        typer.Option(
+            "--name",
+            envvar=NAME_VARIABLE,
+            autocompletion=known_clusters,
+            help="The cluster's name. [default: the one that kubectl speaks to]",
+            show_default=False,
+        ),
+    ] = ""
+    context: Annotated[str, typer.Option("--context", help="A context of the kubeconfig; wins over --name.")] = ""
+    kubeconfig: Annotated[
+        str, typer.Option("--kubeconfig", help="Another file than kubectl's; wins over --name.")
+    ] = ""
+    timeout: Annotated[str, typer.Option("--timeout", help="How long to wait for the cluster's answers.")] = "15s"
+
+
+def register(app: typer.Typer) -> None:
+    app.command("why")(command_of(Flags, why))
+
+
+def why(flags: Flags) -> None:
+    """Say why something is not as asked for, with the evidence and the next command; without a name, all that is not
+    well. Exit code 0: well, 1: not well, 2: it could not be told."""
+    import asyncio
+
+    from argosy.objects.errors import ApiError
+    from argosy.why.explanation import plain
+
+    try:
+        as_json = check_output(flags.output.lower())
+        found, all_well = asyncio.run(_ask(flags))
+    except (ApiError, ValueError, OSError) as error:
+        print(f"argosy: {plain(error.message if isinstance(error, ApiError) else str(error))}", file=sys.stderr)
+        raise typer.Exit(CANNOT_TELL) from None
+    is_well = all(each.is_well for each in found)
+    if as_json:
+        print(
+            json.dumps({"is_well": is_well, "explanations": [dataclasses.asdict(each) for each in found]}, indent=1)
+        )
+    else:
+        text = "\n\n".join(map(str, found)) or plain(all_well)
+        print(text.encode(sys.stdout.encoding, "backslashreplace").decode(sys.stdout.encoding))
+    if not is_well:
+        raise typer.Exit(NOT_WELL if any(each.findings for each in found) else CANNOT_TELL)
+
+
+async def _ask(flags: Flags) -> tuple[list[Explanation], str]:
+    """What there is to tell, and what to say if that is nothing. Raises ApiError, ValueError, OSError."""
+    import asyncio
+
+    from argosy.why import live
+    from argosy.why.snapshot import kind_name
+
+    timeout_s, targets = seconds(flags.timeout, "--timeout"), _targets(flags.words or ())
+    if timeout_s <= 0:
+        raise ValueError(f"--timeout {flags.timeout}: it must be longer than nothing")
+    if flags.everywhere and (flags.namespace or any(name for _, name in targets)):
+        raise ValueError("-A looks in every namespace, so it goes with neither -n nor a name")
+    client, access, own_namespace = _connect(flags)
+    namespace = None if flags.everywhere else flags.namespace.strip().lower() or own_namespace
+    async with client:
+        served = await _served(client, access, timeout_s)
+        wanted = [(_resource(served, type_), name) for type_, name in targets if (type_, name) != ("all", "")]
+        if any(name for _, name in wanted):
+            objects = [_stub(resource, name, namespace or "") for resource, name in wanted]
+            asking = (live.why(client, each, timeout_s=timeout_s, **access) for each in objects)
+            return list(await asyncio.gather(*asking)), ""
+        kinds = [kind_name(each.api_version, each.kind) for each, _ in wanted] if len(wanted) == len(targets) else []
+        if kinds and not any(each.namespaced for each, _ in wanted):
+            namespace = None
+        found = await live.unwell(client, namespace, kinds=kinds, timeout_s=timeout_s, **access)
+    what = f"All {' and '.join(each.plural for each, _ in wanted)} are" if kinds else "All is"
+    where = f"the namespace {namespace}; -A looks in every namespace" if namespace else "the cluster"
+    return found, f"{what} well in {where}."
+
+
+def _targets(words: Sequence[str]) -> list[tuple[str, str]]:
+    """(type, name); without a name all of the type are meant. Raises ValueError."""
+    given = [word.strip() for word in words if word.strip()]
+    if not any("/" in word for word in given):
+        return [
+            (type_.lower(), name) for type_ in ",".join(given[:1]).split(",") if type_ for name in given[1:] or [""]
+        ]
+    parts = [word.split("/") for word in given]
+    if any(len(each) != 2 or not all(each) for each in parts):
+        raise ValueError(
+            f"{' '.join(given)}: give TYPE/NAME or TYPE NAME, such as pod/web, and the namespace with -n"
+        )
+    return [(type_.lower(), name) for type_, name in parts]
+
+
+def _connect(flags: Flags) -> tuple[Client, Access, str]:
+    """The last is the namespace that kubectl would take."""
+    from argosy.client import Client
+    from argosy.sdk import connection
+
+    path = flags.kubeconfig or places.kubeconfig(os.environ)
+    current, namespaces = connection.contexts(path) if flags.kubeconfig or os.path.exists(path) else ("", {})
+    is_by_name = not (flags.context or flags.kubeconfig) and bool(flags.name or not current)
+    name = flags.name or places.DEFAULT_NAME
+    context = places.context_name(name) if is_by_name else flags.context or current
+    # Who is not root reaches root's cluster by its context only.
+    if is_by_name and (context not in namespaces or places.api_sockets(name)):
+        client = Client.from_cluster(name, patience_s=0)
+    else:
+        client = Client.from_kubeconfig(path, context=context, patience_s=0)
+    cluster = places.cluster_name(context) or places.DEFAULT_NAME
+    access = Access(cluster=cluster, context="" if context == current else context, kubeconfig=flags.kubeconfig)
+    return client, access, namespaces.get(context) or "default"
+
+
+async def _served(client: Client, access: Access, timeout_s: float) -> Sequence[ApiResource]:
+    """Raises ApiError, ValueError."""
+    import asyncio
+
+    from argosy import discovery
+    from argosy.objects.errors import ApiError
+
+    try:
+        async with asyncio.timeout(timeout_s):
+            return (await discovery.discover(client)).resources
+    except (ApiError, TimeoutError) as error:
+        if isinstance(error, ApiError) and error.code not in (503, 504):
+            raise
+        said = error.message if isinstance(error, ApiError) else f"not within {timeout_s:g}s"
+        status = f"argosy status{places.which(access['cluster'])}"
+        raise ValueError(f"the API server does not answer; `{status}` shows whether it runs ({said})") from None
+
+
+def _resource(served: Sequence[ApiResource], type_: str) -> ApiResource:
+    """By any of its names, with `.GROUP` or `.VERSION.GROUP` or without. Raises ValueError."""
+    from argosy.why.rules.phrases import nearest
+
+    short, _, rest = type_.partition(".")
+    names: list[str] = []
+    for each in served:
+        own = (each.kind.lower(), each.plural, *each.short_names)
+        if short in own and rest in ("", each.group, f"{each.version}.{each.group}".rstrip(".")):
+            return each
+        names += own
+    near = nearest(short, names)
+    guess = f"did you mean {near}?" if near else f"if it is a name, put its type before it: pod/{type_}"
+    raise ValueError(f"the cluster has no resource type {type_}; {guess}")
+
+
+def _stub(resource: ApiResource, name: str, namespace: str) -> dict[str, object]:
+    # Only roles and their bindings may have capitals in their names.
+    name = name if resource.group.startswith("rbac.") else name.lower()
+    metadata = {"name": name, "namespace": namespace if resource.namespaced else ""}
+    return {"apiVersion": resource.api_version, "kind": resource.kind, "metadata": metadata}

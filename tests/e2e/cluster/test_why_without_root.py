@@ -1,0 +1,69 @@
+"""`argosy why` without root, on an API only: its words, its ways to a cluster, its exit codes."""
+
+from __future__ import annotations
+
+import json
+import sys
+from collections.abc import Iterator
+
+import pytest
+
+from tests.e2e.cluster.test_api_only import NAME, User
+from tests.e2e.conftest import EXAMPLES
+
+
+@pytest.fixture(scope="module")
+def user(tmp_path_factory: pytest.TempPathFactory) -> Iterator[User]:
+    found = User(tmp_path_factory.mktemp("home"))
+    try:
+        found.argosy("up", "--api-only", "--in-memory", "--hollow-nodes", "1")
+        found.kubectl("create", "namespace", "shop")
+        found.kubectl("config", "set-context", "--current", "--namespace=shop")
+        found.kubectl("create", "deployment", "web", "--image=nginx")
+        found.kubectl("rollout", "status", "deployment/web", "--timeout=60s")
+        yield found
+    finally:
+        found.argosy("down")
+
+
+def why(user: User, *words: str) -> tuple[int, str]:
+    done = user.type(sys.executable, "-m", "argosy.cli", "why", *words, check=False)
+    return done.returncode, done.stdout + done.stderr
+
+
+@pytest.mark.parametrize(
+    ("words", "code", "said"),
+    [
+        ("", 0, "All is well in the namespace shop"),
+        (f"Deployments.v1.apps WEB --name {NAME}", 0, "deployment/web in shop is well: 1 of 1 pod ready"),
+        ("po,svc -A", 0, "All pods and services are well in the cluster."),
+        (f"deploy/web -n default --context argosy-{NAME}", 1, "argosy why deployment/web -n shop\n"),
+        ("-n shpo", 1, "did you mean shop?"),
+        ("pod/a,b=c", 1, "it does not exist\n    there is: web-"),
+        ("deplyment/web", 2, "no resource type deplyment; did you mean deployment?"),
+        ("pod/web -A", 2, "neither -n nor a name"),
+        ("--name other", 2, "no cluster 'other' runs"),
+    ],
+)
+def test_words(user: User, words: str, code: int, said: str) -> None:
+    ended_with, printed = why(user, *words.split())
+    assert ended_with == code and said in printed and "Could not" not in printed, printed
+
+
+def test_a_custom_resource_by_another_kubeconfig(user: User) -> None:
+    user.kubectl("apply", "-f", str(EXAMPLES / "crontabs.yaml"))
+    user.kubectl("wait", "crd/crontabs.stable.example.com", "--for=condition=Established")
+    user.kubectl("apply", "-f", str(EXAMPLES / "crontab.yaml"))
+    other = user.home / "other"
+    other.write_text(user.kubectl("config", "view", "--raw"))
+    name = user.kubectl("get", "ct", "-o", "jsonpath={.items[0].metadata.name}")
+    code, printed = why(user, "ct", name, "--kubeconfig", str(other), "-o", "json")
+    (finding,) = json.loads(printed)["explanations"][0]["findings"]
+    assert (code, finding["cause"]) == (1, "no controller has written its status")
+    assert finding["command"] == f"argosy why -A --kubeconfig {other}"
+
+
+def test_a_cluster_that_is_stopped(user: User) -> None:
+    user.argosy("stop")
+    code, printed = why(user)
+    assert code == 2 and f"the API server does not answer; `argosy status --name {NAME}`" in printed

@@ -1,0 +1,199 @@
+"""`argosy why` on the broken set-ups of deploy/examples/broken, all side by side; and its next commands, typed."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from typing import NamedTuple
+
+import pytest
+
+from argosy import discovery
+from argosy.client import Client
+from argosy.testing import Cluster, run
+from argosy.why import Explanation, Finding, live
+from tests.e2e.conftest import EXAMPLES
+from tests.pages.reader import environment
+
+BROKEN = EXAMPLES / "broken"
+NAMESPACES = ("shop", "pods", "placement", "quota", "security", "webhook", "network", "deletion")
+
+
+class Case(NamedTuple):
+    """`evidence` and `command` are parts of what is said; `cures` if typing the command makes it well at once."""
+
+    about: str
+    cause: str
+    evidence: str
+    command: str
+    cures: bool = False
+
+
+CASES = [
+    Case(
+        "shop deploy/db", "Secret db-login has no key password", "did you mean passwd?", "patch secret/db-login", True
+    ),
+    Case("shop deploy/api", "container app crashes with exit code 1", "| cannot connect to db:5432", "logs pod/api-"),
+    Case(
+        "shop svc/web",
+        "its selector app=wbe matches no pod",
+        "with app=web",
+        "set selector service/web app=web",
+        True,
+    ),
+    Case("pods po/wrong-tag", "needs the image busybox:1.53", "the node has busybox:1.35", "app=busybox:1.35", True),
+    Case("pods po/no-registry", "cannot pull its image localhost:1/shop:1", "localhost:1/v2/", "image load -"),
+    Case(
+        "pods po/bad-image-name",
+        "invalid image: Shop/API:1",
+        "InvalidImageName",
+        "set image pod/bad-image-name",
+        True,
+    ),
+    Case("pods po/not-found", "exit code 127 (command not found)", r"| \x1b[2Jstarting", "logs pod/not-found"),
+    Case("pods po/no-executable", "container app cannot be started", "/bin/serve", "delete pod/no-executable"),
+    Case("pods po/ends-at-once", "exit code 0, but is expected to keep running", "| done", "delete pod/ends-at-once"),
+    Case(
+        "pods po/out-of-memory", "more memory than its limit of 16Mi", "137 (OOMKilled)", "delete pod/out-of-memory"
+    ),
+    Case("pods po/init-fails", "init container migrate crashes with exit code 3", "| table orders", "-c migrate"),
+    Case("pods po/not-ready", "its readiness probe fails", "statuscode: 404", "delete pod/not-ready"),
+    Case("pods po/not-alive", "because its liveness probe fails", "9090: connect: connection refused", "delete pod/"),
+    Case("pods po/no-configmap", "ConfigMap settings does not exist", "envFrom", "create configmap settings", True),
+    Case(
+        "pods po/no-secret", "Secret keys does not exist", "volume keys needs it", "create secret generic keys", True
+    ),
+    Case("pods job/report", "container app failed with exit code 2", "| no such file: sales.csv", "logs pod/report-"),
+    Case("pods cronjob/nightly", "it is suspended", "", '{"spec":{"suspend":false}}', True),
+    Case(
+        "placement deploy/too-large", "0 of 3 nodes can", "3 nodes: Insufficient memory (it requests 4Ti", "edit dep"
+    ),
+    Case("placement po/no-such-node", "0 of 3 nodes can", "none has broken.test/disk=ssd", "label node", True),
+    Case("placement po/gated", "scheduling gate broken.test/approval", "", '"schedulingGates":null', True),
+    Case("placement po/other-scheduler", "the scheduler volcano", "it was created", "delete pod/other-scheduler"),
+    Case("placement ds/nowhere", "no node is eligible", "broken.test/gpu=true", "get nodes --show-labels"),
+    Case("placement po/no-claim", "its claim uploads does not exist", "no-volume", "get pvc"),
+    Case("placement pvc/no-volume", "no volume fits it", "it asks for 9Ti", "get pv,storageclasses"),
+    Case(
+        "placement sts/no-class", "StorageClass localpath does not", "mean local-path?", "delete statefulset/no-class"
+    ),
+    Case(
+        "quota deploy/over-quota", "ResourceQuota small has no room", "needs requests.memory=128Mi", "resourcequota/"
+    ),
+    Case("quota deploy/no-account", "ServiceAccount deployer does not exist", "no pod can", "create serviceaccount"),
+    Case(
+        "security deploy/privileged", "Pod Security level baseline", "privileged=true", "edit deployment/privileged"
+    ),
+    Case(
+        "webhook deploy/guarded", "webhook guard.broken.test cannot be reached", '"guard" not found', "/broken-guard"
+    ),
+    Case("network svc/wrong-port", "its targetPort 8000 is not a port", "declares 8080/TCP", '"value":8080', True),
+    Case("network svc/wrong-port-name", "its targetPort www names no port", "8080/TCP (http)", '"value":8080', True),
+    Case("network svc/idle", "deployment/idle is scaled to 0", "", "scale deployment/idle --replicas=1", True),
+    Case("network svc/locked", "NetworkPolicy deny-all blocks all", "no ingress rule", "edit networkpolicy/deny-all"),
+    Case(
+        "network ing/private", "only-web keeps the ingress controller", "pods with app=web", "networkpolicy/only-web"
+    ),
+    Case("network ing/no-class", "IngressClass traefik does not exist", "nginx", '"ingressClassName":"nginx"', True),
+    Case("network ing/no-service", "its Service webb does not exist", "did you mean web?", '"value":"web"', True),
+    Case("network ing/no-port", "its Service web has no port 8080", "it has 80", '{"number":80}', True),
+    Case("network ing/no-secret", "TLS Secret shop-tls does not exist", "do not trust", "create secret tls", True),
+    Case("deletion ns/broken-deletion", "the finalizer broken.test/backup holds it", "", "patch configmap/held"),
+]
+
+
+@pytest.fixture(scope="module")
+def broken(cluster: Cluster) -> Iterator[Cluster]:
+    cluster.kubectl("apply", "-f", str(BROKEN))
+    cluster.delete("namespace/broken-deletion", "--wait=false")
+    yield cluster
+    release = ("-n", "broken-deletion", "--type=merge", "-p", '{"metadata":{"finalizers":null}}')
+    cluster.kubectl_result("patch", "configmap/held", *release)
+    cluster.kubectl("label", "nodes", "--all", "broken.test/disk-")
+    cluster.delete("validatingwebhookconfiguration/broken-guard", "--ignore-not-found")
+    cluster.delete("namespace", *(f"broken-{name}" for name in NAMESPACES), "--ignore-not-found", "--wait=false")
+
+
+def told(cluster: Cluster, about: str) -> Explanation:
+    space, type_, name = about.replace("/", " ").split()
+
+    async def ask(client: Client) -> Explanation:
+        found = await discovery.lookup(client, type_)
+        metadata = {"name": name, "namespace": f"broken-{space}" if found.namespaced else ""}
+        obj = {"apiVersion": found.api_version, "kind": found.kind, "metadata": metadata}
+        return await live.why(client, obj, cluster=cluster.name)
+
+    return cluster.ask(ask)
+
+
+def finding_of(cluster: Cluster, case: Case) -> Finding:
+    def found() -> Finding:
+        explanation = told(cluster, case.about)
+        assert len(explanation.findings) == 1 and not explanation.is_well, str(explanation)
+        (finding,) = explanation.findings
+        assert case.cause in finding.cause and case.command in finding.command, str(explanation)
+        assert case.evidence in "\n".join(finding.evidence), str(explanation)
+        return finding
+
+    return cluster.eventually(found, poll_s=0.5)
+
+
+def why(cluster: Cluster, *words: str) -> subprocess.CompletedProcess[str]:
+    """By the kubeconfig alone."""
+    line = [sys.executable, "-m", "argosy.cli", "why", *words]
+    return run(line, environment={"KUBECONFIG": str(cluster.kubeconfig)}, check=False)
+
+
+@pytest.mark.parametrize("case", CASES, ids=lambda case: case.about)
+def test_cause_evidence_and_next_command(broken: Cluster, case: Case) -> None:
+    assert finding_of(broken, case).advice
+
+
+def test_a_namespace_is_told_with_its_root_cause_first(broken: Cluster) -> None:
+    for case in CASES[:3]:
+        finding_of(broken, case)
+
+    def check() -> bool:
+        done = why(broken, "-n", "broken-shop", "-o", "json")
+        found = json.loads(done.stdout)["explanations"]
+        assert [each["subject"] for each in found] == ["deployment/db", "service/web", "deployment/api"]
+        assert [each["alike"] for each in found[2]["findings"]] == [1]
+        assert done.returncode == 1
+        assert "not-to-be-shown" not in done.stdout and "bm90LXRv" not in done.stdout
+        return True
+
+    broken.eventually(check, timeout_s=30)
+
+
+def test_what_is_well_is_said_to_be(broken: Cluster) -> None:
+    broken.eventually(lambda: told(broken, "network svc/private").is_well)
+    done = why(broken, "SVC", "Private", "-n", "broken-network")
+    assert done.returncode == 0
+    assert "is well: 1 of 1 pod behind it ready; NetworkPolicy only-web lets in only pods with app=web" in done.stdout
+
+
+def test_each_next_command_works(broken: Cluster, tmp_path_factory: pytest.TempPathFactory) -> None:
+    """The last of this file, as it mends things."""
+    typed = {**environment(broken, tmp_path_factory.mktemp("why")), "KUBE_EDITOR": "true"}
+    pki = broken.state / "pki"
+    filled = {"IMAGE": "busybox:1.35", "CERT_FILE": pki / "admin.crt", "KEY_FILE": pki / "admin.key"}
+    filled["-f FILE"] = "-f {file} --dry-run=client"
+    commands = [(case, finding_of(broken, case).command) for case in CASES]
+
+    def type_(case: Case, command: str) -> str:
+        for word, value in filled.items():
+            command = command.replace(word, str(value).format(file=BROKEN / f"{case.about.split()[0]}.yaml"))
+        done = run(["sh", "-c", command], environment=typed, check=False)
+        return f"{command}: {done.stderr}" if done.returncode else ""
+
+    # Docker is not among what tests may need.
+    typable = [each for each in commands if not each[1].startswith("docker ")]
+    with ThreadPoolExecutor(4) as pool:
+        assert not list(filter(None, pool.map(lambda each: type_(*each), typable)))
+    for case in CASES:
+        if case.cures:
+            broken.eventually(lambda case=case: told(broken, case.about).is_well, what=case.about, poll_s=0.5)
+    broken.wait("namespace/broken-deletion", "delete")
