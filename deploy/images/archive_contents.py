@@ -59,6 +59,11 @@ def check(path: str) -> list[str]:
         if image.name and not any(_fits(platform) for platform in image.platforms):
             held = f"{image.name} is there for {', '.join(image.platforms)} only"
             notes.append(f"{held}: it runs where this machine emulates that, else pull it with --platform {here}")
+        if image.name.endswith(":latest"):
+            notes.append(
+                f"pods pull {image.name} from its registry all the same, as the tag latest means imagePullPolicy "
+                "Always: give it another tag, or set imagePullPolicy: IfNotPresent"
+            )
     return notes
 
 

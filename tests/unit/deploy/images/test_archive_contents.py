@@ -97,3 +97,9 @@ def test_another_machines_image_loads_with_a_note(tmp_path: Path) -> None:
     assert "a.test/a:1 is there for linux/arm64 only" in note
     assert "--platform linux/amd64" in note
     assert archive_contents.platform(path) == "linux/arm64"
+
+
+def test_the_tag_latest_loads_with_a_note(tmp_path: Path) -> None:
+    path = written(tmp_path, oci.archive([image("a.test/a:latest"), image("a.test/b:latest-1")], arch="amd64"))
+    (note,) = archive_contents.check(path)
+    assert "pods pull a.test/a:latest from its registry" in note and "imagePullPolicy: IfNotPresent" in note
