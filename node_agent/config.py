@@ -83,6 +83,9 @@ class Config:
     pinned_images: tuple[str, ...] = option(
         (), "images that are never deleted, and that a starting node waits for; comma-separated"
     )
+    loopback_registry_hosts: str = option(
+        "", "containerd's folder for registries on loopback; each gets a link beside it before a pull"
+    )
     pressure_transition_s: float = option(300.0, "how long a shortage must be over before its condition ends")
     container_log_max_bytes: int = option(10 << 20, "a container's log is rotated at this size")
     container_log_max_files: int = option(5, "how many log files a container keeps")

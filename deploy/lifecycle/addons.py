@@ -8,6 +8,7 @@ objects of that kind with it.
 from __future__ import annotations
 
 import asyncio
+import os
 import shutil
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
@@ -16,25 +17,22 @@ from typing import Final
 
 from argosy.client import Client
 from argosy.deploy.images import local_registry
-from argosy.deploy.lifecycle import bring_up, control_socket, launch
+from argosy.deploy.lifecycle import bring_up, control_socket, launch, registry_hosting
 from argosy.deploy.lifecycle.host_access import published_ports
 from argosy.deploy.linux import netns
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.network.network import topology_of
-from argosy.deploy.spec.addon_list import INGRESS, Addon, Reference
+from argosy.deploy.spec.addon_list import INGRESS, METRICS, REGISTRY, Addon, Reference
+from argosy.deploy.spec.addon_objects import is_own
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.errors import UserError
 from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 from argosy.places import which
 
 READY_S: Final = 60.0
 KINDS: Final = ("apiextensions.k8s.io", "v1", "customresourcedefinitions")
-OWN_MANAGERS: Final = "argosy-"
-"""What the names of Argosy's processes begin with, where objects say who wrote them."""
-UNOWNED: Final = {"f:metadata", "f:status"}
 
 
 class AddonError(UserError):
@@ -70,7 +68,10 @@ def add(layout: Layout, wanted: Sequence[Addon]) -> ClusterConfig:
         launch.reload(config, layout)
     asyncio.run(_await_kinds(layout, config, [kind for item in wanted for kind in item.kinds]))
     launch.await_well(layout)
-    local_registry.await_answer(layout, config)
+    if REGISTRY in wanted:
+        local_registry.await_answer(layout, config)
+    if METRICS in wanted:
+        asyncio.run(_await_metrics(layout, config))
     topology = topology_of(layout, config)
     for item in wanted:
         for group in topology.control if item.port else ():
@@ -113,6 +114,14 @@ async def _await_kinds(layout: Layout, config: ClusterConfig, kinds: Sequence[st
             await bring_up.until(partial(_is_served, api, kind), f"{kind} are not served", READY_S)
 
 
+async def _await_metrics(layout: Layout, config: ClusterConfig) -> None:
+    """Until their API answers; figures take two measurements more. Raises NotUp."""
+    async with bring_up.client(layout, config) as api:
+        await bring_up.until(
+            api.resource("metrics.k8s.io", "v1beta1", "nodes").list, "metrics are not served", READY_S
+        )
+
+
 async def _is_served(api: Client, kind: str) -> bool | None:
     return conditions.is_true(await api.customresourcedefinitions.get(kind), "Established") or None
 
@@ -136,7 +145,16 @@ async def _clear(layout: Layout, before: ClusterConfig, gone: Sequence[Addon]) -
                 own = [group.ip for group in topology_of(layout, before).control]
                 attempt = partial(_forget_addresses, api, own)
                 stays.append(await bring_up.until(attempt, "Ingresses keep addresses", READY_S))
+            if item == REGISTRY:
+                other = registry_hosting.host(layout, REGISTRY.switch.turned(before, on=False))
+                await bring_up.until(partial(registry_hosting.announce, api, other), "its ConfigMap stays", READY_S)
+                stays.append(_pushed(layout))
     return [item for item in stays if item]
+
+
+def _pushed(layout: Layout) -> str:
+    """They are served again when the registry comes back."""
+    return f"pushed images ({layout.registry})" if os.path.isdir(layout.registry) else ""
 
 
 async def _delete(api: Client, reference: Reference) -> bool:
@@ -144,7 +162,7 @@ async def _delete(api: Client, reference: Reference) -> bool:
     *resource, name, namespace = reference
     async with _there():
         objects = api.resource(*resource)
-        if _is_own(await objects.get(name, namespace=namespace)):
+        if is_own(await objects.get(name, namespace=namespace)):
             await objects.delete(name, namespace=namespace)
     return True
 
@@ -163,7 +181,7 @@ async def _delete_kind(api: Client, name: str, finalizer: str) -> str:
                 await objects.patch(meta.name(item), patch, namespace=meta.namespace(item))
         if found:
             return f"{name} ({len(found)})"
-        if _is_own(definition):
+        if is_own(definition):
             await api.customresourcedefinitions.delete(name)
     return ""
 
@@ -176,12 +194,6 @@ async def _there() -> AsyncIterator[None]:
     except ApiError as error:
         if error.code != 404:
             raise
-
-
-def _is_own(obj: JsonObject) -> bool:
-    """Whether nobody but Argosy has written what it says; charts put theirs in the place of ours."""
-    written = [entry for entry in meta.metadata(obj).get("managedFields") or () if entry["fieldsV1"].keys() - UNOWNED]
-    return all(str(entry.get("manager")).startswith(OWN_MANAGERS) for entry in written)
 
 
 async def _forget_addresses(api: Client, own: Sequence[str]) -> str:

@@ -20,6 +20,7 @@ from argosy import client as sdk
 from argosy.client import Client, EventType
 from argosy.deploy.join import cluster_info
 from argosy.deploy.join.cluster_info import ClusterInfo, Resource
+from argosy.deploy.lifecycle import registry_hosting
 from argosy.deploy.network.network import topology_of
 from argosy.deploy.spec import addon_objects
 from argosy.deploy.spec.cluster import ClusterConfig
@@ -179,6 +180,8 @@ async def ensure_objects(api: Client, layout: Layout, config: ClusterConfig, tim
     making.append(
         until(partial(_withdraw_metrics, api, authority), "objects of an older metrics server stay", timeout_s)
     )
+    announce = partial(registry_hosting.announce, api, registry_hosting.host(layout, config))
+    making.append(until(announce, "the local registry cannot be announced", timeout_s))
     await asyncio.gather(*making)
     if not config.is_on_lan:
         info = ClusterInfo(

@@ -7,26 +7,42 @@ import contextlib
 import os
 import shutil
 import signal
+from collections.abc import Sequence
 
+from argosy.deploy.config import loopback_registries
 from argosy.deploy.config.registry_hosts import CERTS
 from argosy.deploy.lifecycle import cluster_nodes
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.nodes import containerd
 from argosy.deploy.nodes.services import host_pids, services
-from argosy.deploy.spec.cluster import ClusterConfig
+from argosy.deploy.spec.cluster import ClusterConfig, Mount
 from argosy.deploy.spec.layout import Layout
 
 
 def renew(layout: Layout, config: ClusterConfig) -> None:
     """Raises OSError, ConfigError."""
-    files = containerd.files(layout, config)
-    for pid in cluster_nodes.node_pids(layout).values():
-        _renew_node(pid, files)
+    pids = cluster_nodes.node_pids(layout)
+    for node in config.nodes:
+        if node.name in pids:
+            _renew_node(pids[node.name], containerd.files(layout, config, node.mounts), node.mounts)
 
 
-def _renew_node(pid: int, files: dict[str, str]) -> None:
+def _forget(root: str, folder: str, mounts: Sequence[Mount]) -> None:
+    """Remove registries' folders, but for those that are mounted or hold a mount: they are the user's own files."""
+    targets = [os.path.normpath(mount.target) for mount in mounts]
+    with contextlib.suppress(FileNotFoundError):
+        for entry in os.scandir(root + folder):
+            path = f"{folder}/{entry.name}"
+            if entry.is_symlink() and folder == loopback_registries.FOLDER:
+                os.unlink(entry.path)
+            elif not any(os.path.commonpath((path, target)) in (path, target) for target in targets):
+                shutil.rmtree(entry.path, ignore_errors=True)
+
+
+def _renew_node(pid: int, files: dict[str, str], mounts: Sequence[Mount]) -> None:
     root = f"/proc/{pid}/root"
-    shutil.rmtree(root + CERTS, ignore_errors=True)
+    for folder in (CERTS, loopback_registries.FOLDER):
+        _forget(root, folder, mounts)
     is_same = _read(root + containerd.CONFIG) == files[containerd.CONFIG]
     for path, text in files.items():
         write_private(root + path, text)

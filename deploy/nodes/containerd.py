@@ -10,14 +10,15 @@ from __future__ import annotations
 import os
 import subprocess
 import tomllib
+from collections.abc import Iterable, Mapping
 from typing import Any, Final
 from urllib.parse import urlsplit
 
-from argosy.deploy.config import registry_hosts, toml
+from argosy.deploy.config import loopback_registries, registry_hosts, toml
 from argosy.deploy.config.registry_hosts import CERTS
 from argosy.deploy.images.builtin import PAUSE_IMAGE
 from argosy.deploy.linux import programs
-from argosy.deploy.spec.cluster import ClusterConfig
+from argosy.deploy.spec.cluster import ClusterConfig, Mount
 from argosy.deploy.spec.external_store import is_loopback
 from argosy.deploy.spec.layout import Layout
 
@@ -135,14 +136,25 @@ def _is_on_loopback(url: str) -> bool:
     return is_loopback(urlsplit(url if "://" in url else f"http://{url}").hostname or "")
 
 
-def files(layout: Layout, config: ClusterConfig) -> dict[str, str]:
-    """What containerd reads in each node of a cluster: its configuration, and where images come from."""
+def files(layout: Layout, config: ClusterConfig, mounts: Iterable[Mount] = ()) -> dict[str, str]:
+    """What containerd reads in a node that has these mounts: its configuration, and where images come from."""
     text = _config(config)
     kept = registry_hosts.load(layout)
     if kept["auth"]:
         auth = {host: {"auth": given} for host, given in kept["auth"].items()}
         text = _patched(text, {"plugins": {CRI: {"registry": {"configs": auth}}}})
-    result = {CONFIG: text, **kept["files"]}
+    result = registry_files(kept, config)
+    if key := loopback_registries.key(layout):
+        hosts = loopback_registries.by_registry(loopback_registries.mounted(mounts) | result)
+        result |= loopback_registries.files(hosts, kept["auth"], key)
+        folders = f"{loopback_registries.FOLDER}:{CERTS}"
+        text = _patched(text, {"plugins": {CRI: {"registry": {"config_path": folders}}}})
+    return {CONFIG: text, **result}
+
+
+def registry_files(kept: Mapping[str, Any], config: ClusterConfig) -> dict[str, str]:
+    """Those of a file (`registry_hosts.load`) and of `--registry`, by their paths in a node."""
+    result = dict(kept["files"])
     for item in config.registries:
         name, _, url = item.partition("=")
         result[f"{CERTS}/{name}/hosts.toml"] = registry_hosts.hosts(url)

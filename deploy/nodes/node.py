@@ -19,7 +19,7 @@ from typing import Any, Final
 
 from argosy.daemon import fault_controls
 from argosy.daemon.flags import FAULT_CONTROLS
-from argosy.deploy.config import checks
+from argosy.deploy.config import checks, loopback_registries
 from argosy.deploy.images import builtin as builtin_images
 from argosy.deploy.linux import cgroups, children, netns, programs
 from argosy.deploy.linux.files import write_private
@@ -135,6 +135,7 @@ def _agent_flags(config: ClusterConfig, node: NodeConfig, ip: str, secrets: Cred
         *(node_stop.FLAG, node_stop.GRACE, *(() if config.has_control_plane else ("--shutdown-hands-over",))),
         *("--pinned-images", ",".join(builtin_images.names())),
         *(SHARED_DISK if config.is_on_lan and not node.disk_bytes else ()),
+        *(("--loopback-registry-hosts", loopback_registries.ANY) if config.is_on_lan else ()),
         *node.flags,
     ]
 
@@ -219,7 +220,7 @@ def boot_spec(
     binds.append((f"{layout.logs}/{node.name}", LOGS_IN_NODE, True))
     binds.append((layout.controls(node.name), CONTROLS_IN_NODE, False))
     binds += [(mount.source, mount.target, not mount.read_only) for mount in node.mounts]
-    private = containerd.files(layout, config)
+    private = containerd.files(layout, config, node.mounts)
     return {
         "netns": topology.nodes[node.name].namespace,
         "cgroups": cgroup_folders,

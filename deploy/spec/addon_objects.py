@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from argosy.kinds.networking.ingress import DEFAULT_CLASS
+from argosy.objects import meta
 from argosy.objects.endpoint_slice import (
     BUILT_IN,
     CLIENTS_ANNOTATION,
@@ -41,6 +42,15 @@ OLDER_METRICS: Final = (
     ("", "v1", "services", "metrics-server", NAMESPACE),
 )
 """(group, version, plural, name, namespace) of what earlier releases made for the metrics server."""
+OWN_MANAGERS: Final = "argosy-"
+"""What the names of Argosy's processes begin with, where objects say who wrote them."""
+UNOWNED: Final = {"f:metadata", "f:status"}
+
+
+def is_own(obj: JsonObject) -> bool:
+    """Whether nobody but Argosy has written what it says; charts put theirs in the place of ours."""
+    written = [entry for entry in meta.metadata(obj).get("managedFields") or () if entry["fieldsV1"].keys() - UNOWNED]
+    return all(str(entry.get("manager")).startswith(OWN_MANAGERS) for entry in written)
 
 
 def is_older_metrics(obj: JsonObject, authority: str) -> bool:

@@ -49,6 +49,9 @@ DNS_PORT: Final = 53
 DNS_METRICS_PORT: Final = 9153
 LOCAL_REGISTRY_PORT: Final = 5001
 """On the host, as kind's guide has it."""
+REGISTRY_GATEWAY_PORT: Final = 10270
+"""On each node's loopback (`argosy.deploy.network.registry_gateway`)."""
+REGISTRY_KEY_HEADER: Final = "Argosy-Registry-Key"
 
 MAX_MEMBERS: Final = 250
 """Stores, API servers or nodes of one cluster: the last byte of an address counts them."""
@@ -202,6 +205,11 @@ class Layout:
     def registry(self) -> str:
         """What was pushed to the cluster's own registry."""
         return f"{self.state}/registry"
+
+    @property
+    def registry_key(self) -> str:
+        """By which nodes pull from registries on this machine's loopback."""
+        return f"{self.run}/registry.key"
 
     def registry_config(self, port: int) -> str:
         """Named by the port, so that another port is another command line, which restarts the registry."""

@@ -23,11 +23,13 @@ from typing import TYPE_CHECKING, Any, Final
 
 from argosy import logs
 from argosy.daemon.flags import option
+from argosy.deploy.config import loopback_registries
 from argosy.deploy.lifecycle import control_socket
 from argosy.deploy.lifecycle.credentials import renewal
 from argosy.deploy.linux import cgroups, children, netns
 from argosy.deploy.linux.children import Running
 from argosy.deploy.network.network import network_of, topology_of
+from argosy.deploy.network.registry_gateway import RegistryGateway
 from argosy.deploy.nodes import disks, node
 from argosy.deploy.spec import cluster, node_stop, processes
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
@@ -101,6 +103,7 @@ class Supervisor:
         self._begun_s = 0.0
         self._node_removals = NodeRemovals(layout, self._bring_about, self._clear_node)
         self._spawner = Spawner(layout)
+        self._registries: RegistryGateway | None = None
 
     async def run(self) -> None:
         """Until stopped. Raises AlreadyRunning, CommandError, OSError."""
@@ -110,6 +113,8 @@ class Supervisor:
             loop.add_signal_handler(number, self._stopping.set)
         lock = self._lock()
         children.become_subreaper()
+        if self.config.is_on_lan:
+            self._registries = RegistryGateway(self.config.name, loopback_registries.ensure_key(self.layout))
         server = await control_socket.serve(
             self.layout,
             {
@@ -232,6 +237,8 @@ class Supervisor:
             await asyncio.to_thread(self._reassert_faults)
             self._step("network")
             self.sockets.open(self.topology.sockets, adoptable)
+            for name in nodes.keys() & adoptable.keys():
+                await self._lead_pulls(name)
             await self._start_staged(nodes, adoptable)
             await self._renew_older_api_servers(before)
 
@@ -344,6 +351,7 @@ class Supervisor:
                 self.network.ensure, [NetworkMember(item.name, topology.nodes[item.name].ip, is_node=True)]
             )
             await asyncio.to_thread(self._reassert_faults)
+            await self._lead_pulls(item.name)
             pid = await asyncio.to_thread(node.start, self.layout, self.config, topology, item, self._spawner.boot)
             running = children.watch(pid)
             if running is None:
@@ -352,9 +360,15 @@ class Supervisor:
 
         async def ended() -> None:
             # What a machine loses with its power: its processes and its network.
+            if self._registries is not None:
+                self._registries.close(item.name)
             await asyncio.to_thread(self._clear_node, item.name)
 
         return Hooks(start, ended, lambda: self._is_held(item.name))
+
+    async def _lead_pulls(self, name: str) -> None:
+        if self._registries is not None:
+            await self._registries.open(name, self.layout.namespace_path(name))
 
     def _clear_node(self, name: str) -> None:
         group = self.layout.node_cgroup(name)

@@ -1,10 +1,11 @@
-"""Debian's docker-registry inside a cluster's LAN, and images that are pushed to it or archived by hand."""
+"""Debian's docker-registry in a cluster's LAN or on a loopback, and images that are pushed to it or archived."""
 
 from __future__ import annotations
 
 import base64
 import http.client
 import json
+import os
 import subprocess
 from pathlib import Path
 from typing import Any
@@ -19,37 +20,19 @@ PUBLIC_PORT, PRIVATE_PORT, KNOWN_PORT = 5000, 5001, 5002
 """Of the last one, nodes know the password."""
 HOST = "198.51.100.1"
 """Of TEST-NET-2: known before the cluster is, whose LAN may have any range."""
+MACHINE = f"/proc/{os.getpid()}/ns/net"
+"""This machine's own network namespace."""
 USER, PASSWORD = "ali", "sesame"
 PASSWORD_BCRYPT = "$2a$05$abcdefghijklmnopqrstuuKcS.CYWVYVaLiiCKrrc0A5s3mGesJ9O"
 
 
-class Registry:
-    """Runs in the LAN's own namespace, which every node asks for other networks; `private` asks for a password."""
+class Pusher:
+    """A client of the registry on a port of loopback."""
 
-    def __init__(self, cluster: Cluster, folder: Path, *, private: bool, port: int = 0) -> None:
-        folder.mkdir()
-        self._namespace = f"/run/netns/argosy-{cluster.name}-lan"
-        self._port = port or (PRIVATE_PORT if private else PUBLIC_PORT)
-        netns.batch([f"addr replace {HOST}/32 dev lo"], f"argosy-{cluster.name}-lan")
+    def __init__(self, port: int, namespace: str = MACHINE, *, private: bool = False) -> None:
+        self._namespace, self._host, self._port = namespace, "127.0.0.1", port
         token = base64.b64encode(f"{USER}:{PASSWORD}".encode()).decode()
         self._headers = {"Authorization": f"Basic {token}"} if private else {}
-        config: dict[str, Any] = {
-            "version": 0.1,
-            "log": {"level": "error"},
-            "storage": {"filesystem": {"rootdirectory": str(folder / "data")}},
-            "http": {"addr": f"{HOST}:{self._port}"},
-        }
-        if private:
-            (folder / "htpasswd").write_text(f"{USER}:{PASSWORD_BCRYPT}\n")
-            config["auth"] = {"htpasswd": {"realm": "test", "path": str(folder / "htpasswd")}}
-        (folder / "config.yml").write_text(json.dumps(config))
-        line = ["nsenter", f"--net={self._namespace}", "docker-registry", "serve", str(folder / "config.yml")]
-        self._process = subprocess.Popen(line, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        cluster.eventually(lambda: netns.accepts(self._namespace, HOST, self._port))
-
-    def stop(self) -> None:
-        self._process.kill()
-        self._process.wait()
 
     def push(self, repository: str, tag: str, image: oci.Image) -> str:
         """Store an image; gives its manifest's digest."""
@@ -70,13 +53,42 @@ class Registry:
         return str(entry["digest"])
 
     def _ask(self, method: str, path: str, body: bytes = b"", kind: str = "") -> http.client.HTTPResponse:
-        connection = http.client.HTTPConnection(HOST, self._port, timeout=20)
+        connection = http.client.HTTPConnection(self._host, self._port, timeout=20)
         connection.request(method, path, body, {**self._headers, **({"Content-Type": kind} if kind else {})})
         answer = connection.getresponse()
         text = answer.read()
         connection.close()
         assert answer.status < 300, (method, path, answer.status, text)
         return answer
+
+
+class Registry(Pusher):
+    """Runs in the LAN's own namespace, which every node asks for other networks, or on the loopback of `namespace`;
+    `private` asks for a password."""
+
+    def __init__(self, cluster: Cluster, folder: Path, *, private: bool, port: int = 0, namespace: str = "") -> None:
+        folder.mkdir()
+        super().__init__(port or (PRIVATE_PORT if private else PUBLIC_PORT), namespace, private=private)
+        if not namespace:
+            self._namespace, self._host = f"/run/netns/argosy-{cluster.name}-lan", HOST
+            netns.batch([f"addr replace {HOST}/32 dev lo"], f"argosy-{cluster.name}-lan")
+        config: dict[str, Any] = {
+            "version": 0.1,
+            "log": {"level": "error"},
+            "storage": {"filesystem": {"rootdirectory": str(folder / "data")}},
+            "http": {"addr": f"{self._host}:{self._port}"},
+        }
+        if private:
+            (folder / "htpasswd").write_text(f"{USER}:{PASSWORD_BCRYPT}\n")
+            config["auth"] = {"htpasswd": {"realm": "test", "path": str(folder / "htpasswd")}}
+        (folder / "config.yml").write_text(json.dumps(config))
+        line = ["nsenter", f"--net={self._namespace}", "docker-registry", "serve", str(folder / "config.yml")]
+        self._process = subprocess.Popen(line, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        cluster.eventually(lambda: netns.accepts(self._namespace, self._host, self._port))
+
+    def stop(self) -> None:
+        self._process.kill()
+        self._process.wait()
 
 
 def image(name: str, word: str) -> oci.Image:

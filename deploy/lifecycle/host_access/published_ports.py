@@ -24,10 +24,6 @@ from argosy.places import which
 FIRST_INGRESS_PORT: Final = 8080
 PORTS_TRIED: Final = 100
 ANYWHERE: Final = "0.0.0.0"  # noqa: S104  # compared with, not listened on
-_OTHER_REGISTRY: Final = (
-    ". If that is a registry, a cluster needs none of its own: nodes pull localhost:{port}/… from it, and"
-    " `argosy up{which} --registry localhost:{port}=http://localhost:{port}` announces it to Tilt"
-)
 
 
 @dataclass(frozen=True)
@@ -39,8 +35,8 @@ class Published:
     address: str
     port: int
     protocol: str = "TCP"
-    hint: str = ""
-    """What else helps where it is in use."""
+    advice: str = ""
+    """What helps where it is in use, if that is more than to choose another."""
 
     def meets(self, other: Published) -> bool:
         """Whether only one of them can be there."""
@@ -99,17 +95,24 @@ def check_ports(config: ClusterConfig, advice: str = "choose another", held: Col
         seen.append(item)
         problem = "" if item in held else _problem(item)
         if problem:
-            raise ConfigError(f"{item.flag}: {problem}; {advice}{item.hint}")
+            raise ConfigError(f"{item.flag}: {problem}; {item.advice or advice}")
 
 
 def _published(config: ClusterConfig) -> Iterator[Published]:
     if config.ingress_port:
         yield Published(f"--ingress-port {config.ingress_port}", LOOPBACK, config.ingress_port)
     if port := config.local_registry_port:
-        hint = _OTHER_REGISTRY.format(port=port, which=which(config.name))
-        yield Published(f"--local-registry-port {port}", LOOPBACK, port, hint=hint)
+        yield Published(f"--local-registry-port {port}", LOOPBACK, port, advice=_registry_advice(config))
     for item in config.port_mappings:
         yield Published(f"-p {item}", item.address, item.host_port, item.protocol)
+
+
+def _registry_advice(config: ClusterConfig) -> str:
+    host = f"localhost:{config.local_registry_port}"
+    return (
+        f"`argosy up{which(config.name)} --local-registry-port PORT` chooses another. If a registry has it, none is "
+        f"needed: nodes pull from {host} as it is, and `--registry {host}=http://{host}` announces it to Tilt"
+    )
 
 
 def _problem(item: Published) -> str:

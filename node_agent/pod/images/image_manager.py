@@ -10,7 +10,7 @@ from argosy import logs
 from argosy.events import EventRecorder
 from argosy.host import Clock
 from argosy.node_agent.pod import backoff
-from argosy.node_agent.pod.images import keyring
+from argosy.node_agent.pod.images import keyring, loopback_hosts
 from argosy.node_agent.pod.images.keyring import Credential
 from argosy.node_agent.pod.images.pull_records import PullRecords
 from argosy.node_agent.pod_spec.environment import SECRET, Lookup
@@ -27,6 +27,10 @@ STALLED_S = 60.0
 """A pull in which nothing moves for so long is told of."""
 SHOW_FAILURE_S = 2.0
 """ErrImagePull is shown so long, then ImagePullBackOff until the next try."""
+_PULLED_ANYWAY = (
+    "The node has this image, but imagePullPolicy Always (the default for the tag latest) asks its registry: "
+    "set imagePullPolicy: IfNotPresent to use the node's"
+)
 _REFERENCE = re.compile(
     r"(?:[a-zA-Z0-9][a-zA-Z0-9.-]*(?::[0-9]+)?/)?[a-z0-9]+(?:(?:\.|_{1,2}|-+|/)[a-z0-9]+)*"
     r"(?::[A-Za-z0-9_][A-Za-z0-9_.-]{0,127})?(?:@[a-z0-9]+:[0-9a-f]{32,})?"
@@ -53,9 +57,16 @@ def with_tag(image: str) -> str:
 
 class ImageManager:
     def __init__(
-        self, clock: Clock, runtime: Runtime, recorder: EventRecorder, lookup: Lookup, records: PullRecords
+        self,
+        clock: Clock,
+        runtime: Runtime,
+        recorder: EventRecorder,
+        lookup: Lookup,
+        records: PullRecords,
+        loopback_folder: str = "",
     ) -> None:
-        """`lookup` finds the secrets of registries."""
+        """`lookup` finds the secrets of registries; `loopback_folder` is as `loopback_hosts` takes it."""
+        self._loopback_folder = loopback_folder
         self.records = records
         self._clock = clock
         self._runtime = runtime
@@ -97,7 +108,14 @@ class ImageManager:
             recorder.event(pod, "Warning", "ErrImageNeverPull", message, field_path=field_path)
             self._error(pod, "ErrImageNeverPull", field_path)
             raise ImageError("ErrImageNeverPull", message, backoff.INITIAL_S)
-        return await self._pull(pod, name, reference, present, sandbox, field_path)
+        try:
+            return await self._pull(pod, name, reference, present, sandbox, field_path)
+        except ImageError as error:
+            if present is None or policy != "Always" or not self.records.is_free(present, reference):
+                raise
+            if error.reason == "ErrImagePull":
+                recorder.event(pod, "Warning", "PresentButPulled", _PULLED_ANYWAY, field_path=field_path)
+            raise ImageError(error.reason, f"{error.message}. {_PULLED_ANYWAY}", error.retry_s) from None
 
     async def _may_use(self, pod: JsonObject, image: Image, reference: str) -> bool:
         """Else the registry is asked whether this pod may have it."""
@@ -181,6 +199,7 @@ class ImageManager:
     ) -> tuple[Image, Credential | None]:
         """Try each credential for the registry, then none. Raises the last RuntimeFailure."""
         runtime = self._runtime
+        loopback_hosts.link(self._loopback_folder, reference)
         last: RuntimeFailure | None = None
         for credential in [*await self._credentials(pod, reference), None]:
             auth = credential.auth if credential is not None else None

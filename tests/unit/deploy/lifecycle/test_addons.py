@@ -6,7 +6,7 @@ import pytest
 
 from argosy.deploy.lifecycle import addons as lifecycle
 from argosy.deploy.lifecycle.addons import AddonError
-from argosy.deploy.spec import addon_list
+from argosy.deploy.spec import addon_list, addon_objects
 from argosy.deploy.spec.cluster import ClusterConfig
 
 
@@ -27,7 +27,7 @@ def test_clusters_that_cannot_have_it_are_told_so(config: ClusterConfig, complai
 def test_what_others_wrote_is_not_removed() -> None:
     def written(*entries: tuple[str, str]) -> bool:
         fields = [{"manager": manager, "fieldsV1": {"f:metadata": {}, field: {}}} for manager, field in entries]
-        return lifecycle._is_own({"metadata": {"managedFields": fields}})
+        return addon_objects.is_own({"metadata": {"managedFields": fields}})
 
     assert written(("argosy-up", "f:spec"), ("kubectl-annotate", "f:metadata"))
     assert written(("argosy-autoscaler", "f:metadata"), ("kubectl", "f:status")), "a definition that nobody owns"

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import json
+from pathlib import Path
+
 import pytest
 
 from argosy.control_plane.autoscaler.event_driven import argosy_crd as event_driven
@@ -10,8 +13,10 @@ from argosy.control_plane.autoscaler.registration.webhook_configuration import W
 from argosy.control_plane.autoscaler.vertical import admission_controller
 from argosy.control_plane.autoscaler.vertical import vpa_crds as vertical
 from argosy.control_plane.ingress.controller import LEASE_NAME
-from argosy.deploy.spec.addon_list import ALL, Addon, named
+from argosy.deploy.spec import cluster
+from argosy.deploy.spec.addon_list import ALL, METRICS, Addon, named
 from argosy.deploy.spec.cluster import ClusterConfig
+from argosy.deploy.spec.layout import Layout
 from argosy.objects import meta
 
 FLAGS = {"autoscaler": ["--scan-interval=1"], "etcd": ["--log-level=debug"]}
@@ -57,3 +62,14 @@ def test_what_processes_make_is_known_by_its_name() -> None:
     assert {kind for item in ALL for kind in item.kinds} == {meta.name(item) for item in made}
     objects = {reference[3] for item in ALL for reference in item.objects}
     assert {LEASE_NAME, WEBHOOK, admission_controller.LEASE} < objects
+
+
+def test_clusters_of_earlier_releases_have_metrics(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    monkeypatch.setattr(Layout, "state", property(lambda _self: str(tmp_path)))
+    layout = Layout("demo")
+    cluster.save(ClusterConfig("demo"), layout)
+    assert not {"metrics", "local_registry_port"} & json.loads(Path(layout.config_file).read_text()).keys()
+    assert [item.name for item in ALL if item.is_added(cluster.current(layout))] == ["metrics"]
+    cluster.save(METRICS.switch.turned(ClusterConfig("demo"), on=False), layout)
+    assert not METRICS.is_added(cluster.current(layout))
+    assert not METRICS.is_added(ClusterConfig("demo", api_only=True))

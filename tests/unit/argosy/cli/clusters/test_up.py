@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import shutil
+import socket
 from collections.abc import Callable
 from contextlib import nullcontext
 from dataclasses import replace
@@ -292,3 +293,17 @@ def test_kinds_flags_are_met_or_answered(
     monkeypatch.setattr(processes, "wait", lambda *given: waited.append(given[-1]))
     said = CliRunner().invoke(app_of(["up"]), ["up", "--name", "unit", *flags.split()]).output
     assert (waited, "Note: " in said, note in said) == ([ready_s], bool(note), True)
+
+
+def test_a_local_registry(up: Up, existing: Callable[[ClusterConfig], None], monkeypatch: pytest.MonkeyPatch) -> None:
+    assert (up().local_registry_port, up("--local-registry").local_registry_port) == (0, 5001)
+    first, second = free_ports(2)
+    existing(ClusterConfig("unit", local_registry_port=first))
+    assert up().local_registry_port == up("--local-registry").local_registry_port == first
+    assert up(f"--local-registry-port {second}").local_registry_port == second
+    taken = f"it is in use; .* --local-registry-port PORT` chooses another.* nodes pull from localhost:{second}"
+    with socket.create_server(("127.0.0.1", second)), pytest.raises(cluster.ConfigError, match=taken):
+        up(f"--local-registry-port {second}")
+    monkeypatch.setattr(shutil, "which", lambda *_, **__: None)
+    with pytest.raises(AddonError, match="docker-registry is not installed; `argosy setup` installs it"):
+        up("--local-registry")

@@ -83,3 +83,20 @@ def test_image_names() -> None:
     for bad in ("", "UPPER", "a b", "a:", "http://x/y"):
         with pytest.raises(ValueError, match="invalid reference format"):
             with_tag(bad)
+
+
+@scene(play)
+async def test_who_pulls_an_image_that_is_there_is_told_the_cure(world: World) -> None:
+    world.api.put("pods", using("loaded", image="app"))
+    await world.running("default/loaded")
+    world.runtime.private |= dict.fromkeys(("app:latest", "absent:latest"), Auth("u", "p"))
+    world.api.put("pods", using("absent", image="absent", policy="Always"))
+    await world.until(lambda: waits(world, "absent") == "ImagePullBackOff")
+    assert "IfNotPresent" not in world.container("default/absent")["state"]["waiting"]["message"]
+    assert not world.events("PresentButPulled")
+    world.api.put("pods", using("always", image="app", policy="Always"))
+    await world.until(lambda: waits(world, "always") == "ImagePullBackOff")
+    message = world.container("default/always")["state"]["waiting"]["message"]
+    assert message.startswith('Back-off pulling image "app": ErrImagePull: failed to resolve')
+    assert "set imagePullPolicy: IfNotPresent" in message
+    assert "set imagePullPolicy: IfNotPresent" in world.events("PresentButPulled")[0]

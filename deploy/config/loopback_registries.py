@@ -1,0 +1,126 @@
+"""Registries on this machine's loopback, as containerd on a node is told of them.
+
+containerd looks a registry up in `FOLDER` before its usual one. There each `hosts.toml` that names loopback is
+rewritten to ask `argosy.deploy.network.registry_gateway`. Registries that only an image names get `ANY`, which the
+node agent links before it pulls: containerd has no patterns for hosts.
+"""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import glob
+import os
+import re
+import tomllib
+from collections.abc import Iterable, Mapping
+from typing import Any, Final
+from urllib.parse import SplitResult, urlsplit
+
+from argosy.deploy.config import toml
+from argosy.deploy.config.registry_hosts import CERTS
+from argosy.deploy.linux.files import write_private
+from argosy.deploy.spec.cluster import LOOPBACK, Mount
+from argosy.deploy.spec.external_store import is_loopback
+from argosy.deploy.spec.layout import REGISTRY_GATEWAY_PORT, REGISTRY_KEY_HEADER, Layout
+
+FOLDER: Final = "/run/argosy/registries"
+ANY: Final = f"{FOLDER}/_loopback"
+_GATEWAY: Final = f"http://{LOOPBACK}:{REGISTRY_GATEWAY_PORT}"
+
+
+def ensure_key(layout: Layout) -> str:
+    """What containerd shows to the gateway. Nodes outlive a supervisor, so the next one keeps it. Raises OSError."""
+    if not key(layout):
+        write_private(layout.registry_key, os.urandom(24).hex())
+    return key(layout)
+
+
+def key(layout: Layout) -> str:
+    """Empty where the cluster has no gateway. Raises OSError."""
+    with contextlib.suppress(FileNotFoundError), open(layout.registry_key, encoding="ascii") as file:
+        return file.read()
+    return ""
+
+
+def by_registry(files: Mapping[str, str]) -> dict[str, str]:
+    """The texts of `hosts.toml` among a node's files."""
+    named = ((re.fullmatch(rf"{CERTS}/([^/]+)/hosts\.toml", path), text) for path, text in files.items())
+    return {re.sub(r"_(\d+)_$", r":\1", found[1]): text for found, text in named if found}
+
+
+def mounted(mounts: Iterable[Mount]) -> dict[str, str]:
+    """Each `hosts.toml` that a node gets by a mount, as kind's users give them, by its path there."""
+    found = {}
+    for mount in mounts:
+        target = os.path.normpath(mount.target)
+        if not f"{target}/".startswith(f"{CERTS}/"):
+            continue
+        for below in ("", "/hosts.toml", "/*/hosts.toml"):
+            for path in glob.glob(glob.escape(mount.source) + below):
+                with contextlib.suppress(OSError, UnicodeDecodeError), open(path, encoding="utf-8-sig") as file:
+                    found[os.path.normpath(f"{target}/{os.path.relpath(path, mount.source)}")] = file.read()
+    return found
+
+
+def is_local(registry: str) -> bool:
+    """Whether an image's registry is a port of loopback."""
+    host, _, port = registry.rpartition(":")
+    return port.isdigit() and is_loopback(host.strip("[]"))
+
+
+def files(hosts: Mapping[str, str], auth: Mapping[str, Mapping[str, str]], secret: str) -> dict[str, str]:
+    """What is in `FOLDER`, by path. `hosts` has the texts of `hosts.toml`, and `auth` passwords, by registry."""
+    result = {
+        f"{ANY}/hosts.toml": toml.dumps({"server": _GATEWAY, "header": {REGISTRY_KEY_HEADER: secret}, "host": {}})
+    }
+    for registry, text in {**dict.fromkeys(filter(is_local, auth), ""), **hosts}.items():
+        try:
+            led = _led(registry, tomllib.loads(text), auth, secret)
+        except (ValueError, TypeError, AttributeError):
+            continue  # of a mount: containerd's log says what is wrong with it
+        if is_local(registry) or _GATEWAY in led:
+            result[f"{FOLDER}/{registry}/hosts.toml"] = led
+    return result
+
+
+def _led(registry: str, tree: dict[str, Any], auth: Mapping[str, Mapping[str, str]], secret: str) -> str:
+    """One `hosts.toml` with the gateway in the place of loopback. Raises ValueError."""
+
+    def through_gateway(url: str, settings: dict[str, Any]) -> tuple[str, dict[str, Any]]:
+        parts = _parts(url)
+        login = auth.get(parts.netloc, {})
+        # The gateway can show no certificate, check none, and fetch no token.
+        if not is_loopback(parts.hostname or "") or {"ca", "client", "identitytoken"} & {*settings, *login}:
+            return url, settings
+        port = "" if parts.port else f":{80 if parts.scheme == 'http' else 443}"
+        header = {**settings.get("header", {}), **_basic(login), REGISTRY_KEY_HEADER: secret}
+        kept = {name: value for name, value in settings.items() if name != "skip_verify"}
+        return f"{_GATEWAY}/{parts.netloc}{port}{parts.path}", {**kept, "header": header}
+
+    mirrors, server = tree.pop("host", {}), tree.pop("server", "")
+    if is_local(registry):
+        mirrors = {url: settings for url, settings in mirrors.items() if not _is_container(url)}
+        server = registry if not server or _is_container(server) else server
+    if server:
+        url, tree = through_gateway(server, tree)
+        tree = tree if url == registry else {"server": url, **tree}
+    # containerd 1.6 refuses a file without this table.
+    return toml.dumps({**tree, "host": dict(through_gateway(url, settings) for url, settings in mirrors.items())})
+
+
+def _parts(url: str) -> SplitResult:
+    return urlsplit(url if "://" in url else f"https://{url}")
+
+
+def _is_container(url: str) -> bool:
+    """Such as `kind-registry:5000`: the same registry by its name in Docker's network, where kind's nodes are."""
+    return re.fullmatch(r"[\w-]*registry[\w-]*", _parts(url).hostname or "") is not None
+
+
+def _basic(login: Mapping[str, str]) -> dict[str, str]:
+    """containerd finds passwords by the host that it asks, which is the gateway for them all."""
+    if not login:
+        return {}
+    pair = f"{login.get('username', '')}:{login.get('password', '')}"
+    return {"Authorization": f"Basic {login.get('auth') or base64.b64encode(pair.encode()).decode()}"}

@@ -1,0 +1,182 @@
+"""Leads nodes' pulls from `localhost:PORT` to the registry there: on the node if one listens, else on this machine.
+
+A node's loopback is not the machine's. The supervisor therefore listens on a port of each node's loopback, where
+`argosy.deploy.config.loopback_registries` sends containerd. This is no way out for pods: only those with
+`hostNetwork` reach the port, a request needs a key that only the node's root can read, and nothing is passed on but
+the head of one request for a manifest or a blob. The answer is copied as it is: this is a relay with a guard.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import hmac
+import http.client
+import io
+import re
+import socket
+import ssl
+from dataclasses import dataclass
+from functools import partial
+from typing import Final
+from urllib.parse import parse_qs
+
+from argosy import logs
+from argosy.deploy.linux import netns
+from argosy.deploy.spec.layout import REGISTRY_GATEWAY_PORT, REGISTRY_KEY_HEADER
+from argosy.deploy.spec.topology import LOOPBACK
+from argosy.places import which
+
+HEAD_S: Final = 10.0
+CONNECT_S: Final = 3.0
+MOST_PULLS: Final = 128
+"""Connections of one node at a time; containerd makes 8 for an image."""
+CHUNK_BYTES: Final = 256 << 10
+_REGISTRY: Final = r"(?P<host>localhost|127(?:\.[0-9]{1,3}){3}|\[::1\]):(?P<port>[0-9]{1,5})"
+_PULL: Final = re.compile(
+    rf"(?P<method>GET|HEAD) (?:/(?P<registry>{_REGISTRY}))?"
+    r"(?P<path>(?:/\w[\w.~-]*)+/(?:manifests|blobs|referrers)/\w[\w.:+-]*)(?P<query>\?[\w.%=&+-]*)? HTTP/1\.1",
+    re.ASCII,
+)
+"""The registry is in front of the path; else it is the image's, which containerd sends as `ns`."""
+_PASSED: Final = ("Accept", "Accept-Encoding", "Authorization", "Range", "User-Agent")
+
+log = logs.get("deploy.registry_gateway")
+
+
+class _Refusal(Exception):
+    """Its text is a status with a reason, which containerd puts into the pod's event."""
+
+
+class _NoRegistry(_Refusal):
+    """Nothing listens on the port."""
+
+
+@dataclass(frozen=True)
+class _Pull:
+    host: str
+    port: int
+    head: bytes
+    """Of the request, as the registry gets it."""
+
+
+class RegistryGateway:
+    """Listens in the nodes of one cluster."""
+
+    def __init__(self, cluster: str, key: str, port: int = REGISTRY_GATEWAY_PORT) -> None:
+        self._key, self._port = key, port
+        self._advice = f"`argosy addons add registry{which(cluster)}` starts one"
+        self._servers: dict[str, asyncio.AbstractServer] = {}
+
+    async def open(self, node: str, namespace: str) -> None:
+        """Listen in the network namespace at that path. Where that fails, the node runs without."""
+        self.close(node)
+        try:
+            sock = netns.listening(namespace, LOOPBACK, self._port)
+        except OSError as error:
+            log.warning("registries on this machine's loopback are not reached", node=node, error=error)
+            return
+        serve = partial(self._serve, namespace, asyncio.Semaphore(MOST_PULLS))
+        self._servers[node] = await asyncio.start_server(serve, sock=sock)
+
+    def close(self, node: str) -> None:
+        """Its socket would keep the node's namespace."""
+        if server := self._servers.pop(node, None):
+            server.close()
+
+    async def _serve(
+        self, namespace: str, places: asyncio.Semaphore, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
+        with contextlib.closing(writer), contextlib.suppress(OSError, EOFError, asyncio.LimitOverrunError):
+            if places.locked():
+                return
+            async with places:
+                try:
+                    pull = _read(await asyncio.wait_for(reader.readuntil(b"\r\n\r\n"), HEAD_S), self._key)
+                    await _while_wanted(asyncio.create_task(_carry(pull, namespace, writer)), reader)
+                except _Refusal as refusal:
+                    status = f"{refusal}; {self._advice}" if isinstance(refusal, _NoRegistry) else refusal
+                    writer.write(f"HTTP/1.1 {status}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n".encode())
+
+
+def _read(head: bytes, key: str) -> _Pull:
+    """Raises _Refusal."""
+    line, _, rest = head.partition(b"\r\n")
+    try:
+        headers = http.client.parse_headers(io.BytesIO(rest))
+    except http.client.HTTPException:
+        raise _Refusal("400 Bad Request") from None
+    if not hmac.compare_digest(str(headers.get(REGISTRY_KEY_HEADER, "")).encode(), key.encode()):
+        raise _Refusal("403 Only the node's container runtime pulls here")
+    asked = _PULL.fullmatch(line.decode("latin-1"))
+    if asked is None:
+        raise _Refusal("403 Only manifests and blobs are read here")
+    query = asked["query"] or ""
+    registry = re.fullmatch(_REGISTRY, asked["registry"] or parse_qs(query[1:]).get("ns", [""])[0])
+    if registry is None or not 0 < int(registry["port"]) < 1 << 16:
+        raise _Refusal("403 Only registries on loopback are asked here")
+    lines = [f"{asked['method']} {asked['path']}{query} HTTP/1.1", f"Host: {registry[0]}", "Connection: close"]
+    lines += [f"{name}: {' '.join(value.split())}" for name in _PASSED for value in headers.get_all(name, ())]
+    return _Pull(registry["host"], int(registry["port"]), "\r\n".join([*lines, "", ""]).encode("latin-1"))
+
+
+async def _while_wanted(carrying: asyncio.Task[None], client: asyncio.StreamReader) -> None:
+    """A registry may be silent for long: the client decides when to give up. Raises what the task does."""
+    gone = asyncio.create_task(client.read(1))
+    try:
+        await asyncio.wait((carrying, gone), return_when=asyncio.FIRST_COMPLETED)
+        (carrying if carrying.done() else gone).result()
+    finally:
+        carrying.cancel()
+        gone.cancel()
+
+
+async def _carry(pull: _Pull, namespace: str, client: asyncio.StreamWriter) -> None:
+    """With TLS where the server refuses plain HTTP. Raises _Refusal, OSError."""
+    for tls in (None, _unverified()):
+        sock = await _dial(pull, namespace)
+        try:
+            reader, writer = await asyncio.open_connection(sock=sock, ssl=tls, server_hostname="" if tls else None)
+        except OSError:
+            break
+        with contextlib.closing(writer):
+            writer.write(pull.head)
+            status = await _status(reader)
+            if status and (tls or not status.endswith(b"400")):
+                client.write(status)
+                while chunk := await reader.read(CHUNK_BYTES):
+                    client.write(chunk)
+                    await client.drain()
+                return
+    # What another kind of server said stays here: it would be shown in the pod's events.
+    raise _Refusal(f"502 What listens on {pull.host}:{pull.port} is no registry")
+
+
+async def _status(reader: asyncio.StreamReader) -> bytes:
+    """An answer up to its status code; empty where it is not HTTP."""
+    with contextlib.suppress(OSError, EOFError):
+        found = await reader.readexactly(len(b"HTTP/1.1 200"))
+        return found if found.startswith(b"HTTP/1.") else b""
+    return b""
+
+
+def _unverified() -> ssl.SSLContext:
+    """As Docker and containerd treat registries on loopback."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    return context
+
+
+async def _dial(pull: _Pull, namespace: str) -> socket.socket:
+    """The node comes first: a registry in the cluster may have a node port there. Raises _Refusal."""
+    addresses = (LOOPBACK, "::1") if pull.host == "localhost" else (pull.host.strip("[]"),)
+    for where in (namespace, ""):
+        for address in addresses:
+            with contextlib.suppress(OSError), contextlib.ExitStack() as on_failure:
+                make = partial(socket.socket, socket.AF_INET6 if ":" in address else socket.AF_INET)
+                sock = netns.inside(where, make) if where else make()
+                on_failure.enter_context(sock).setblocking(False)
+                await asyncio.wait_for(asyncio.get_running_loop().sock_connect(sock, (address, pull.port)), CONNECT_S)
+                on_failure.pop_all()
+                return sock
+    raise _NoRegistry(f"502 No registry listens on {pull.host}:{pull.port} of this machine")

@@ -1,0 +1,186 @@
+"""Registries on this machine's loopback, on a cluster without an uplink: its own, and those of kind's files."""
+
+from __future__ import annotations
+
+import itertools
+import os
+import tempfile
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import pytest
+
+from argosy.deploy.spec.layout import REGISTRY_GATEWAY_PORT, Layout
+from argosy.testing import Cluster
+from tests.e2e.registry import MACHINE, PASSWORD, USER, Pusher, Registry, image
+from tests.ports import free_ports
+
+KIND = """
+kind: Cluster
+apiVersion: kind.x-k8s.io/v1alpha4
+containerdConfigPatches:
+- |-
+  [plugins."io.containerd.grpc.v1.cri".registry.mirrors."localhost:{ports.mirrored}"]
+    endpoint = ["http://kind-registry:5000"]
+  [plugins."io.containerd.grpc.v1.cri".registry.configs."localhost:{ports.mirrored}".auth]
+    username = "{user}"
+    password = "{password}"
+nodes:
+- role: control-plane
+  extraMounts:
+  - {{hostPath: "{hosts}", containerPath: "/etc/containerd/certs.d/localhost:{ports.mounted}"}}
+"""
+MINE = '{"data": {"localRegistryHosting.v1": "host: mine"}}'
+_numbers = itertools.count()
+
+
+class Ports(NamedTuple):
+    own: int
+    mirrored: int
+    mounted: int
+    unnamed: int
+
+
+@pytest.fixture(scope="module")
+def ports() -> Ports:
+    return Ports(*free_ports(4))
+
+
+@pytest.fixture(scope="module")
+def small(cluster_kubectl: str, ports: Ports, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    """Its registry has the image `app:1`."""
+    if os.geteuid() != 0:
+        pytest.skip("a real cluster needs root")
+    hosts, file = tmp_path_factory.mktemp("hosts"), tmp_path_factory.mktemp("kind") / "kind.yaml"
+    (hosts / "hosts.toml").write_text('[host."http://kind-registry:5000"]\n')
+    file.write_text(KIND.format(ports=ports, user=USER, password=PASSWORD, hosts=hosts))
+    flags = ["--config", str(file), "--local-registry-port", str(ports.own)]
+    flags += ["--registry", f"cached.test=http://localhost:{ports.own}"]
+    running = Cluster.start(nodes=1, stores=1, flags=flags, kubectl=cluster_kubectl)
+    try:
+        Pusher(ports.own).push("app", "1", image("app", "own"))
+        yield running
+    finally:
+        running.stop()
+
+
+@pytest.fixture
+def serve(small: Cluster, tmp_path: Path) -> Iterator[Callable[..., None]]:
+    """Starts a registry on a loopback, whose `app:1` has this word."""
+    started: list[Registry] = []
+
+    def start(port: int, word: str, *, private: bool = False, namespace: str = MACHINE) -> None:
+        started.append(Registry(small, tmp_path / word, private=private, port=port, namespace=namespace))
+        started[-1].push("app", "1", image("app", word))
+
+    yield start
+    for item in started:
+        item.stop()
+
+
+def pod(cluster: Cluster, reference: str, policy: str = "Always", **spec: Any) -> str:
+    name = f"puller-{next(_numbers)}"
+    container = {"name": "main", "image": reference, "imagePullPolicy": policy, "command": ["sleep", "3600"]}
+    spec = {"containers": [container], "terminationGracePeriodSeconds": 0, **spec}
+    cluster.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec})
+    return name
+
+
+def words(cluster: Cluster, *references: str, **spec: Any) -> list[str]:
+    """What each image has in /word, once it is pulled."""
+    names = [pod(cluster, reference, **spec) for reference in references]
+    for name in names:
+        cluster.wait(f"pod/{name}", "condition=Ready")
+    found = [cluster.exec(name, "cat", "/word") for name in names]
+    cluster.kubectl("delete", "pods", *names, "--wait=false")
+    return found
+
+
+def announced(cluster: Cluster) -> str:
+    return cluster.get("configmap", "local-registry-hosting", "-n", "kube-public")["data"]["localRegistryHosting.v1"]
+
+
+def test_what_is_pushed_is_pulled_by_the_same_name(small: Cluster, ports: Ports) -> None:
+    names = (f"localhost:{ports.own}/app:1", f"127.0.0.1:{ports.own}/app:1", "cached.test/app:1")
+    assert words(small, *names) == ["own"] * 3
+    assert announced(small) == f'host: "localhost:{ports.own}"\n'
+
+
+def test_both_forms_of_kinds_guide(small: Cluster, ports: Ports, serve: Callable[..., None]) -> None:
+    serve(ports.mirrored, "mirrored", private=True)
+    serve(ports.mounted, "mounted")
+    names = (f"localhost:{ports.mirrored}/app:1", f"localhost:{ports.mounted}/app:1")
+    assert words(small, *names) == ["mirrored", "mounted"]
+
+
+def test_a_port_that_nobody_named(small: Cluster, ports: Ports, serve: Callable[..., None]) -> None:
+    reference = f"localhost:{ports.unnamed}/app:1"
+    name = pod(small, reference)
+    said = f"No registry listens on localhost:{ports.unnamed} of this machine"
+    small.eventually(lambda: said in str(small.get("pod", name)["status"]), what="the pod says why it waits")
+    small.delete("pod", name)
+    serve(ports.unnamed, "machine", private=True)
+    login = (
+        f"--docker-server=localhost:{ports.unnamed}",
+        f"--docker-username={USER}",
+        f"--docker-password={PASSWORD}",
+    )
+    small.kubectl("create", "secret", "docker-registry", "login", *login)
+    assert words(small, reference, imagePullSecrets=[{"name": "login"}]) == ["machine"]
+    node = small.get("nodes")["items"][0]["metadata"]["name"]
+    serve(ports.unnamed, "node", namespace=Layout(small.name).namespace_path(node))
+    assert words(small, reference) == ["node"], "a registry in the cluster comes first"
+
+
+def test_pods_do_not_reach_the_machines_loopback(small: Cluster, ports: Ports) -> None:
+    name = pod(small, "busybox:1.35", "Never", hostNetwork=True)
+    small.wait(f"pod/{name}", "condition=Ready")
+
+    def fetch(address: str) -> str:
+        return small.exec(name, "sh", "-c", f"wget -qO- http://{address}/v2/app/manifests/1 2>&1 || true")
+
+    assert "refused" in fetch(f"127.0.0.1:{ports.own}")
+    assert "403" in fetch(f"127.0.0.1:{REGISTRY_GATEWAY_PORT}/localhost:{ports.own}")
+
+
+def test_registry_and_metrics_go_and_come(small: Cluster, ports: Ports) -> None:
+    assert "pushed images" in small.argosy("addons disable", "registry", "metrics-server")
+    assert not {"local-registry", "metrics-1"} & small.processes().keys()
+    assert str(ports.mirrored) in announced(small), "the next that the configuration names"
+    small.eventually(lambda: "metrics.k8s.io" not in small.kubectl("api-versions"), what="their API is gone")
+    small.argosy("addons add", "metrics")
+    assert "NodeMetricsList" in small.kubectl("get", "--raw", "/apis/metrics.k8s.io/v1beta1/nodes")
+    small.argosy("up", "--local-registry-port", str(ports.own))
+    assert words(small, f"localhost:{ports.own}/app:1") == ["own"]
+    assert announced(small) == f'host: "localhost:{ports.own}"\n'
+
+
+def test_a_node_that_comes_later(small: Cluster, ports: Ports) -> None:
+    small.argosy("node add", "later")
+    assert words(small, f"localhost:{ports.own}/app:1", nodeName="later") == ["own"]
+
+
+@pytest.mark.soak
+def test_it_outlives_crashes_a_stop_and_the_cluster(small: Cluster, ports: Ports, tmp_path: Path) -> None:
+    reference = f"localhost:{ports.own}/app:1"
+    node = small.get("nodes")["items"][0]["metadata"]["name"]
+    small.kill("supervisor", "local-registry")
+    small.argosy("up")
+    assert words(small, reference) == ["own"]
+    small.argosy("node crash", node)
+    small.argosy("node start", node)
+    assert words(small, reference, nodeName=node) == ["own"]
+    small.kubectl("patch", "configmap", "local-registry-hosting", "-n", "kube-public", "-p", MINE)
+    small.argosy("stop")
+    small.argosy("start", timeout_s=180.0)
+    assert words(small, reference) == ["own"]
+    assert announced(small) == "host: mine", "what somebody wrote stays"
+    small.argosy("backup", str(tmp_path / "backup"))
+    small.argosy("stop")
+    restored = Cluster(f"{small.name}-b", Path(tempfile.mkdtemp()) / "kubeconfig", small.kubectl_binary)
+    try:
+        restored.argosy("restore", str(tmp_path / "backup"), timeout_s=180.0)
+        assert words(restored, reference) == ["own"]
+    finally:
+        restored.stop()

@@ -1,0 +1,65 @@
+"""Which of containerd's hosts are led to this machine's loopback."""
+
+from __future__ import annotations
+
+import tomllib
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from argosy.deploy.config import loopback_registries, registry_hosts
+from argosy.deploy.config.loopback_registries import FOLDER
+from argosy.deploy.config.registry_hosts import CERTS
+from argosy.deploy.spec.cluster import Mount
+
+GATEWAY = "http://127.0.0.1:10270"
+KEY = {"Argosy-Registry-Key": "sesame"}
+KINDS = '[host."http://kind-registry:5000"]\n'
+
+
+def led(registry: str, text: str, auth: dict[str, Any] | None = None) -> dict[str, Any] | None:
+    found = loopback_registries.files({registry: text}, auth or {}, "sesame").get(f"{FOLDER}/{registry}/hosts.toml")
+    return None if found is None else tomllib.loads(found)
+
+
+@pytest.mark.parametrize("text", [KINDS, registry_hosts.hosts("http://kind-registry:5000"), "skip_verify = true"])
+def test_kinds_container_is_the_registry_on_localhost(text: str) -> None:
+    assert led("localhost:5001", text) == {"server": f"{GATEWAY}/localhost:5001", "header": KEY, "host": {}}
+
+
+def test_mirrors_keep_their_order_and_their_paths() -> None:
+    urls = ("https://a.example", "http://localhost:5002/v2/cache", "http://127.0.0.1", "https://b.example")
+    found = led("docker.io", "".join(line for url in urls for line in registry_hosts.host(url, "", {})))
+    assert found is not None and "server" not in found
+    first, cache, plain, last = found["host"]
+    assert (first, last) == (urls[0], urls[3]) and "header" not in found["host"][first], "the key stays on the node"
+    assert (cache, plain) == (f"{GATEWAY}/localhost:5002/v2/cache", f"{GATEWAY}/127.0.0.1:80")
+    assert found["host"][cache] == {"capabilities": ["pull", "resolve"], "override_path": True, "header": KEY}
+
+
+def test_localhost_may_be_sent_elsewhere() -> None:
+    text = registry_hosts.hosts("http://10.0.0.9:5000")
+    assert led("localhost:5001", text) == tomllib.loads(text)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [registry_hosts.hosts("https://a.example"), KINDS, '[host."https://localhost:5443"]\nca = "/ca.pem"', "[x"],
+)
+def test_others_are_left_to_containerd(text: str) -> None:
+    assert led("b.example", text) is None
+
+
+def test_a_password_goes_to_its_own_registry_only() -> None:
+    found = loopback_registries.files({}, {"localhost:5001": {"username": "u", "password": "p"}}, "sesame")
+    headers = {path.split("/")[-2]: tomllib.loads(text)["header"] for path, text in found.items()}
+    assert headers == {"_loopback": KEY, "localhost:5001": {**KEY, "Authorization": "Basic dTpw"}}
+
+
+@pytest.mark.parametrize("below", ["", "/localhost_5001_", "/localhost_5001_/hosts.toml"])
+def test_mounted_files_count(tmp_path: Path, below: str) -> None:
+    (tmp_path / "localhost_5001_").mkdir()
+    (tmp_path / "localhost_5001_" / "hosts.toml").write_text(KINDS, encoding="utf-8-sig")
+    mounts = (Mount(f"{tmp_path}{below}", CERTS + below), Mount(str(tmp_path), "/data"))
+    assert loopback_registries.by_registry(loopback_registries.mounted(mounts)) == {"localhost:5001": KINDS}
