@@ -129,7 +129,9 @@ CLUSTER: Final = Record(
 
 
 def read(document: Document, name: str = "", *, skip: bool = False) -> FileSettings:
-    """`name`: the cluster's, where it is said elsewhere. Raises Mistake naming everything that cannot be."""
+    """`name`: the cluster's, where it is said elsewhere. Raises Mistake naming everything that cannot be, and
+    ValueError for that name, which is not the file's mistake."""
+    check_cluster_name(name or DEFAULT_NAME)
     found = Findings(document)
     given = document.data if document.node is None else kind_scalars.typed(CLUSTER, document.node)
     data = check(found, CLUSTER, given) or {}

@@ -286,3 +286,9 @@ def test_what_a_patch_for_all_nodes_lacks_is_said_once(skip: bool) -> None:
     except Mistake as error:
         said = str(error)
     assert said.count("cpuManagerPolicy") == 1
+
+
+@pytest.mark.parametrize("name", ["E2E", "a_b", "a..b", "a.-b", "../a", "x" * 39])
+def test_a_name_that_cannot_be_is_not_blamed_on_the_file(name: str) -> None:
+    with pytest.raises(ValueError, match=r"^'[^']*': a name has 1 to 38 lower-case letters, digits, dashes and dots"):
+        read("", name)

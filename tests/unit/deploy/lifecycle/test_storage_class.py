@@ -1,0 +1,37 @@
+"""A further class takes the default from `local-path`, and never from one that a user chose."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+
+from argosy.deploy.lifecycle import storage_class
+from argosy.host import SeededRng
+from argosy.objects import meta
+from argosy.objects.storage import DEFAULT_CLASS
+from argosy.wire.memory import MemoryNetwork
+from tests.memory_api import MemoryApi
+from tests.sim import virtual
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        ({"local-path": True}, {"local-path": False, "standard": True}),
+        ({"local-path": False, "mine": True}, {"local-path": False, "mine": True, "standard": False}),
+        ({"local-path": True, "standard": False}, {"local-path": True, "standard": False}),
+        ({}, {"standard": False}),
+    ],
+)
+def test_which_class_is_the_default(before: dict[str, bool], after: dict[str, bool]) -> None:
+    async def main() -> dict[str, bool]:
+        api = MemoryApi(virtual.virtual_host(asyncio.get_running_loop(), 1))
+        for name, is_default in before.items():
+            metadata = {"name": name, "annotations": {DEFAULT_CLASS: str(is_default).lower()}}
+            api.put("storageclasses", {"kind": "StorageClass", "metadata": metadata})
+        await storage_class.ensure(await api.client(MemoryNetwork(SeededRng(1)).host("one")), "standard")
+        found = api.all("storageclasses")
+        return {meta.name(item): meta.annotations(item).get(DEFAULT_CLASS) == "true" for item in found}
+
+    assert virtual.run(main()) == after
