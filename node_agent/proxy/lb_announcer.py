@@ -10,7 +10,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import json
-import socket
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
@@ -25,6 +24,7 @@ from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339_micro
 from argosy.objects.types import JsonObject
+from argosy.wire import floating
 
 log = logs.get("node_agent.proxy.lb_announcer")
 
@@ -36,8 +36,6 @@ LABEL: Final = "lb"
 LABEL_CHARS: Final = 15
 RENEWALS: Final = 4
 """In the time of one lease."""
-ETHER_ARP: Final = 0x0806
-ARP_ANNOUNCE: Final = bytes.fromhex("0001080006040001")
 
 Run = Callable[[Sequence[str], str], Awaitable[str]]
 
@@ -92,12 +90,7 @@ class LanAddresses:
 
     async def announce(self, addresses: Sequence[str]) -> None:
         """Gratuitous ARP: neighbours and switches learn at once who answers now. Best effort."""
-        with contextlib.suppress(OSError), socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as sock:
-            sock.setblocking(False)
-            sock.bind((await self._find(), ETHER_ARP))
-            hardware = sock.getsockname()[4]
-            for address in addresses:
-                sock.send(announcement(hardware, address))
+        floating.announce(await self._find(), addresses)
 
     async def _find(self) -> str:
         """The device that has the node's own address."""
@@ -113,13 +106,6 @@ class LanAddresses:
             else:
                 raise command.CommandError(f"no device has the node's address {self._node_ip}")
         return self._device
-
-
-def announcement(hardware: bytes, address: str) -> bytes:
-    """An Ethernet frame with an ARP request of the address for itself (RFC 5227, section 3)."""
-    ip = socket.inet_aton(address)
-    frame = b"\xff" * 6 + hardware + ETHER_ARP.to_bytes(2, "big")
-    return frame + ARP_ANNOUNCE + hardware + ip + bytes(6) + ip
 
 
 @dataclass(frozen=True)

@@ -10,6 +10,7 @@ once for a moment, as with gRPC.
 from __future__ import annotations
 
 import asyncio
+import socket
 import ssl
 from collections.abc import AsyncIterator
 from typing import Any, Final
@@ -186,10 +187,21 @@ class Caller(ConnectionOwner):
         host = host.strip("[]")
         if name == self._address:
             name = host
-        _, connection = await loop.create_connection(
+        transport, connection = await loop.create_connection(
             lambda: ClientConnection(self), host, int(port), ssl=self._context, server_hostname=name
         )
+        _keep_alive(transport)
         return connection
+
+
+def _keep_alive(transport: asyncio.BaseTransport) -> None:
+    """A watch only listens. Where its server's address has moved to another machine, the kernel's probe is what that
+    one resets. Whether a silent server is dead, HTTP/2's pings decide long before the probes are used up."""
+    sock = transport.get_extra_info("socket")
+    if sock is not None:
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        for option, value in ((socket.TCP_KEEPIDLE, 1), (socket.TCP_KEEPINTVL, 1), (socket.TCP_KEEPCNT, 120)):
+            sock.setsockopt(socket.IPPROTO_TCP, option, value)
 
 
 async def _send(call: ClientCall, requests: AsyncIterator[bytes]) -> None:

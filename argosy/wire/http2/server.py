@@ -7,9 +7,10 @@ import contextlib
 import os
 import ssl
 from collections.abc import Iterator, Sequence
-from typing import Final
+from typing import Any, Final
 
 from argosy import logs
+from argosy.wire import floating
 from argosy.wire.http2.connection import Connection
 from argosy.wire.http2.connection_owner import ConnectionOwner
 from argosy.wire.http2.headers import ANSWER_HEAD, Fields, Head, grpc_head, trailers
@@ -60,7 +61,7 @@ class Http2Server(ConnectionOwner):
         return Connection(self)
 
     async def start(self, address: str, tls: Tls | None) -> None:
-        """Listen on `host:port` or `unix:PATH`. Raises OSError, ssl.SSLError."""
+        """Listen on `host:port`, `floating:host:port` or `unix:PATH`. Raises OSError, ssl.SSLError."""
         loop = asyncio.get_running_loop()
         context = server_context(tls, self.protocols) if tls is not None else None
         limit = HANDSHAKE_S if context is not None else None
@@ -72,14 +73,12 @@ class Http2Server(ConnectionOwner):
                 )
                 self._address = address
             else:
-                host, _, port = address.rpartition(":")
+                host, _, port = address.removeprefix(floating.PREFIX).rpartition(":")
+                where: dict[str, Any] = {"host": host.strip("[]"), "port": int(port)}
+                if address.startswith(floating.PREFIX):
+                    where = {"sock": floating.bound(host, int(port))}
                 server = await loop.create_server(
-                    self.connection,
-                    host.strip("[]"),
-                    int(port),
-                    ssl=context,
-                    ssl_handshake_timeout=limit,
-                    backlog=BACKLOG,
+                    self.connection, **where, ssl=context, ssl_handshake_timeout=limit, backlog=BACKLOG
                 )
                 self._server = server
                 self._address = f"{host}:{server.sockets[0].getsockname()[1]}"

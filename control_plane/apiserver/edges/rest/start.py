@@ -21,6 +21,7 @@ from argosy.control_plane.apiserver.state.api_paths import ApiPath
 from argosy.control_plane.apiserver.state.discovery import Discovery
 from argosy.control_plane.apiserver.state.request import User
 from argosy.host import Host
+from argosy.wire import floating
 
 BACKLOG = 1024
 
@@ -52,12 +53,14 @@ async def listen(parts: Parts, config: Config, host: Host) -> tuple[Rest, list[t
 
 
 def _bind(address: str) -> socket.socket:
-    name, _, port = address.rpartition(":")
+    name, _, port = address.removeprefix(floating.PREFIX).rpartition(":")
     name = name.strip("[]")
     family = socket.AF_INET6 if ":" in name else socket.AF_INET
     item = socket.socket(family, socket.SOCK_STREAM)
     try:
         item.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        if address.startswith(floating.PREFIX):
+            floating.allow(item)
         item.bind((name, int(port)))
         item.listen(BACKLOG)
         item.setblocking(False)

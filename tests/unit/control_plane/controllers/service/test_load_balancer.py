@@ -11,9 +11,10 @@ import pytest
 from argosy.control_plane.controllers.config import Config
 from argosy.informer import Informer
 from argosy.node_agent.network.command import CommandError
-from argosy.node_agent.proxy.lb_announcer import LanAddresses, LoadBalancerAnnouncer, NodeLease, announcement
+from argosy.node_agent.proxy.lb_announcer import LanAddresses, LoadBalancerAnnouncer, NodeLease
 from argosy.objects import load_balancer, meta
 from argosy.objects.types import JsonObject
+from argosy.wire.floating import announcement
 from tests.scene import scene
 from tests.unit.control_plane.controllers.world import World, run
 
