@@ -25,6 +25,7 @@ from argosy.objects.types import JsonObject
 log = logs.get("argosy.election")
 
 JITTER: Final = 1.2
+MISSED_RENEWALS: Final = 3
 
 
 @dataclass(frozen=True)
@@ -46,7 +47,12 @@ class LeaseConfig:
 class LeaderElector:
     """One candidate. `is_leader` and `leader` may be read at any time."""
 
-    def __init__(self, client: Client, host: Host, config: LeaseConfig) -> None:
+    def __init__(
+        self, client: Client, host: Host, config: LeaseConfig, is_gone: Callable[[str], bool] | None = None
+    ) -> None:
+        """A holder that `is_gone`, by its identity, is replaced once it has missed a few renewals. That is only for
+        work which two may do for a moment: it may not know yet."""
+        self._is_gone = is_gone
         self._leases = client.leases
         self._host = host
         self._config = config
@@ -59,6 +65,11 @@ class LeaderElector:
     def leader(self) -> str:
         """The holder in the record last seen; empty when there is none."""
         return "" if self._seen is None else str(meta.spec(self._seen).get("holderIdentity") or "")
+
+    @property
+    def leads_for_s(self) -> float:
+        """How long a leader still is one if it cannot renew the lease."""
+        return max(0.0, self._lead_until_s - self._host.clock.monotonic())
 
     async def run(self, lead: Callable[[], Awaitable[None]]) -> None:
         """Be a candidate until cancelled, and run `lead()` while leader.
@@ -163,6 +174,8 @@ class LeaderElector:
 
     def _expiry_s(self, lease: JsonObject) -> float:
         """What the holder promised, never less than a second."""
+        if self._is_gone is not None and self._is_gone(self.leader):
+            return MISSED_RENEWALS * self._config.retry_s
         return max(1.0, float(meta.spec(lease).get("leaseDurationSeconds") or self._config.lease_s))
 
     def _record(self, old: JsonObject | None) -> JsonObject:

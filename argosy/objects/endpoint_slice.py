@@ -5,6 +5,7 @@ For everything that follows slices to send traffic or to tell addresses: all mus
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Final
 
 from argosy.objects import meta
@@ -37,3 +38,24 @@ def by_service(endpoint_slice: JsonObject) -> tuple[str, ...]:
 def is_ready(endpoint: JsonObject) -> bool:
     """Unless it says that it is not: unknown counts as ready."""
     return (endpoint.get("conditions") or {}).get("ready") is not False
+
+
+def of_api(addresses: Sequence[str], port: int) -> tuple[JsonObject, JsonObject]:
+    """Endpoints and EndpointSlice of the Service `kubernetes`, for API servers at these addresses."""
+    name = {"name": "kubernetes", "namespace": "default"}
+    ports = [{"name": "https", "port": port, "protocol": "TCP"}]
+    endpoints = {
+        "apiVersion": "v1",
+        "kind": "Endpoints",
+        "metadata": {**name, "labels": {"endpointslice.kubernetes.io/skip-mirror": "true"}},
+        "subsets": [{"addresses": [{"ip": address} for address in addresses], "ports": ports}] if addresses else [],
+    }
+    endpoint_slice = {
+        "apiVersion": "discovery.k8s.io/v1",
+        "kind": "EndpointSlice",
+        "metadata": {**name, "labels": {SERVICE_LABEL: "kubernetes"}},
+        "addressType": "IPv6" if addresses and ":" in addresses[0] else "IPv4",
+        "endpoints": [{"addresses": [address], "conditions": {"ready": True}} for address in addresses],
+        "ports": [dict(item) for item in ports],
+    }
+    return endpoints, endpoint_slice

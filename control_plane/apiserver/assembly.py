@@ -158,7 +158,7 @@ def assemble(config: Config, host: Host, network: Network, http: PooledHttp, kin
 
 def _members(config: Config, store: Store) -> Members:
     file = EndpointsFile(config.etcd_members_file) if config.etcd_members_file else None
-    return Members(store.client.endpoints, file)
+    return Members(store.client.endpoints, file, follows=config.etcd_follow_members)
 
 
 def _authentication(config: Config, host: Host, resources: Resources, tokens: Tokens | None) -> Authentication:

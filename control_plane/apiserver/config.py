@@ -14,9 +14,10 @@ class Config:
     etcd_certificate: str = option("", "client certificate for the store", needs=("etcd_ca", "etcd_key"))
     etcd_key: str = option("", "its key", needs=("etcd_ca", "etcd_certificate"))
     etcd_members_file: str = option("", "where the store's endpoints are kept once they changed, for the next start")
-    listen: tuple[str, ...] = option((), "REST: host:port,…")
+    etcd_follow_members: bool = option(True, "also use the store's other members, as they come and go")
+    listen: tuple[str, ...] = option((), "REST: host:port,…; floating:host:port for an address that comes and goes")
     listen_fds: tuple[str, ...] = option((), "REST: numbers of listening sockets that were handed over")
-    listen_grpc: tuple[str, ...] = option((), "gRPC: host:port or unix:PATH,…")
+    listen_grpc: tuple[str, ...] = option((), "gRPC: host:port, floating:host:port or unix:PATH,…")
     advertise_address: str = option("", "IP under which the cluster reaches this server")
     advertise_port: int = option(6443, "REST port of the advertised address")
     ca: str = option("", "authority of this server's own certificate and of the components'", needs=("certificate",))
@@ -64,7 +65,9 @@ class Config:
     )
     max_mutating_requests_inflight: int = option(200, "and so many more")
     compaction_interval_s: float = option(300.0, "how often history is dropped; 0: never")
-    endpoint_lease_s: float = option(15.0, "an advertised address is dropped this long after its server's last sign")
+    endpoint_lease_s: float = option(
+        15.0, "an advertised address is dropped this long after its server's last sign; 0: others keep the endpoints"
+    )
     log_level: str = option("info", "debug, info, warning or error")
     log_file: str = option("", "file instead of stderr")
 

@@ -16,11 +16,9 @@ from argosy import logs
 from argosy.control_plane.apiserver.assembly import Parts
 from argosy.control_plane.apiserver.background import own_writes
 from argosy.control_plane.apiserver.config import Config
-from argosy.control_plane.apiserver.pipeline.allocate.families import family_of
 from argosy.control_plane.apiserver.state.storage.store import ROOT, Changed
 from argosy.host import Host
-from argosy.objects import meta
-from argosy.objects.endpoint_slice import SERVICE_LABEL
+from argosy.objects import endpoint_slice, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
@@ -61,6 +59,8 @@ async def ensure_service(parts: Parts, config: Config) -> None:
 
 def has_endpoints(config: Config) -> bool:
     """Endpoints hold no loopback address: a server that has no other is for its own machine."""
+    if not config.endpoint_lease_s:
+        return False
     return bool(config.advertise_address) and not ipaddress.ip_address(config.advertise_address).is_loopback
 
 
@@ -126,7 +126,7 @@ class EndpointReconciler:
         return sorted(found)
 
     async def _reconcile(self, addresses: list[str]) -> None:
-        for wanted in (self._endpoints(addresses), self._slice(addresses)):
+        for wanted in endpoint_slice.of_api(addresses, self._config.advertise_port):
             group, _, version = wanted["apiVersion"].rpartition("/")
             served = self._parts.resources.by_kind(group, version, wanted["kind"])
             if served is None:
@@ -142,34 +142,3 @@ class EndpointReconciler:
                 version_now = meta.resource_version(entry.obj)
                 wanted["metadata"]["resourceVersion"] = version_now
                 await own_writes.update(self._parts.pipeline, wanted)
-
-    def _endpoints(self, addresses: list[str]) -> JsonObject:
-        port = {"name": "https", "port": self._config.advertise_port, "protocol": "TCP"}
-        obj: JsonObject = {
-            "apiVersion": "v1",
-            "kind": "Endpoints",
-            "metadata": {
-                "name": NAME,
-                "namespace": NAMESPACE,
-                "labels": {"endpointslice.kubernetes.io/skip-mirror": "true"},
-            },
-            "subsets": [],
-        }
-        if addresses:
-            obj["subsets"] = [{"addresses": [{"ip": address} for address in addresses], "ports": [port]}]
-        return obj
-
-    def _slice(self, addresses: list[str]) -> JsonObject:
-        port = {"name": "https", "port": self._config.advertise_port, "protocol": "TCP"}
-        return {
-            "apiVersion": "discovery.k8s.io/v1",
-            "kind": "EndpointSlice",
-            "metadata": {
-                "name": NAME,
-                "namespace": NAMESPACE,
-                "labels": {SERVICE_LABEL: NAME},
-            },
-            "addressType": family_of(addresses[0]) if addresses else "IPv4",
-            "endpoints": [{"addresses": [address], "conditions": {"ready": True}} for address in addresses],
-            "ports": [port],
-        }

@@ -37,8 +37,9 @@ log = logs.get("apiserver.state.storage.members")
 class Members:
     """`run` keeps the endpoints of a client those of the store."""
 
-    def __init__(self, endpoints: Endpoints, file: EndpointsFile | None = None) -> None:
-        """`file` is where they are kept for the next start."""
+    def __init__(self, endpoints: Endpoints, file: EndpointsFile | None = None, *, follows: bool = True) -> None:
+        """`file` is where they are kept for the next start. Unless it `follows`, they stay those of the flags."""
+        self._follows = follows
         self._endpoints = endpoints
         self._file = file
         self._flags = tuple(endpoint.address for endpoint in endpoints.all)
@@ -76,7 +77,7 @@ class Members:
     async def _learn(self) -> None:
         before = self._rounds
         async with self._one:
-            if self._rounds == before:
+            if self._follows and self._rounds == before:
                 self._rounds += 1
                 if found := await self._ask():
                     await self._follow(*found)
