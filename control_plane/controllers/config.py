@@ -41,6 +41,10 @@ class Config:
     )
     cluster_signing_key: str = option("", "PEM file of its key", needs=("cluster_signing_certificate",))
     cluster_signing_duration: float = option(31_536_000.0, "validity of a signed certificate, seconds")
+    unproven_addresses: tuple[str, ...] = option(
+        (),
+        "addresses or ranges that nodes' serving certificates name only if a person approves, such as a balancer's",
+    )
 
     leader_elect: bool = option(True, "act only while holding the lease kube-system/kube-controller-manager")
     leader_elect_lease_duration: float = option(15.0, "seconds after which another one takes over")

@@ -11,6 +11,7 @@ it is, and names nothing else but the address that the node was seen at. What pe
 from __future__ import annotations
 
 import base64
+import ipaddress
 from typing import TYPE_CHECKING, Final
 
 from argosy import logs
@@ -44,8 +45,9 @@ class CertificateController(Controller):
     writes = (CERTIFICATE_REQUESTS, ACCESS_REVIEWS)
 
     def __init__(self, context: Context) -> None:
-        """Raises OSError when the signing files cannot be read."""
+        """Raises OSError when the signing files cannot be read, ValueError for a range that is none."""
         super().__init__(context)
+        self._unproven = [ipaddress.ip_network(item) for item in self.config.unproven_addresses]
         self._certificate = read(self.config.cluster_signing_certificate)
         self._key = read(self.config.cluster_signing_key)
         self._signer: Signer | None = None
@@ -179,7 +181,8 @@ class CertificateController(Controller):
         servers = (await self.reader(ENDPOINTS).list(namespace="default", fields="metadata.name=kubernetes")).items
         subsets = [subset for item in servers for subset in item.get("subsets") or ()]
         control_plane = {item["ip"] for subset in subsets for item in subset.get("addresses") or ()}
-        return signing.proven_addresses(obj, request, nodes, control_plane)
+        found = signing.proven_addresses(obj, request, nodes, control_plane)
+        return [ip for ip in found if not any(ipaddress.ip_address(ip) in item for item in self._unproven)]
 
 
 def _says(obj: JsonObject, type_: str) -> bool:

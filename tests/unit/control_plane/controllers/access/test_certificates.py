@@ -212,6 +212,23 @@ async def test_a_node_gets_no_certificate_that_passes_for_the_api_server(cluster
     assert len(list(named.extensions.get_extension_for_class(x509.SubjectAlternativeName).value)) == 3
 
 
+@scene(run)
+async def test_a_node_behind_a_load_balancer_gets_no_certificate_for_that(
+    cluster: Cluster, *, tmp_path: Path
+) -> None:
+    balancer, flags = "192.0.2.5", authority(cluster, tmp_path)
+    cluster.controllers("certificatesigningrequest-controller", unproven_addresses=("192.0.2.0/24",), **flags)
+    user = User("system:node:a", ("system:nodes",), extra={certificate_requests.ADDRESS: (balancer,)})
+    client = await cluster.serve("api:6446", user)
+    await client.nodes.create({"apiVersion": "v1", "kind": "Node", **node("a", balancer)})
+    asked = request("a", signing.SERVING_KUBELET, csr("a", "system:node:a", hosts=(balancer,)), SERVER_USAGES)
+    await client.resource("certificates.k8s.io", "v1", "certificatesigningrequests").create(asked)
+    await cluster.settle()
+    found = await issued(cluster, "a")
+    assert found is not None
+    assert not [item for item in found.extensions if isinstance(item.value, x509.SubjectAlternativeName)]
+
+
 @pytest.mark.parametrize("signer", [signing.SERVING_KUBELET, signing.CLIENT_KUBELET])
 def test_a_node_has_one_name(signer: str) -> None:
     """Clients without a DNS name to look at compare each common name."""
