@@ -193,6 +193,15 @@ def validity(certificate: bytes) -> tuple[float, float]:
     return loaded.not_valid_before_utc.timestamp(), loaded.not_valid_after_utc.timestamp()
 
 
+def lacks(certificate: bytes, hosts: Sequence[str]) -> bool:
+    """Whether a PEM certificate is not for all of these names and addresses. Raises ValueError when it is none."""
+    extensions = x509.load_pem_x509_certificate(certificate).extensions
+    named = [
+        name for item in extensions if isinstance(item.value, x509.SubjectAlternativeName) for name in item.value
+    ]
+    return any(_general_name(host) not in named for host in hosts)
+
+
 def _name(common_name: str, organizations: Sequence[str]) -> x509.Name:
     parts = [x509.NameAttribute(NameOID.ORGANIZATION_NAME, item) for item in organizations]
     return x509.Name([*parts, x509.NameAttribute(NameOID.COMMON_NAME, common_name)])

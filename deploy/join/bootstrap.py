@@ -14,8 +14,9 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from argosy import pki
-from argosy.deploy.join import cluster_info, discovery
+from argosy.deploy.join import cluster_info, discovery, server_tokens
 from argosy.deploy.join.cluster_info import ClusterInfo
+from argosy.deploy.join.server_tokens import Bundle, ServerToken
 from argosy.deploy.join.tokens import JoinToken
 from argosy.deploy.spec.layout import API_PORT, Layout
 from argosy.errors import UserError
@@ -43,11 +44,11 @@ class Identity:
     certificate: bytes
 
 
-def parse_server(text: str) -> tuple[str, int]:
+def parse_server(text: str, usual_port: int = API_PORT) -> tuple[str, int]:
     """`HOST[:PORT]`, a URL too. Raises JoinError."""
     host, colon, port = text.removeprefix("https://").rstrip("/").rpartition(":")
     if not colon:
-        host, port = port, str(API_PORT)
+        host, port = port, str(usual_port)
     if not host or not port.isdecimal() or not 0 < int(port) < 65_536 or "/" in host:
         raise JoinError(f"{text}: the server is given as HOST:PORT, such as 192.0.2.10:{API_PORT}")
     return host, int(port)
@@ -90,14 +91,30 @@ async def join(
     http: HttpClient, clock: Clock, server: tuple[str, int], token: JoinToken, node: str, node_ip: str
 ) -> Identity:
     """Gives the identity that the cluster issued; nothing is written. Raises JoinError, DiscoveryError."""
-    host, port = server
-    authority = await asyncio.to_thread(discovery.authority, host, port, token.pin)
-    api = _Api(http, host, port, discovery.trusting(authority), token)
+    api, authority = await _pinned(http, server, token)
     info = await _info(api, authority)
     await _check_name(api, node, node_ip)
     key = pki.private_key()
     request = pki.certificate_request(key, requests.node_user(node), organizations=[requests.NODES_GROUP])
     return Identity(info, key, await _request_certificate(api, clock, request))
+
+
+async def ask_info(http: HttpClient, server: tuple[str, int], token: JoinToken) -> ClusterInfo:
+    """What the cluster tells its nodes now. Raises JoinError, DiscoveryError."""
+    return await _info(*await _pinned(http, server, token))
+
+
+async def ask_bundle(http: HttpClient, server: tuple[str, int], token: ServerToken) -> Bundle:
+    """What makes this machine a control plane; nothing is written. Raises JoinError, DiscoveryError, TokenError."""
+    api, _ = await _pinned(http, server, token.token)
+    return server_tokens.unseal(await api.call("GET", server_tokens.secret_path(token)) or {}, token)
+
+
+async def _pinned(http: HttpClient, server: tuple[str, int], token: JoinToken) -> tuple[_Api, bytes]:
+    """With the cluster's authority."""
+    host, port = server
+    authority = await asyncio.to_thread(discovery.authority, host, port, token.pin)
+    return _Api(http, host, port, discovery.trusting(authority), token), authority
 
 
 async def _info(api: _Api, authority: bytes) -> ClusterInfo:

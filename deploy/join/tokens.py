@@ -24,6 +24,8 @@ NAMESPACE: Final = "kube-system"
 TYPE: Final = "bootstrap.kubernetes.io/token"
 PREFIX: Final = "bootstrap-token-"
 GROUP: Final = "system:bootstrappers:argosy:default-node-token"
+SEALED: Final = "sealed-control-plane"
+"""What the Secret of a token for control planes has besides (`argosy.deploy.join.server_tokens`)."""
 _ALPHABET: Final = "abcdefghijklmnopqrstuvwxyz0123456789"
 _TOKEN: Final = re.compile(r"([a-z0-9]{6})\.([a-z0-9]{16})(?:\.([0-9a-f]{64}))?", re.ASCII)
 
@@ -57,11 +59,14 @@ class TokenInfo:
     expires_s: float | None
     """Unix seconds; None: never."""
     description: str
+    is_for_servers: bool = False
 
 
 def parse(text: str) -> JoinToken:
     """Raises TokenError."""
     match = _TOKEN.fullmatch(text.strip())
+    if text.count(".") == 3:
+        raise TokenError("--token is one for a control plane: `argosy token create` prints one for a node")
     if match is None:
         raise TokenError("--token is not one: `argosy token create` on the server's machine prints ID.SECRET.PIN")
     if match[3] is None:
@@ -76,6 +81,11 @@ def pin_of(authority: bytes) -> str:
     from argosy import pki
 
     return pki.fingerprint(authority).removeprefix("sha256:")
+
+
+def new(rng: Rng, authority: bytes) -> JoinToken:
+    """One that the cluster does not know yet."""
+    return JoinToken(_word(rng, 6), _word(rng, 16), pin_of(authority))
 
 
 def _word(rng: Rng, length: int) -> str:
@@ -110,7 +120,7 @@ def secret(token: JoinToken, expires_s: float | None, description: str) -> JsonO
 
 async def create(api: Client, host: Host, authority: bytes, *, ttl_s: float, description: str = "") -> JoinToken:
     """A new token, good for `ttl_s` seconds; 0: for ever. Raises ApiError."""
-    token = JoinToken(_word(host.rng, 6), _word(host.rng, 16), pin_of(authority))
+    token = new(host.rng, authority)
     expires_s = host.clock.now() + ttl_s if ttl_s else None
     await api.secrets.create(secret(token, expires_s, description))
     return token
@@ -129,7 +139,9 @@ def _describe(obj: JsonObject) -> TokenInfo:
     except ValueError:
         # As the API server sees it: an end that cannot be read has passed.
         expires_s = 0.0
-    return TokenInfo(obj["metadata"]["name"].removeprefix(PREFIX), expires_s, data.get("description", ""))
+    return TokenInfo(
+        obj["metadata"]["name"].removeprefix(PREFIX), expires_s, data.get("description", ""), SEALED in data
+    )
 
 
 async def delete(api: Client, token: str, cluster: str = DEFAULT_NAME) -> None:

@@ -174,7 +174,8 @@ async def ensure_objects(api: Client, layout: Layout, config: ClusterConfig, tim
         wanted += cluster_info.rules()
     making = []
     for group, version, plural, obj in wanted:
-        make = partial(_create, api.resource(group, version, plural), obj)
+        # Of several control planes, `argosy.deploy.failover` says which serve.
+        make = partial(_create, api.resource(group, version, plural), obj, corrects=config.endpoint is None)
         making.append(until(make, f"{obj['kind']} {obj['metadata']['name']} cannot be made", timeout_s))
     making.append(until(partial(_withdraw, api, OLDER_AGENTS), "a right of older agents stays", timeout_s))
     making.append(
@@ -186,7 +187,7 @@ async def ensure_objects(api: Client, layout: Layout, config: ClusterConfig, tim
     if not config.is_on_lan:
         info = ClusterInfo(
             authority,
-            f"https://{config.address}:{config.port}",
+            f"https://{config.api_address}",
             topology.servers,
             config.cluster_cidr,
             config.cluster_dns,
@@ -229,7 +230,7 @@ async def _publish(api: Client, info: ClusterInfo) -> bool:
     return True
 
 
-async def _create(resource: sdk.Resource, obj: JsonObject) -> bool:
+async def _create(resource: sdk.Resource, obj: JsonObject, *, corrects: bool = True) -> bool:
     """Create it, or correct one that is there: it may say where things were in the cluster that a backup is of, or in
     an earlier release. Raises ApiError."""
     try:
@@ -237,7 +238,7 @@ async def _create(resource: sdk.Resource, obj: JsonObject) -> bool:
     except ApiError as error:
         if error.reason != "AlreadyExists":
             raise
-        if obj["kind"] in _PLACES:
+        if corrects and obj["kind"] in _PLACES:
             found = await resource.get(obj["metadata"]["name"], namespace=obj["metadata"]["namespace"])
             if correct(found, obj):
                 await resource.update(found)
@@ -287,8 +288,13 @@ def _ports(obj: JsonObject) -> list[JsonObject]:
     return found
 
 
-def dns_objects(dns: DnsPlace, address: str) -> list[Resource]:
-    """Service, Endpoints and EndpointSlice `kube-dns`; the Service has no selector, as no pod serves it."""
+def dns_objects(dns: DnsPlace, address: str, servers: Sequence[str] = ()) -> list[Resource]:
+    """Service, Endpoints and EndpointSlice `kube-dns`; the Service has no selector, as no pod serves it.
+
+    `servers` are the addresses of all that listen as `dns` does, where there are several.
+    """
+    servers = servers or (dns.ip,)
+    ready = {"ready": True, "serving": True, "terminating": False}
     labels = {"k8s-app": "kube-dns", "kubernetes.io/name": "Argosy-DNS"}
     found = (
         ("dns", "UDP", DNS_PORT, dns.port),
@@ -316,7 +322,7 @@ def dns_objects(dns: DnsPlace, address: str) -> list[Resource]:
             "namespace": "kube-system",
             "labels": {**labels, "endpointslice.kubernetes.io/skip-mirror": "true"},
         },
-        "subsets": [{"addresses": [{"ip": dns.ip}], "ports": ports}],
+        "subsets": [{"addresses": [{"ip": ip} for ip in servers], "ports": ports}],
     }
     endpoint_slice: JsonObject = {
         "apiVersion": "discovery.k8s.io/v1",
@@ -330,7 +336,7 @@ def dns_objects(dns: DnsPlace, address: str) -> list[Resource]:
             },
         },
         "addressType": "IPv4",
-        "endpoints": [{"addresses": [dns.ip], "conditions": {"ready": True, "serving": True, "terminating": False}}],
+        "endpoints": [{"addresses": [ip], "conditions": ready} for ip in servers],
         "ports": ports,
     }
     return [

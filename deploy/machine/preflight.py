@@ -103,6 +103,16 @@ def check_server_ports(config: ClusterConfig) -> None:
         raise NotReady(f"in use on this machine: {', '.join(problems)}; --port moves the API's")
 
 
+def check_store_ports(config: ClusterConfig) -> None:
+    """Of a store that comes from loopback into this machine's network. Raises NotReady."""
+    for item in on_machine(config, Surroundings()).stores:
+        for port in (item.client_port, item.peer_port):
+            if not port_is_free(port, item.ip):
+                raise NotReady(
+                    f"port {port} on {item.ip} is in use, and the store of several control planes needs it"
+                )
+
+
 def check_node_network(ip: str) -> None:
     """A node in this machine's network must not meet another one's. Raises NotReady."""
     if any(name == POD_BRIDGE for _, name in socket.if_nameindex()):

@@ -33,7 +33,7 @@ MAX_NODE_NAME: Final = 52
 """Its certificate is for `system:node:NAME`, and a common name has 64 characters at most."""
 _TAKEN_NAME: Final = re.compile(
     r"(etcd|cp|apiserver|controllers|scheduler|metrics|autoscaler|ingress|dns)-\d+|lan|uplink|hollow-nodes|.*-relay"
-    r"|local-registry"
+    r"|local-registry|failover-1"
 )
 """Of other parts of a cluster, which `argosy status` shows beside its nodes."""
 
@@ -121,6 +121,20 @@ class StoreConfig:
 
 
 @dataclass(frozen=True)
+class Endpoint:
+    """The one address of a cluster that has, or may get, control planes on several machines."""
+
+    host: str
+    port: int
+    """REST; gRPC is on the next."""
+    is_virtual: bool = False
+    """The control planes hold it in turn; otherwise it is a load balancer or a name of the user's."""
+
+    def __str__(self) -> str:
+        return f"{self.host}:{self.port}"
+
+
+@dataclass(frozen=True)
 class ClusterConfig:
     """What of a cluster is on this machine: all of it (`argosy up`), its control plane (`argosy server`) or a node
     (`argosy join`)."""
@@ -166,6 +180,10 @@ class ClusterConfig:
     """Where the parts are, unless `address` is given; an own range for each cluster."""
     address: str = ""
     """This machine's address, where the parts are in its own network; empty: on a LAN of their own."""
+    endpoint: Endpoint | None = None
+    """With it this control plane is one of several: of the store it has one member, in the machine's network."""
+    store_peers: tuple[str, ...] = ()
+    """Of a control plane that joined: NAME=HOST:PORT of the store's members that it found."""
     cluster_cidr: str = CLUSTER_CIDR
     """Addresses of pods."""
     cluster_dns: str = DNS_SERVICE_IP
@@ -197,6 +215,11 @@ class ClusterConfig:
     def is_on_lan(self) -> bool:
         """Whether everything is in namespaces of its own, rather than in this machine's network."""
         return not self.address
+
+    @property
+    def api_address(self) -> str:
+        """HOST:PORT by which other machines reach the API of `argosy server`."""
+        return str(self.endpoint or f"{self.address}:{self.port}")
 
     @property
     def members_of_store(self) -> tuple[StoreConfig, ...]:
@@ -241,7 +264,7 @@ def save(config: ClusterConfig, layout: Layout) -> None:
     os.makedirs(layout.state, mode=0o700, exist_ok=True)
     written = asdict(config)
     later = (("store_members", ()), ("certificate_life_s", YEAR_S), ("metrics", True), ("local_registry_port", 0))
-    for name, usual in later:
+    for name, usual in (*later, ("endpoint", None), ("store_peers", ())):
         if written[name] == usual:
             del written[name]  # an older release reads the rest
     temporary = layout.config_file + ".new"
@@ -255,13 +278,8 @@ def save(config: ClusterConfig, layout: Layout) -> None:
 def load(layout: Layout) -> ClusterConfig | None:
     """What `save` wrote; None when there is none. Raises ConfigError when it cannot be read."""
     try:
-        with open(layout.config_file, encoding="utf-8") as file:
-            read: dict[str, Any] = json.load(file)
-        read["nodes"] = tuple(_node(node) for node in read["nodes"])
-        read["node_groups"] = tuple(NodeGroupConfig(**_with_tuples(group)) for group in read.get("node_groups", ()))
-        read["store_members"] = tuple(StoreConfig(**_with_tuples(item)) for item in read.get("store_members", ()))
-        read["port_mappings"] = tuple(PortMapping(**item) for item in read.get("port_mappings", ()))
-        return ClusterConfig(**_with_tuples(read))
+        with open(layout.config_file, "rb") as file:
+            return parse(file.read())
     except FileNotFoundError:
         return None
     except PermissionError:
@@ -270,6 +288,17 @@ def load(layout: Layout) -> ClusterConfig | None:
         raise ConfigError(
             f"{layout.config_file} cannot be read ({error}); `argosy down{which(layout.name)}` removes it"
         ) from None
+
+
+def parse(written: bytes) -> ClusterConfig:
+    """Raises ValueError, TypeError, KeyError."""
+    read: dict[str, Any] = json.loads(written)
+    read["nodes"] = tuple(_node(node) for node in read["nodes"])
+    read["node_groups"] = tuple(NodeGroupConfig(**_with_tuples(group)) for group in read.get("node_groups", ()))
+    read["store_members"] = tuple(StoreConfig(**_with_tuples(item)) for item in read.get("store_members", ()))
+    read["port_mappings"] = tuple(PortMapping(**item) for item in read.get("port_mappings", ()))
+    read["endpoint"] = Endpoint(**read["endpoint"]) if read.get("endpoint") else None
+    return ClusterConfig(**_with_tuples(read))
 
 
 def current(layout: Layout) -> ClusterConfig:

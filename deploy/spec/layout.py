@@ -142,6 +142,11 @@ class Layout:
         return f"{self.state}/kubeconfigs.json"
 
     @property
+    def planes_file(self) -> str:
+        """Where the cluster's control planes were when the store was last asked."""
+        return f"{self.state}/planes.json"
+
+    @property
     def children_file(self) -> str:
         """What runs: pid and start time of every child, for the supervisor that adopts them."""
         return f"{self.run}/children.json"

@@ -6,6 +6,7 @@ The supervisor starts what `control_plane` lists, each where the `Topology` says
 
 from __future__ import annotations
 
+import ipaddress
 import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -103,6 +104,8 @@ def python(module: str, *flags: str) -> tuple[str, ...]:
 def control_plane(layout: Layout, config: ClusterConfig, topology: Topology) -> list[Process]:
     """Store members, API servers, controllers, scheduler, DNS and uplink of a cluster, in starting order."""
     result = [_store(layout, config, topology, item) for item in topology.stores]
+    if config.endpoint is not None and config.members_of_store[0].leaving:
+        return result  # the other machines take over while it still counts
     result += _relay(layout, config, topology)
     groups = list(enumerate(topology.control, start=1))
     result += [_api_server(layout, config, topology, item, number) for number, item in groups]
@@ -117,6 +120,8 @@ def control_plane(layout: Layout, config: ClusterConfig, topology: Topology) -> 
         result.append(_hollow_nodes(layout, config, topology))
     if topology.dns is not None:
         result.append(_dns(layout, config, topology, topology.dns))
+    if config.endpoint is not None:
+        result.append(_failover(layout, config, topology))
     return result + _published(layout, config, topology) + _registry(layout, config) + _uplink(layout, config)
 
 
@@ -182,13 +187,21 @@ def _api_server(
     else:
         store += ["--etcd-ca", f"{pki}/etcd-ca.crt", "--etcd-certificate", f"{pki}/apiserver-etcd-client.crt"]
         store += ["--etcd-key", f"{pki}/apiserver-etcd-client.key"]
+    grpc = [f"{ip}:{item.grpc_port}", f"unix:{layout.api_socket(number)}"]
+    several = []
+    if config.endpoint is not None:
+        # Its own member lives and dies with it: a call to another machine's could wait for one that is dead.
+        several = ["--no-etcd-follow-members", "--endpoint-lease-s", "0"]
+        if config.endpoint.is_virtual:
+            several += ["--listen", f"floating:{config.endpoint}"]
+            grpc.append(f"floating:{config.endpoint.host}:{item.grpc_port}")
     return Process(
         name,
         "apiserver",
         python(
             "argosy.control_plane.apiserver",
             *store,
-            *("--listen-grpc", f"{ip}:{item.grpc_port},unix:{layout.api_socket(number)}"),
+            *("--listen-grpc", ",".join(grpc), *several),
             *("--advertise-address", ip, "--advertise-port", str(item.port)),
             *("--ca", f"{pki}/ca.crt", "--client-ca", f"{pki}/ca.crt"),
             *("--certificate", f"{pki}/apiserver.crt", "--key", f"{pki}/apiserver.key"),
@@ -234,6 +247,7 @@ def _controllers(
             *("--cluster-cidr", config.cluster_cidr, "--service-cluster-ip-range", config.service_cidr),
             *("--service-account-key", f"{pki}/sa.key", "--root-ca", f"{pki}/ca.crt"),
             *("--cluster-signing-certificate", f"{pki}/ca.crt", "--cluster-signing-key", f"{pki}/ca.key"),
+            *_unproven(config),
             *_told_at(layout, item, CONTROLLERS_PORT),
             *(("--load-balancer-pool", on(config.lan, LOAD_BALANCER_POOL)) if config.is_on_lan else ()),
             *_client(layout, config, topology, item, name, "controllers"),
@@ -242,10 +256,28 @@ def _controllers(
     )
 
 
+def _unproven(config: ClusterConfig) -> tuple[str, ...]:
+    """No node is to get a certificate by which it passes for the API. Behind a load balancer, nodes are seen at
+    addresses that are not known here, and that may be those which clients dial."""
+    found = [name for name in config.api_names if _is_address(name)]
+    if config.endpoint is not None:
+        found.append(config.endpoint.host if config.endpoint.is_virtual else "0.0.0.0/0")
+    return ("--unproven-addresses", ",".join(found)) if found else ()
+
+
+def _is_address(host: str) -> bool:
+    try:
+        ipaddress.ip_address(host)
+    except ValueError:
+        return False
+    return True
+
+
 def _scheduler(layout: Layout, config: ClusterConfig, topology: Topology, item: ControlPlace, number: int) -> Process:
     name = f"scheduler-{number}"
     told = _told_at(layout, item, SCHEDULER_PORT)
-    flags = ("--identity", name, *told, *_client(layout, config, topology, item, name, "scheduler"))
+    identity = name if config.endpoint is None else f"{name}_{item.ip}"
+    flags = ("--identity", identity, *told, *_client(layout, config, topology, item, name, "scheduler"))
     arguments = python("argosy.control_plane.scheduler", *flags)
     return Process(name, "scheduler", arguments, namespace=item.namespace)
 
@@ -368,6 +400,17 @@ def _dns(layout: Layout, config: ClusterConfig, topology: Topology, item: DnsPla
         *_client(layout, config, topology, topology.control[0], name, "dns"),
     )
     return Process(name, "dns", arguments, namespace=item.namespace, stop_order=2)
+
+
+def _failover(layout: Layout, config: ClusterConfig, topology: Topology) -> Process:
+    name, endpoint = "failover-1", config.endpoint
+    arguments = python(
+        "argosy.deploy.failover",
+        *("--name", layout.name, "--address", config.address, "--port", str(config.port)),
+        *(("--virtual-ip", endpoint.host) if endpoint is not None and endpoint.is_virtual else ()),
+        *_client(layout, config, topology, topology.control[0], name, "failover"),
+    )
+    return Process(name, "failover", arguments)
 
 
 def _registry(layout: Layout, config: ClusterConfig) -> list[Process]:

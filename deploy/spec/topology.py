@@ -240,18 +240,35 @@ def _stores(config: ClusterConfig, at: Callable[[int], StorePlace]) -> tuple[Sto
     )
 
 
-def on_machine(config: ClusterConfig, around: Surroundings) -> Topology:
-    """The parts of `argosy server` or `argosy join`, in this machine's own network at `config.address`."""
-    stores = _stores(
+def _stores_on_machine(config: ClusterConfig) -> tuple[StorePlace, ...]:
+    """Of one control plane all, on loopback; of one of several its own, where the others reach it."""
+    if config.endpoint is not None:
+        (own,) = config.members_of_store
+        name = store_name(own.number)
+        cluster = (*config.store_peers, f"{name}={config.address}:{ETCD_PEER_PORT}")
+        if not config.store_peers:
+            # A founder's folder belongs to the names that it began with. Who of them has left is not dialled.
+            former = [number for number in own.cluster if number != own.number]
+            cluster += tuple(f"{store_name(number)}={LOOPBACK}:{_peer_port(number)}" for number in former)
+        return (StorePlace(name, config.address, ETCD_CLIENT_PORT, ETCD_PEER_PORT, "", cluster, own.joins),)
+    return _stores(
         config,
         lambda number: StorePlace(
             name=store_name(number),
             ip=LOOPBACK,
             client_port=ETCD_CLIENT_PORT + STORE_PORT_STEP * (number - 1),
-            peer_port=ETCD_PEER_PORT + STORE_PORT_STEP * (number - 1),
+            peer_port=_peer_port(number),
             namespace="",
         ),
     )
+
+
+def _peer_port(number: int) -> int:
+    return ETCD_PEER_PORT + STORE_PORT_STEP * (number - 1)
+
+
+def on_machine(config: ClusterConfig, around: Surroundings) -> Topology:
+    """The parts of `argosy server` or `argosy join`, in this machine's own network at `config.address`."""
     address, port = config.address, config.port
     control = (ControlPlace("cp-1", address, port, port + 1, ""),) if config.apiservers else ()
     dns = DnsPlace(address, MACHINE_DNS_PORT, "", around.nameservers, MACHINE_DNS_METRICS_PORT)
@@ -266,12 +283,15 @@ def on_machine(config: ClusterConfig, around: Surroundings) -> Topology:
         )
         for item in config.nodes
     }
+    servers = tuple(f"{item.ip}:{item.grpc_port}" for item in control)
+    if config.endpoint is not None:
+        servers = (f"{config.endpoint.host}:{config.endpoint.port + 1}",)
     return Topology(
-        stores=stores,
+        stores=_stores_on_machine(config),
         control=control,
         sockets={HOST_SOCKET: Listener("", LOOPBACK, port), "cp-1": Listener("", address, port)} if control else {},
         dns=dns if control else None,
         nodes=nodes,
-        servers=config.api_servers or tuple(f"{item.ip}:{item.grpc_port}" for item in control),
+        servers=config.api_servers or servers,
         members=tuple(NetworkMember(item.name, address, is_node=True) for item in config.nodes if item.is_wanted),
     )

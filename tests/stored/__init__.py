@@ -9,3 +9,5 @@ USERS = tuple(sorted(Path(__file__).parent.glob("users-*.tar.xz")))
 """Of a store member that has users."""
 MEMBERS = tuple(sorted(Path(__file__).parent.glob("members-*.tar.xz")))
 """Of a store whose members have changed."""
+PLANES = tuple(sorted(Path(__file__).parent.glob("planes-*.tar.xz")))
+"""Of a cluster with several control planes."""

@@ -26,6 +26,7 @@ OF_NO_CLUSTER = {
     "deploy/chaos/kinds/fill_disk.py": "is about a new cluster",
     "deploy/config/argosy_format.py": "describes fields",
     "deploy/join/bootstrap.py": "is about the server's machine, and the name there is not known",
+    "deploy/join/server_tokens.py": "is about the server's machine, and the name there is not known",
     "deploy/join/tokens.py": "is about the server's machine, and the name there is not known",
     "etcd/consensus/admission.py": "a member does not know the name",
 }

@@ -15,6 +15,7 @@ PROCESSES = {
     "ingress": "argosy.control_plane.ingress.config",
     "hollow": "argosy.node_agent.hollow.nodes",
     "dns": "argosy.control_plane.dns.config",
+    "failover": "argosy.deploy.failover.config",
     "agent": "argosy.node_agent.config",
     "proxy": "argosy.node_agent.proxy.proxy",
 }
@@ -34,6 +35,20 @@ def read(given: list[str]) -> dict[str, list[str]]:
             raise ValueError(f"--flag {item}: there is no process {process!r}; there are: {names}, and etcd-1, …")
         _check_flag(kind, flag)
         result.setdefault(process, []).append(flag)
+    return result
+
+
+def merged(there: dict[str, list[str]], given: dict[str, list[str]]) -> dict[str, list[str]]:
+    """Those that are given anew take the place of those with their names."""
+
+    def name(flag: str) -> str:
+        return flag.partition("=")[0].removeprefix("--").removeprefix("no-")
+
+    result = dict(there)
+    for process, flags in given.items():
+        if not set(flags) <= set(there.get(process, ())):
+            others = [flag for flag in there.get(process, ()) if name(flag) not in map(name, flags)]
+            result[process] = [*others, *flags]
     return result
 
 

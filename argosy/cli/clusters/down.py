@@ -3,18 +3,29 @@
 from __future__ import annotations
 
 import os
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
 from argosy.cli.options import DEFAULT_NAME, KubeconfigOption, NameOption
 from argosy.cli.progress import Progress
+from argosy.places import which
+
+if TYPE_CHECKING:
+    from argosy.deploy.spec.layout import Layout
 
 
 def register(app: typer.Typer) -> None:
     app.command("down")(down)
 
 
-def down(name: NameOption = DEFAULT_NAME, _kubeconfig: KubeconfigOption = "") -> None:
+def down(
+    name: NameOption = DEFAULT_NAME,
+    force: Annotated[
+        bool, typer.Option("--force", help="One of several control planes goes also if the others cannot be told.")
+    ] = False,
+    _kubeconfig: KubeconfigOption = "",
+) -> None:
     """Stop a cluster and remove everything of it but its logs, whatever state it is in."""
     from argosy.deploy.lifecycle import cleanup, launch, systemd
     from argosy.deploy.lifecycle.credentials import user_kubeconfigs
@@ -23,6 +34,7 @@ def down(name: NameOption = DEFAULT_NAME, _kubeconfig: KubeconfigOption = "") ->
     layout = Layout(name)
     is_root = os.geteuid() == 0
     if is_root:
+        _leave_others(layout, force=force)
         systemd.remove(layout)
     if not cleanup.exists(layout):
         user_kubeconfigs.remove(os.environ, name)
@@ -34,3 +46,30 @@ def down(name: NameOption = DEFAULT_NAME, _kubeconfig: KubeconfigOption = "") ->
     print(f"Its logs are in {layout.logs}.")
     # What a kubeconfig is like does not change that the cluster is gone.
     user_kubeconfigs.remove(os.environ, name)
+
+
+def _leave_others(layout: Layout, *, force: bool) -> None:
+    """Control planes that went on counting on this one could lose their majority with it. Raises StoreError."""
+    from argosy.deploy.lifecycle import launch
+    from argosy.deploy.spec import cluster
+
+    try:
+        config = cluster.load(layout)
+    except cluster.ConfigError:
+        return
+    if config is None or config.endpoint is None:
+        return
+    from argosy.deploy.lifecycle.store import planes
+    from argosy.deploy.lifecycle.store.cluster_service import StoreError
+
+    forget = f"`argosy store remove {config.address}{which(layout.name)}` on another control plane"
+    try:
+        with launch.changing(layout):
+            if planes.leave(layout, config):
+                print("The other control planes go on without this one.")
+    except (StoreError, OSError) as error:
+        if not force:
+            raise StoreError(
+                f"this control plane cannot leave in order: {error}; --force removes it anyway"
+            ) from None
+        print(f"Note: {error}. If the cluster goes on, {forget} forgets this one.")

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import json
 import os
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
 from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, check_output
 from argosy.cli.progress import Progress
 from argosy.cli.table import table
+
+if TYPE_CHECKING:
+    from argosy.deploy.spec.layout import Layout
 
 NamesArgument = Annotated[list[str], typer.Argument(metavar="ADDON…", help="As `argosy addons list` has them.")]
 
@@ -53,6 +56,7 @@ def add(names: NamesArgument, name: NameOption = DEFAULT_NAME) -> None:
         config = addons.add(layout, wanted)
     if INGRESS in wanted or REGISTRY in wanted:
         reachability.tell(layout, config)
+    _say_others(layout)
 
 
 def remove(names: NamesArgument, name: NameOption = DEFAULT_NAME) -> None:
@@ -69,3 +73,11 @@ def remove(names: NamesArgument, name: NameOption = DEFAULT_NAME) -> None:
         user_kubeconfigs.forget_kinds(os.environ, api_url(launch.current(layout)))
     if stays:
         print(f"What is yours stays, though Argosy does not serve it now: {', '.join(stays)}.")
+    _say_others(layout)
+
+
+def _say_others(layout: Layout) -> None:
+    from argosy.deploy.spec import cluster
+
+    if cluster.current(layout).endpoint is not None:
+        print("That is so on this control plane: type the same on the others.")

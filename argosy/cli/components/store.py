@@ -37,15 +37,19 @@ def add(name: NameOption = DEFAULT_NAME) -> None:
 
 
 def remove(member: MemberArgument, name: NameOption = DEFAULT_NAME) -> None:
-    """Remove a member and its data. The last one stays."""
+    """Remove a member and its data. The last one stays. Of several control planes: forget one that is gone."""
     from argosy.deploy.lifecycle import launch
-    from argosy.deploy.lifecycle.store import store_members
+    from argosy.deploy.lifecycle.store import planes, store_members
     from argosy.deploy.spec.layout import Layout
 
     check_root()
     layout, progress = Layout(name), Progress()
     with launch.changing(layout), progress.step(f"store member {member} is removed"):
-        store_members.remove(layout, member)
+        config = launch.current(layout)
+        if config.endpoint is None:
+            store_members.remove(layout, member)
+        else:
+            planes.forget(layout, config, member)
     _say(layout, f"{member} is gone")
 
 
@@ -65,8 +69,8 @@ def replace(member: MemberArgument, name: NameOption = DEFAULT_NAME) -> None:
 def _say(layout: Layout, done: str) -> None:
     """And how many may fail now."""
     from argosy.deploy.lifecycle import launch
+    from argosy.deploy.lifecycle.store import planes, store_members
 
-    count = launch.current(layout).stores
-    may_fail = (count - 1) // 2
-    even = "; an odd number of members bears as much with one less" if count % 2 == 0 else ""
-    print(f"{done}; the store has {count}, of which {may_fail or 'none'} may fail{even}.")
+    config = launch.current(layout)
+    count = config.stores if config.endpoint is None else len(planes.current(layout, config))
+    print(f"{done}; the store has {store_members.tolerance(count)}.")

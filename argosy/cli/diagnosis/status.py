@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from dataclasses import asdict
 from typing import TYPE_CHECKING, Any
 
 import typer
@@ -46,6 +47,11 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
     report["faults"] = [as_report(fault) for fault in faults]
     _add_node_states(layout, config, report)
     _add_store(report, store_health.problems(layout, config))
+    if config.endpoint is not None:
+        from argosy.deploy.lifecycle import plane_states
+
+        report["endpoint"] = str(config.endpoint)
+        report["control_planes"] = [asdict(item) for item in plane_states.find(layout, config)]
     ending = certificates.ending(layout, config, real_host())
     report["ending_certificates"] = {path: rfc3339(end_s) for path, end_s in ending.items()}
     if as_json:
@@ -135,6 +141,15 @@ def _machine(node: JsonObject) -> dict[str, Any]:
     }
 
 
+def _print_planes(planes: Sequence[dict[str, Any]], endpoint: str) -> None:
+    lines = [("CONTROL PLANE", "STORE", "STATE", "HOLDS")]
+    for item in planes:
+        holds = endpoint if item["has_virtual_ip"] else "-"
+        lines.append((item["address"], item["member"] or "-", item["state"], holds))
+    table(lines)
+    print()
+
+
 def _print(report: dict[str, Any]) -> None:
     lines = [("PROCESS", "PID", "STATE", "HEALTH", "RESTARTS", "MEMORY", "CPU", "UP")]
     for item in report["processes"]:
@@ -160,6 +175,8 @@ def _print(report: dict[str, Any]) -> None:
     for text in report.get("store", ()):
         print(f"\n{text}")
     print()
+    if "control_planes" in report:
+        _print_planes(report["control_planes"], report["endpoint"])
     nodes = [("NODE", "STATE", "ADDRESS", "CPUS", "MEMORY")]
     for node in report["nodes"]:
         memory = f"{node['memory_bytes'] / (1 << 20):.0f} MiB"

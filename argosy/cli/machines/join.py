@@ -70,6 +70,8 @@ def join(
         flags=further,
     )
     with launch.changing(layout):
+        if _follows(layout, address, parsed, progress):
+            return
         _check_new(layout)
         preflight.check(uplink=False)
         preflight.check_file_system(alone)
@@ -102,6 +104,39 @@ def _node_name(asked: str) -> str:
         return check_name(found)
     except ValueError:
         raise ValueError(f"this machine's name, {found!r}, cannot be a node's; give one with --node-name") from None
+
+
+def _follows(layout: Layout, server: tuple[str, int], token: JoinToken, progress: Progress) -> bool:
+    """Whether this machine is a node of that cluster, which has another address by now; it uses that from now on.
+
+    Raises JoinError, DiscoveryError.
+    """
+    import asyncio
+    from pathlib import Path
+
+    from argosy.cli.startup import processes
+    from argosy.deploy.join import bootstrap, tokens
+    from argosy.deploy.lifecycle import launch
+    from argosy.deploy.spec import cluster
+    from argosy.wire.http import StreamHttp
+
+    existing = cluster.load(layout)
+    if existing is None or existing.has_control_plane:
+        return False
+    node = existing.nodes[0].name
+    if tokens.pin_of(Path(f"{layout.node(node)}/pki/ca.crt").read_bytes()) != token.pin:
+        return False
+    info = asyncio.run(bootstrap.ask_info(StreamHttp(), server, token))
+    if info.grpc_servers == existing.api_servers:
+        return False
+    config = replace(existing, api_servers=info.grpc_servers)
+    if launch.is_running(layout):
+        with progress.step(f"node {node} stops"):
+            launch.halt(layout)
+    processes.start(layout, config, progress)
+    processes.wait(layout, config, progress)
+    print(f"Node {node!r} finds its cluster at {info.server.removeprefix('https://')} now; all else is as it was.")
+    return True
 
 
 def _check_new(layout: Layout) -> None:

@@ -1,75 +1,142 @@
-"""`argosy server`: a control plane on this machine, for machines that join."""
+"""`argosy server`: a control plane on this machine, for machines that join; with `--join`, one more of several."""
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import dataclass, fields, replace
 from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from argosy.cli.options import DEFAULT_NAME, NameOption
+from argosy.cli.options import DEFAULT_NAME, NameOption, command_of
 from argosy.cli.progress import Progress
 from argosy.places import anew, which
 
 if TYPE_CHECKING:
     from argosy.deploy.spec.cluster import ClusterConfig
+    from argosy.deploy.spec.layout import Layout
 
 DEFAULT_PORT = 6443
 
 
-def register(app: typer.Typer) -> None:
-    app.command("server")(server)
+@dataclass(frozen=True)
+class Options:
+    """The command's flags."""
 
-
-def server(
-    name: NameOption = DEFAULT_NAME,
+    name: NameOption = DEFAULT_NAME
     advertise_address: Annotated[
         str, typer.Option(help="This machine's address for the others. [default: of its default route]")
-    ] = "",
-    stores: Annotated[int | None, typer.Option(help="Store members: 1, 3 or 5. [default: 1]")] = None,
-    etcd_servers: Annotated[str, typer.Option(help="URLs of an etcd cluster to use as the store.")] = "",
-    etcd_ca: Annotated[str, typer.Option(help="PEM file: the authority of an https --etcd-servers.")] = "",
-    etcd_certificate: Annotated[str, typer.Option(help="PEM file: the certificate shown to it.")] = "",
-    etcd_key: Annotated[str, typer.Option(help="PEM file: the certificate's key.")] = "",
-    port: Annotated[int | None, typer.Option(help="The API's port; the next one is gRPC's. [default: 6443]")] = None,
-    flag: Annotated[list[str] | None, typer.Option(help="PROCESS:--flag=value, passed on; more than once.")] = None,
-) -> None:
+    ] = ""
+    stores: Annotated[int | None, typer.Option(help="Store members: 1, 3 or 5. [default: 1]")] = None
+    etcd_servers: Annotated[str, typer.Option(help="URLs of an etcd cluster to use as the store.")] = ""
+    etcd_ca: Annotated[str, typer.Option(help="PEM file: the authority of an https --etcd-servers.")] = ""
+    etcd_certificate: Annotated[str, typer.Option(help="PEM file: the certificate shown to it.")] = ""
+    etcd_key: Annotated[str, typer.Option(help="PEM file: the certificate's key.")] = ""
+    port: Annotated[int | None, typer.Option(help="The API's port; the next one is gRPC's. [default: 6443]")] = None
+    virtual_ip: Annotated[
+        str, typer.Option(help="For several control planes: a free address of the segment, which they hold in turn.")
+    ] = ""
+    endpoint: Annotated[
+        str, typer.Option(help="For several control planes: HOST[:PORT] of your load balancer or name for them.")
+    ] = ""
+    tls_san: Annotated[
+        list[str] | None, typer.Option(help="A further name or address in the API's certificate; more than once.")
+    ] = None
+    join: Annotated[
+        str, typer.Option(help="HOST:PORT of a cluster that gets this one as a further control plane.")
+    ] = ""
+    token: Annotated[str, typer.Option(help="For --join, as `argosy token create --server` printed it.")] = ""
+    flag: Annotated[list[str] | None, typer.Option(help="PROCESS:--flag=value, passed on; more than once.")] = None
+
+
+def register(app: typer.Typer) -> None:
+    app.command("server")(command_of(Options, server))
+
+
+def server(options: Options) -> None:
     """Start a control plane on this machine, and say how other machines join it."""
-    from argosy.cli.cluster_config import process_flags
+    from argosy.cli.machines.token import join_command, make
+    from argosy.deploy.lifecycle import launch
+    from argosy.deploy.machine import preflight
+    from argosy.deploy.spec.layout import Layout
+
+    preflight.check_root()
+    name = options.name
+    layout, progress = Layout(name), Progress()
+    if options.join or options.token:
+        _join(layout, options, progress)
+        return
+    with launch.changing(layout):
+        config = _start(layout, options, progress)
+    print(f"Cluster {name!r} has its control plane on this machine. On each machine that is to be a node:")
+    print(f"    {join_command(config, make(layout, config))}")
+    print(f"The token ends after a day; `argosy token create{which(name)}` makes another.")
+    if config.endpoint is not None:
+        print(f"`argosy token create --server{which(name)}` says how a machine becomes a further control plane.")
+
+
+def _start(layout: Layout, options: Options, progress: Progress) -> ClusterConfig:
+    """A new control plane, or the one that is there."""
+    from argosy.cli.cluster_config import endpoint_flags, process_flags
     from argosy.cli.startup import processes
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.machine import preflight
     from argosy.deploy.spec import cluster, external_store
-    from argosy.deploy.spec.layout import Layout
 
-    preflight.check_root()
-    layout, progress = Layout(name), Progress()
-    files = external_store.Files(etcd_ca, etcd_certificate, etcd_key)
-    with launch.changing(layout):
-        existing = cluster.load(layout)
-        preflight.check_server()
-        if existing is None:
-            config = _new_config(
-                name,
-                advertise_address,
-                stores=1 if stores is None else stores,
-                etcd_servers=etcd_servers,
-                port=DEFAULT_PORT if port is None else port,
-                flags=process_flags.read(flag or []),
-            )
-            external_store.check(config.etcd_servers, files, uplink=True)
-            config = replace(config, etcd_identity=bool(etcd_certificate))
-            preflight.check_server_ports(config)
-        else:
-            _check_same(existing, advertise_address, stores=stores, port=port)
-            config = existing
-        processes.start(layout, config, progress, files)
-        processes.wait(layout, config, progress)
-    from argosy.cli.machines.token import join_command, make
+    files = external_store.Files(options.etcd_ca, options.etcd_certificate, options.etcd_key)
+    existing = cluster.load(layout)
+    preflight.check_server()
+    if existing is None:
+        config = _new_config(
+            options.name,
+            options.advertise_address,
+            stores=1 if options.stores is None else options.stores,
+            etcd_servers=options.etcd_servers,
+            port=DEFAULT_PORT if options.port is None else options.port,
+            flags=process_flags.read(options.flag or []),
+        )
+        external_store.check(config.etcd_servers, files, uplink=True)
+        config = replace(config, etcd_identity=bool(options.etcd_certificate))
+    else:
+        _check_same(existing, options.advertise_address, stores=options.stores, port=options.port)
+        config = replace(existing, flags=process_flags.merged(existing.flags, process_flags.read(options.flag or [])))
+    config = endpoint_flags.with_names(config, options.tls_san or ())
+    config = endpoint_flags.with_endpoint(config, options.virtual_ip, options.endpoint)
+    is_opened = existing is not None and existing.endpoint != config.endpoint
+    if existing is None:
+        preflight.check_server_ports(config)
+    elif is_opened:
+        preflight.check_store_ports(config)
+    if existing is not None and config != existing and launch.is_running(layout):
+        with progress.step("the control plane stops for the change"):
+            launch.halt(layout)
+    processes.start(layout, config, progress, files)
+    processes.wait(layout, config, progress)
+    if is_opened:
+        print("Note: nodes that have joined know this machine alone, until the line below is typed on them, too.")
+    return config
 
-    print(f"Cluster {name!r} has its control plane on this machine. On each machine that is to be a node:")
-    print(f"    {join_command(config, make(layout, config))}")
-    print(f"The token ends after a day; `argosy token create{which(name)}` makes another.")
+
+def _join(layout: Layout, options: Options, progress: Progress) -> None:
+    """Raises ValueError for flags that the cluster has settled."""
+    from argosy.cli.cluster_config import endpoint_flags, process_flags
+    from argosy.cli.startup import further_plane
+    from argosy.deploy.join import bootstrap, server_tokens
+
+    if not options.join or not options.token:
+        making = f"`argosy token create --server{which(layout.name)}` on a control plane"
+        raise ValueError(f"--join and --token belong together: {making} prints both")
+    for item in fields(Options):
+        is_own = item.name in ("name", "advertise_address", "tls_san", "join", "token", "flag")
+        if not is_own and getattr(options, item.name) != item.default:
+            raise ValueError(f"--{item.name.replace('_', '-')}: with --join that is as the cluster has it")
+    wanted = further_plane.Wanted(
+        bootstrap.parse_server(options.join),
+        server_tokens.parse(options.token),
+        options.advertise_address,
+        endpoint_flags.names(options.tls_san or ()),
+        process_flags.read(options.flag or []),
+    )
+    further_plane.join(layout, wanted, progress)
 
 
 def _new_config(
@@ -99,7 +166,7 @@ def _new_config(
 
 
 def _check_same(existing: ClusterConfig, address: str, *, stores: int | None, port: int | None) -> None:
-    """A control plane that is there is not changed by other flags. Raises ValueError saying how it can be."""
+    """A control plane that is there keeps its address, port and store. Raises ValueError saying how it can be."""
     its_flag = which(existing.name)
     if existing.is_on_lan:
         raise ValueError(

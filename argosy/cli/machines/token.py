@@ -10,6 +10,7 @@ import typer
 from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, check_output
 
 if TYPE_CHECKING:
+    from argosy.deploy.join.server_tokens import ServerToken
     from argosy.deploy.join.tokens import JoinToken, TokenInfo
     from argosy.deploy.spec.cluster import ClusterConfig
     from argosy.deploy.spec.layout import Layout
@@ -27,12 +28,21 @@ def register(app: typer.Typer) -> None:
 
 def create(
     name: NameOption = DEFAULT_NAME,
-    ttl: Annotated[str, typer.Option(help="How long it is good, such as 2h30m; 0: until it is deleted.")] = "24h",
+    ttl: Annotated[
+        str, typer.Option(help="How long it is good, such as 2h30m; 0: until deleted. [default: 24h; --server: 2h]")
+    ] = "",
     description: Annotated[str, typer.Option(help="What it is for.")] = "",
+    server: Annotated[
+        bool, typer.Option("--server", help="For a further control plane: who has it gets the cluster's keys.")
+    ] = False,
 ) -> None:
     """Make a token and print the command by which a machine joins."""
     layout, config = _server(name)
-    print(join_command(config, make(layout, config, ttl_s=_seconds(ttl), description=description)))
+    if server:
+        token = _make_for_servers(layout, config, _seconds(ttl or "2h"), description)
+        print(f"argosy server --join {config.api_address} --token {token}")
+    else:
+        print(join_command(config, make(layout, config, ttl_s=_seconds(ttl or "24h"), description=description)))
 
 
 def list_(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> None:
@@ -60,9 +70,13 @@ def list_(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> Non
     if as_json:
         print(json.dumps([_as_json(item) for item in found], indent=1))
         return
-    lines = [("TOKEN", "LEFT", "DESCRIPTION")]
-    lines += [(item.token_id, _time_left(item.expires_s, now_s), item.description or "-") for item in found]
+    lines = [("TOKEN", "LEFT", "FOR", "DESCRIPTION")]
+    lines += [(one.token_id, _time_left(one.expires_s, now_s), _whom(one), one.description or "-") for one in found]
     table(lines)
+
+
+def _whom(token: TokenInfo) -> str:
+    return "servers" if token.is_for_servers else "nodes"
 
 
 def _as_json(token: TokenInfo) -> dict[str, str | None]:
@@ -70,7 +84,7 @@ def _as_json(token: TokenInfo) -> dict[str, str | None]:
     from argosy.objects import times
 
     expires = None if token.expires_s is None else times.rfc3339(token.expires_s)
-    return {"token": token.token_id, "expires": expires, "description": token.description}
+    return {"token": token.token_id, "expires": expires, "for": _whom(token), "description": token.description}
 
 
 def delete(
@@ -116,9 +130,33 @@ def make(layout: Layout, config: ClusterConfig, *, ttl_s: float = DAY_S, descrip
     return asyncio.run(act())
 
 
+def _make_for_servers(layout: Layout, config: ClusterConfig, ttl_s: float, description: str) -> ServerToken:
+    """Raises ValueError, StoreError, TokenError, ApiError."""
+    import asyncio
+
+    from argosy.deploy.join import server_tokens
+    from argosy.deploy.lifecycle import bring_up
+    from argosy.deploy.lifecycle.credentials import handover
+    from argosy.host import real_host
+    from argosy.places import which
+
+    if config.endpoint is None:
+        raise ValueError(
+            "--server: several control planes need one address first: "
+            f"`argosy server{which(config.name)} --virtual-ip ADDRESS`, or `--endpoint HOST` for a load balancer"
+        )
+    bundle = handover.pack(layout, config)
+
+    async def act() -> ServerToken:
+        async with bring_up.client(layout, config) as api:
+            return await server_tokens.create(api, real_host(), bundle, ttl_s=ttl_s, description=description)
+
+    return asyncio.run(act())
+
+
 def join_command(config: ClusterConfig, token: JoinToken) -> str:
     """What is typed on a machine that joins."""
-    return f"argosy join {config.address}:{config.port} --token {token}"
+    return f"argosy join {config.api_address} --token {token}"
 
 
 def _server(name: str) -> tuple[Layout, ClusterConfig]:

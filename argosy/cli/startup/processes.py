@@ -6,6 +6,7 @@ there is to be on this machine.
 
 from __future__ import annotations
 
+import contextlib
 import os
 from typing import TYPE_CHECKING
 
@@ -13,7 +14,7 @@ from argosy.cli.progress import Progress
 from argosy.places import which as which
 
 if TYPE_CHECKING:
-    from argosy.deploy.spec.cluster import ClusterConfig
+    from argosy.deploy.spec.cluster import ClusterConfig, Endpoint
     from argosy.deploy.spec.external_store import Files
     from argosy.deploy.spec.layout import Layout
 
@@ -59,6 +60,8 @@ def start(
 
 def api_url(config: ClusterConfig) -> str:
     """Of the API, as this machine reaches it."""
+    if config.endpoint is not None:
+        return f"https://{config.endpoint}"
     is_everywhere = config.listen_address == "0.0.0.0"  # noqa: S104  # compared
     return f"https://{'127.0.0.1' if is_everywhere else config.listen_address}:{config.port}"
 
@@ -85,6 +88,12 @@ def wait(layout: Layout, config: ClusterConfig, progress: Progress, ready_s: flo
     from argosy.deploy.lifecycle import image_loading, launch
     from argosy.deploy.lifecycle.host_access import reachability
 
+    if config.endpoint is not None:
+        from argosy.deploy.lifecycle.store import planes
+
+        is_new = not config.members_of_store[0].serves
+        with progress.step("its store member has all data") if is_new else contextlib.nullcontext():
+            planes.settle(layout, config)
     failed = threading.Event()
     with ThreadPoolExecutor(max_workers=1) as pool:
         # What was loaded by hand is on their disks.
@@ -101,6 +110,26 @@ def wait(layout: Layout, config: ClusterConfig, progress: Progress, ready_s: flo
         launch.await_well(layout)
         local_registry.await_answer(layout, config)
     reachability.tell(layout, config)
+    if config.endpoint is not None:
+        _await_endpoint(layout, config.endpoint, progress)
+
+
+def _await_endpoint(layout: Layout, endpoint: Endpoint, progress: Progress) -> None:
+    """A load balancer may be set up later. Raises LaunchError for a virtual IP."""
+    from argosy.deploy.lifecycle import launch
+    from argosy.deploy.linux import netns
+    from argosy.deploy.linux.polling import wait_until
+
+    def answers() -> bool:
+        return all(netns.accepts("", endpoint.host, port) for port in (endpoint.port, endpoint.port + 1))
+
+    if endpoint.is_virtual:
+        with progress.step(f"{endpoint} answers"):
+            if not wait_until(answers, launch.WELL_S, launch.FRUGAL_POLL_S):
+                logs = f"`argosy logs failover-1{which(layout.name)}`"
+                raise launch.LaunchError(f"nobody answers at {endpoint}; {logs} may say why")
+    elif not answers():
+        print(f"Note: {endpoint} and the port after it are to lead to the control planes, and do not yet.")
 
 
 async def _wait_supervised(layout: Layout, config: ClusterConfig, progress: Progress, ready_s: float) -> None:

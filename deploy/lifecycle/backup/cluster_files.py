@@ -18,6 +18,8 @@ TOKEN_KEYS: Final = ("sa.key", "sa.pub")
 _SETTINGS: Final = ("registries.json", "manifests.sha256", "audit-policy.yaml")
 _NAMED: Final = "files"
 """The folder for files of the machine that flags name, such as the keys by which Secrets are sealed."""
+_WRITTEN: Final = ("--audit-log-path", "--log-file")
+"""Flags of files that are no configuration."""
 _MOST_BYTES: Final = 16 << 20
 """Of such a file: configuration is smaller."""
 NODES: Final = "nodes/"
@@ -26,10 +28,10 @@ _DISKS: Final = ("var/lib/kubelet", _VOLUMES)
 """Of a node: what pods and volumes keep there. Images come again."""
 
 
-def files(layout: Layout, config: ClusterConfig) -> Iterator[tuple[str, str]]:
+def files(layout: Layout, config: ClusterConfig, *, with_images: bool = True) -> Iterator[tuple[str, str]]:
     """Names in the backup, which are places in the state folder, and where the files are now."""
     names = [f"pki/{name}" for name in (*KEYS, *TOKEN_KEYS)] + list(_SETTINGS)
-    if os.path.isdir(layout.loaded_images):
+    if with_images and os.path.isdir(layout.loaded_images):
         folder = os.path.relpath(layout.loaded_images, layout.state)
         names += [f"{folder}/{name}" for name in sorted(os.listdir(layout.loaded_images))]
     for folder, _, inside in os.walk(layout.registry):
@@ -86,7 +88,9 @@ def _with_flags(config: ClusterConfig, change: Callable[[str], str]) -> ClusterC
 def _named(config: ClusterConfig) -> Iterator[str]:
     for flags in config.flags.values():
         for flag in flags:
-            path = flag.partition("=")[2]
+            name, _, path = flag.partition("=")
+            if name in _WRITTEN:
+                continue
             if path.startswith("/") and os.path.isfile(path) and os.path.getsize(path) <= _MOST_BYTES:
                 yield path
 

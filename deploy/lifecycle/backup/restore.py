@@ -15,15 +15,18 @@ from typing import Final
 
 from argosy.daemon.flags import parse
 from argosy.deploy.images import local_registry
+from argosy.deploy.join import discovery
 from argosy.deploy.lifecycle import bring_up, cleanup, launch
 from argosy.deploy.lifecycle.backup import archive, cluster_files
 from argosy.deploy.lifecycle.backup.archive import BackupError, Reader
 from argosy.deploy.linux import netns
 from argosy.deploy.machine import preflight
+from argosy.deploy.network import machine_network
 from argosy.deploy.network.network import topology_of
+from argosy.deploy.network.virtual_ip import VirtualIp
 from argosy.deploy.nodes import disks
 from argosy.deploy.spec import cluster, processes
-from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
+from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, Endpoint
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.port_mapping import PortMapping
 from argosy.deploy.spec.topology import LOOPBACK
@@ -90,7 +93,9 @@ def _configuration(backup: Reader, layout: Layout) -> ClusterConfig:
             "its configuration"
         )
     config = replace(cluster_files.moved(found, Layout(about.cluster), layout), name=layout.name, in_memory=False)
-    config = replace(config, store_members=())  # they are new ones, whoever came and went before
+    config = replace(config, store_members=(), store_peers=())  # they are new ones, whoever came and went before
+    if config.endpoint is not None:
+        config = replace(config, address=_address_behind(config.endpoint, config.address))
     if not config.is_on_lan and not config.api_only:
         # Machines that joined look for it where it was.
         preflight.check_server_ports(config)
@@ -99,6 +104,23 @@ def _configuration(backup: Reader, layout: Layout) -> ClusterConfig:
     config = replace(config, ingress_port=0, port_mappings=free_mappings(config.port_mappings))
     config = replace(config, local_registry_port=_free_registry_port(config))
     return launch.reserve_port(config, layout, 0, config.port)
+
+
+def _address_behind(endpoint: Endpoint, former: str) -> str:
+    """Of this machine, as the first control plane of a cluster that had several: nodes know only its endpoint.
+
+    Raises BackupError while that cluster answers, NoAddress.
+    """
+    with suppress(discovery.DiscoveryError):
+        discovery.served_chain(endpoint.host, endpoint.port)
+        raise BackupError(f"{endpoint} answers: the control planes of the cluster that was saved must be gone first")
+    try:
+        address = machine_network.check_address(former, "")
+    except machine_network.NoAddress:
+        address = machine_network.own_address(towards=former)
+    if endpoint.is_virtual:
+        VirtualIp(endpoint.host, address)
+    return address
 
 
 async def await_agents(layout: Layout, config: ClusterConfig, since: float) -> None:

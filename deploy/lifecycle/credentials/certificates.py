@@ -14,7 +14,7 @@ import glob
 import ipaddress
 import os
 import socket
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Final
 
@@ -30,11 +30,12 @@ RENEW_AT: Final = 2 / 3
 WARN_S: Final = 30 * 86400.0
 WARN_AT: Final = 11 / 12
 """Of the life of those that have less than a year."""
-Keep = Callable[[str, Callable[..., pki.KeyPair]], None]
-"""Of a path, and who makes a certificate for a `key` (empty: a new one) that ends after `life_s`."""
+Keep = Callable[..., None]
+"""`_keep` with a cluster's clock and life of certificates."""
 
+_MASTERS: Final = ("system:masters",)
 _CLIENTS: dict[str, tuple[str, tuple[str, ...]]] = {
-    "admin": ("kubernetes-admin", ("system:masters",)),
+    "admin": ("kubernetes-admin", _MASTERS),
     "scheduler": ("system:kube-scheduler", ()),
     "controllers": ("system:kube-controller-manager", ()),
     "dns": ("system:kube-dns", ()),
@@ -42,7 +43,7 @@ _CLIENTS: dict[str, tuple[str, tuple[str, ...]]] = {
     "hollow": ("system:argosy-hollow-nodes", ("system:nodes",)),
     "autoscaler": ("system:argosy-autoscaler", ()),
     "metrics": ("system:metrics-server", ()),
-    "apiserver-kubelet-client": ("kube-apiserver-kubelet-client", ("system:masters",)),
+    "apiserver-kubelet-client": ("kube-apiserver-kubelet-client", _MASTERS),
 }
 
 
@@ -54,7 +55,11 @@ def ensure(layout: Layout, config: ClusterConfig, topology: Topology, host: Host
     keep = partial(_keep, host, config.certificate_life_s)
     for name, (common_name, groups) in _CLIENTS.items():
         keep(f"{layout.pki}/{name}", partial(authority.issue, common_name, organizations=groups))
-    keep(f"{layout.pki}/apiserver", partial(_api_server, authority, api_hosts(config, topology)))
+    if config.endpoint is not None:
+        # Of the group whose requests never wait behind others': the virtual IP depends on them.
+        keep(f"{layout.pki}/failover", partial(authority.issue, "system:argosy-failover", organizations=_MASTERS))
+    hosts = api_hosts(config, topology)
+    keep(f"{layout.pki}/apiserver", partial(_api_server, authority, hosts), hosts)
     for name, hosts in _server_names(config, topology).items():
         keep(f"{layout.pki}/{name}", partial(authority.issue, hosts[0], hosts=hosts, server=True, client=False))
     # An authority of its own: whoever holds one of its certificates may speak for anybody to aggregated API servers.
@@ -65,11 +70,19 @@ def ensure(layout: Layout, config: ClusterConfig, topology: Topology, host: Host
         pki.write_file(f"{layout.pki}/sa.pub", public, 0o644)
         pki.write_file(f"{layout.pki}/sa.key", private, 0o600)
     if not config.etcd_servers:
-        _ensure_stores(layout, topology, _authority(layout, "etcd-ca", f"argosy-{config.name}-etcd", host), keep)
+        _ensure_stores(layout, topology, ensure_store_client(layout, config, host), keep)
     for node in config.nodes:
         # The folder of one that leaves may already be gone, and is not to come again.
         if not node.leaving:
             _ensure_node(layout, node, topology.nodes[node.name].ip, authority, keep)
+
+
+def ensure_store_client(layout: Layout, config: ClusterConfig, host: Host) -> pki.Authority:
+    """By which API servers and commands ask the store. Gives the store's authority. Raises OSError."""
+    authority = _authority(layout, "etcd-ca", f"argosy-{config.name}-etcd", host)
+    make = partial(authority.issue, "kube-apiserver-etcd-client")
+    _keep(host, config.certificate_life_s, f"{layout.pki}/apiserver-etcd-client", make)
+    return authority
 
 
 def ending(layout: Layout, config: ClusterConfig, host: Host) -> dict[str, float]:
@@ -119,6 +132,7 @@ def api_hosts(config: ClusterConfig, topology: Topology) -> list[str]:
         *("localhost", *service, f"kubernetes.default.svc.{config.cluster_domain}", *machine),
         *("127.0.0.1", service_ip, *(item.ip for item in topology.control)),
         *(config.listen_address, *config.api_names),
+        *((config.endpoint.host,) if config.endpoint is not None else ()),
     ]
     return list(dict.fromkeys(found))
 
@@ -130,10 +144,9 @@ def _api_server(authority: pki.Authority, hosts: list[str], *, key: bytes, life_
 
 
 def _ensure_stores(layout: Layout, topology: Topology, authority: pki.Authority, keep: Keep) -> None:
-    keep(f"{layout.pki}/apiserver-etcd-client", partial(authority.issue, "kube-apiserver-etcd-client"))
     for item in topology.stores:
         hosts = sorted({item.name, item.ip, "localhost", "127.0.0.1"})
-        keep(f"{layout.pki}/{item.name}", partial(authority.issue, item.name, hosts=hosts, server=True))
+        keep(f"{layout.pki}/{item.name}", partial(authority.issue, item.name, hosts=hosts, server=True), hosts)
 
 
 def _authority(layout: Layout, name: str, common_name: str, host: Host) -> pki.Authority:
@@ -145,12 +158,13 @@ def _authority(layout: Layout, name: str, common_name: str, host: Host) -> pki.A
     return authority
 
 
-def _keep(host: Host, life_s: float, path: str, make: Callable[..., pki.KeyPair]) -> None:
+def _keep(host: Host, life_s: float, path: str, make: Callable[..., pki.KeyPair], hosts: Sequence[str] = ()) -> None:
+    """`make` gives a certificate for a `key` (empty: a new one) that ends after `life_s`; it is to name `hosts`."""
     key = b""
     try:
         found = pki.KeyPair.read(path)
         begin_s, end_s = pki.validity(found.certificate)
-        if host.clock.now() < begin_s + RENEW_AT * (end_s - begin_s):
+        if host.clock.now() < begin_s + RENEW_AT * (end_s - begin_s) and not pki.lacks(found.certificate, hosts):
             return
         key = found.key
     except (FileNotFoundError, ValueError):

@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from argosy.deploy.lifecycle.store import planes
 from argosy.deploy.linux import netns
 from argosy.deploy.network.network import topology_of
 from argosy.deploy.spec.cluster import ClusterConfig
@@ -40,7 +41,7 @@ def problems(layout: Layout, config: ClusterConfig) -> list[Problem]:
     if config.api_only or not config.has_control_plane:
         return []
     topology = topology_of(layout, config)
-    members = members_of(config, topology)
+    members = members_of(layout, config, topology)
     namespace = topology.control[0].namespace
 
     def ask() -> list[pb.StatusResponse | None]:
@@ -53,8 +54,10 @@ def problems(layout: Layout, config: ClusterConfig) -> list[Problem]:
     return list(tell(dict(zip(members, answers, strict=True)), is_own=not config.etcd_servers, cluster=layout.name))
 
 
-def members_of(config: ClusterConfig, topology: Topology) -> dict[str, str]:
+def members_of(layout: Layout, config: ClusterConfig, topology: Topology) -> dict[str, str]:
     """Addresses by name of those that serve; an etcd of somebody's own has no other names."""
+    if config.endpoint is not None:
+        return {item.member: item.client_address for item in planes.noted(layout, config) if not item.is_joining}
     addresses = etcd_addresses(config, topology)
     names = addresses if config.etcd_servers else [item.name for item in topology.stores if item.serves]
     return dict(zip(names, addresses, strict=True))

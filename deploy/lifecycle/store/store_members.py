@@ -16,40 +16,25 @@ import contextlib
 import shutil
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
-from typing import Final, TypeVar
-
-from google.protobuf.message import Message
+from typing import Final
 
 from argosy.client import Client
 from argosy.deploy.lifecycle import control_socket, launch
+from argosy.deploy.lifecycle.store.cluster_service import RETRY_S, Store, StoreError, peer_url
 from argosy.deploy.linux import netns
 from argosy.deploy.network.network import topology_of
 from argosy.deploy.nodes import disks
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, StoreConfig
 from argosy.deploy.spec.layout import Layout, store_name
 from argosy.deploy.spec.topology import StorePlace, Topology
-from argosy.errors import UserError
 from argosy.objects.errors import ApiError
-from argosy.pb import etcd_pb2 as pb
+from argosy.places import which
 from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import Code, RpcError, Tls
-
-M = TypeVar("M", bound=Message)
+from argosy.wire.rpc import Tls
 
 MOST: Final = 7
 """Each write waits for a majority: etcd advises no more either."""
-PATIENCE_S: Final = 60.0
-"""For a store that is not well enough yet: its members must have been linked for 5 s."""
-CATCHING_UP_S: Final = 600.0
-CALL_S: Final = 10.0
-RETRY_S: Final = 0.2
 FOLLOWED_S: Final = 10.0
-REFUSED_S: Final = 5.0
-"""For what is mostly refused for good, but also while a new member has yet to say where it serves."""
-
-
-class StoreError(UserError):
-    """The store did not take a change; the message says why."""
 
 
 def check(config: ClusterConfig) -> None:
@@ -60,6 +45,12 @@ def check(config: ClusterConfig) -> None:
         raise ConfigError(f"cluster {config.name!r} is an API only: its store is in the same process")
     if not config.has_control_plane:
         raise ConfigError(f"the control plane of cluster {config.name!r} is on another machine")
+    if config.endpoint is not None:
+        raise ConfigError(
+            f"cluster {config.name!r} has one store member on each control plane: `argosy server --join` adds one, "
+            f"`argosy down{which(config.name)}` there takes it away, and "
+            f"`argosy store remove MEMBER{which(config.name)}` one whose machine is gone"
+        )
 
 
 def add(layout: Layout, number: int = 0) -> str:
@@ -79,12 +70,12 @@ def add(layout: Layout, number: int = 0) -> str:
     topology = topology_of(layout, config)
     new = _at(topology, begun.number)
     try:
-        _ask(layout, topology, lambda store: _expect(store, new))
+        _ask(layout, topology, lambda store: store.expect(new))
     except StoreError:
         launch.prepare(former, layout)
         raise
     control_socket.call(layout, "reload")
-    _ask(layout, topology, lambda store: _take_in(store, new, layout))
+    _ask(layout, topology, lambda store: store.take_in(new))
     others = [item for item in config.members_of_store if item != begun]
     launch.reload(config.with_stores((*others, replace(begun, serves=True))), layout)
     _be_followed(layout)
@@ -108,7 +99,7 @@ def remove(layout: Layout, name: str) -> None:
         launch.reload(config, layout)
     topology = topology_of(layout, config)
     gone = _at(topology, old.number)
-    _ask(layout, topology, lambda store: _leave(store, gone))
+    _ask(layout, topology, lambda store: store.remove(peer_url(gone)))
     _be_followed(layout)
     launch.reload(config.with_stores(others), layout)
     folder = disks.of_store(layout, name)
@@ -140,6 +131,12 @@ def resize(layout: Layout, count: int, say: Callable[[str], contextlib.AbstractC
                 add(layout)
 
 
+def tolerance(members: int) -> str:
+    """So many, and how many of them may fail, in words."""
+    even = "; an odd number of members bears as much with one less" if members % 2 == 0 else ""
+    return f"{members}, of which {(members - 1) // 2 or 'none'} may fail{even}"
+
+
 def _is_coming(item: StoreConfig) -> bool:
     """Whether its addition was begun, and cut off perhaps."""
     return item.joins and not item.serves and not item.leaving
@@ -149,55 +146,13 @@ def _at(topology: Topology, number: int) -> StorePlace:
     return next(item for item in topology.stores if item.name == store_name(number))
 
 
-class _Store:
-    """The store's Cluster service, at whichever member answers."""
-
-    def __init__(self, layout: Layout, topology: Topology) -> None:
-        pki = f"{layout.pki}/apiserver-etcd-client"
-        tls = Tls.load(f"{layout.pki}/etcd-ca.crt", f"{pki}.crt", f"{pki}.key")
-        serving = [item for item in topology.stores if item.serves]
-        self._channels = [Http2Network().dial(f"{item.ip}:{item.client_port}", tls) for item in serving]
-
-    async def members(self) -> list[pb.Member]:
-        request = pb.MemberListRequest(linearizable=True)
-        return list((await self.call("MemberList", request, pb.MemberListResponse, PATIENCE_S)).members)
-
-    async def call(self, method: str, request: Message, answer: type[M], patience_s: float) -> M:
-        """Try again what may pass: no leader, or members not linked for long enough. Raises StoreError."""
-        loop = asyncio.get_running_loop()
-        begun_s, turn = loop.time(), 0
-        patience = {
-            Code.UNAVAILABLE: patience_s,
-            Code.DEADLINE_EXCEEDED: patience_s,
-            Code.FAILED_PRECONDITION: REFUSED_S,
-        }
-        while True:
-            channel = self._channels[turn % len(self._channels)]
-            turn += 1
-            try:
-                data = await channel.unary(
-                    f"/etcdserverpb.Cluster/{method}", request.SerializeToString(), timeout_s=CALL_S
-                )
-                return answer.FromString(data)
-            except RpcError as error:
-                if loop.time() - begun_s >= patience.get(error.code, 0.0):
-                    raise StoreError(f"the store does not take the change: {error.message}") from None
-            await asyncio.sleep(RETRY_S)
-
-    async def close(self) -> None:
-        for channel in self._channels:
-            await channel.close()
-
-
-def _ask(layout: Layout, topology: Topology, body: Callable[[_Store], Awaitable[object]]) -> None:
+def _ask(layout: Layout, topology: Topology, body: Callable[[Store], Awaitable[object]]) -> None:
     """Talk to the store where it is: inside the cluster's network."""
 
     async def main() -> None:
-        store = _Store(layout, topology)
-        try:
+        serving = [f"{item.ip}:{item.client_port}" for item in topology.stores if item.serves]
+        async with Store(layout, serving) as store:
             await body(store)
-        finally:
-            await store.close()
 
     namespace = topology.control[0].namespace
     if namespace:
@@ -232,39 +187,3 @@ def _be_followed(layout: Layout) -> None:
                 await asyncio.gather(*map(follows, running))
 
     asyncio.run(main())
-
-
-async def _expect(store: _Store, new: StorePlace) -> pb.Member:
-    """As a learner, which does not count yet."""
-    url = f"https://{new.ip}:{new.peer_port}"
-    while (member := _found(await store.members(), url)) is None:
-        request = pb.MemberAddRequest(peerURLs=[url], isLearner=True, certificate=new.name)
-        await store.call("MemberAdd", request, pb.MemberAddResponse, PATIENCE_S)
-    return member
-
-
-async def _take_in(store: _Store, new: StorePlace, layout: Layout) -> None:
-    """It counts from when it has the log. Raises StoreError also when its process does not run."""
-    member = await _expect(store, new)
-    promotion = pb.MemberPromoteRequest(ID=member.ID)
-    loop = asyncio.get_running_loop()
-    deadline_s = loop.time() + CATCHING_UP_S
-    while member.isLearner:
-        try:
-            await store.call("MemberPromote", promotion, pb.MemberPromoteResponse, PATIENCE_S)
-            return
-        except StoreError:
-            if ended := control_socket.call(layout, "failing").get(new.name):
-                raise StoreError(f"{new.name} does not run ({ended}); its log says why") from None
-            if loop.time() > deadline_s:
-                raise
-
-
-async def _leave(store: _Store, old: StorePlace) -> None:
-    url = f"https://{old.ip}:{old.peer_port}"
-    while (member := _found(await store.members(), url)) is not None:
-        await store.call("MemberRemove", pb.MemberRemoveRequest(ID=member.ID), pb.MemberRemoveResponse, PATIENCE_S)
-
-
-def _found(members: list[pb.Member], url: str) -> pb.Member | None:
-    return next((member for member in members if url in member.peerURLs), None)

@@ -132,7 +132,7 @@ def read(layout: Layout, work: Callable[[StoreReader], Awaitable[None]]) -> None
         addresses, tls = {store_name(1): f"unix:{layout.store_socket}"}, tls and replace(tls, server_name="localhost")
     else:
         topology = topology_of(layout, config)
-        addresses, namespace = members_of(config, topology), topology.control[0].namespace
+        addresses, namespace = members_of(layout, config, topology), topology.control[0].namespace
 
     async def main() -> None:
         members = {name: Http2Network().dial(address, tls) for name, address in addresses.items()}

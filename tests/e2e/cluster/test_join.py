@@ -1,8 +1,4 @@
-"""Several machines: a control plane on one, two others that join it by address and token, and one that leaves.
-
-The machines are network namespaces on one bridge, all of this test's making; `argosy` runs in each as it would on a
-machine, with a name for each, as they share their disks.
-"""
+"""Several machines: a control plane on one, two others that join it by address and token, and one that leaves."""
 
 from __future__ import annotations
 
@@ -10,9 +6,7 @@ import functools
 import json
 import os
 import re
-import subprocess
-import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -21,66 +15,13 @@ from cryptography import x509
 
 from argosy import pki
 from argosy.deploy.lifecycle import cleanup
-from argosy.deploy.linux import netns
 from argosy.deploy.linux.polling import wait_until
-from argosy.deploy.spec.layout import Layout
-from argosy.host import RealClock, RealRng
-from argosy.testing import Cluster, CommandFailed, run
-from tests.e2e import clients, commands
-from tests.e2e.commands import Done
+from argosy.host import RealClock
+from argosy.testing import Cluster, CommandFailed
+from tests.e2e import clients
+from tests.e2e.machines import GATEWAY, Machine, deployment, segment
 
 SERVER, FIRST, SECOND = 1, 2, 3
-GATEWAY = "10.9.0.254"
-"""Where the machines' networks end: it knows the machines, but no pods."""
-ARGOSY = [sys.executable, "-m", "argosy.cli"]
-SETTINGS = ("ip_forward", "conf/all/route_localnet")
-
-
-@dataclass
-class Machine:
-    """One of them."""
-
-    number: int
-    namespace: str
-    name: str
-    """What it calls the cluster."""
-    kubeconfig: Path
-
-    @property
-    def ip(self) -> str:
-        return f"10.9.0.{self.number}"
-
-    @property
-    def layout(self) -> Layout:
-        return Layout(self.name)
-
-    def run(self, *command: str, check: bool = True, timeout_s: float = 180.0) -> subprocess.CompletedProcess[str]:
-        line = ["nsenter", f"--net={netns.FOLDER}/{self.namespace}", "--", *command]
-        return run(line, environment={"KUBECONFIG": str(self.kubeconfig)}, check=check, timeout_s=timeout_s)
-
-    def argosy(self, *arguments: str) -> str:
-        return self.run(*ARGOSY, *arguments, "--name", self.name).stdout
-
-    def refused(self, *arguments: str) -> str:
-        """What a command that must fail says."""
-        done = self.run(*ARGOSY, *arguments, "--name", self.name, check=False)
-        assert done.returncode == 1, done.stdout + done.stderr
-        return done.stderr
-
-    def in_turn(self, *lines: Sequence[str]) -> list[Done]:
-        return commands.results(self.run(*commands.line(self.name, *lines)).stdout)
-
-    def settings(self) -> list[str]:
-        return [self.run("cat", f"/proc/sys/net/ipv4/{name}").stdout for name in SETTINGS]
-
-    def network(self) -> dict[str, str]:
-        """Links and routes, and the rules of either kind, but for the empty built-in chains."""
-        saved = self.run("sh", "-c", "iptables-save; ip6tables-save; nft list tables").stdout
-        lines = [
-            line for line in saved.splitlines() if re.search(r"^-A|^:(KUBE|CNI)|table.* (kube-proxy|argosy)", line)
-        ]
-        links = sorted(re.findall(r"^\d+: ([^:@]+)", self.run("ip", "-o", "link").stdout, re.MULTILINE))
-        return {"links": " ".join(links), "routes": self.run("ip", "route").stdout, "rules": "\n".join(lines)}
 
 
 @dataclass
@@ -111,39 +52,8 @@ class Site:
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
-    if os.geteuid() != 0:
-        pytest.skip("needs root")
-    prefix = "jn" + RealRng().token(3).hex()
-    folder = tmp_path_factory.mktemp("join")
-    machines = {
-        number: Machine(number, f"{prefix}-{number}", f"{prefix}-{number}", folder / f"kubeconfig-{number}")
-        for number in (SERVER, FIRST, SECOND)
-    }
-    found = Site(machines)
-    switch = f"{prefix}-0"
-    try:
-        netns.batch([f"netns add {name}" for name in (switch, *(item.namespace for item in machines.values()))])
-        netns.batch(["link add br0 type bridge", f"addr add {GATEWAY}/24 dev br0", "link set br0 up"], switch)
-        for item in machines.values():
-            cable = f"v{item.number}"
-            netns.batch([f"link add {cable} type veth peer name eth0 netns {item.namespace}"], switch)
-            netns.batch([f"link set {cable} master br0 up"], switch)
-            netns.batch(
-                [
-                    "link set lo up",
-                    f"addr add {item.ip}/24 dev eth0",
-                    "link set eth0 up",
-                    f"route add default via {GATEWAY}",
-                ],
-                item.namespace,
-            )
-            found.untouched[item.number] = item.network(), item.settings()
-        yield found
-    finally:
-        for item in reversed(machines.values()):
-            if cleanup.exists(item.layout):
-                item.run(*ARGOSY, "down", "--name", item.name, check=False)
-        netns.batch([f"netns del {name}" for name in (switch, *(m.namespace for m in machines.values()))], force=True)
+    with segment("jn", 3, tmp_path_factory.mktemp("join")) as machines:
+        yield Site(machines, untouched={item.number: (item.network(), item.settings()) for item in machines.values()})
 
 
 @pytest.fixture(scope="module")
@@ -158,41 +68,6 @@ def joined(site: Site) -> Site:
     other = ("--node-name", "second", "--proxy-mode", "nftables")
     site.machines[SECOND].argosy("join", site.address, "--token", site.token, *other)
     return site
-
-
-def deployment(name: str) -> list[dict]:
-    """Two pods, one on each node, and a Service for them."""
-    labels = {"app": name}
-    container = {
-        "name": "web",
-        "image": "busybox:1.35",
-        "command": ["sh", "-c", "mkdir /w; hostname >/w/index.html; echo up; exec httpd -f -p 8080 -h /w"],
-        "readinessProbe": {"tcpSocket": {"port": 8080}, "periodSeconds": 1},
-    }
-    apart = {"labelSelector": {"matchLabels": labels}, "topologyKey": "kubernetes.io/hostname"}
-    pod = {
-        "terminationGracePeriodSeconds": 0,
-        "affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [apart]}},
-        "containers": [container],
-    }
-    return [
-        {
-            "apiVersion": "apps/v1",
-            "kind": "Deployment",
-            "metadata": {"name": name},
-            "spec": {
-                "replicas": 2,
-                "selector": {"matchLabels": labels},
-                "template": {"metadata": {"labels": labels}, "spec": pod},
-            },
-        },
-        {
-            "apiVersion": "v1",
-            "kind": "Service",
-            "metadata": {"name": name},
-            "spec": {"selector": labels, "ports": [{"port": 80, "targetPort": 8080}]},
-        },
-    ]
 
 
 @pytest.fixture(scope="module")

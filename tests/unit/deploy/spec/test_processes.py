@@ -13,7 +13,7 @@ from argosy.daemon import flags
 from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.nodes import containerd, node
 from argosy.deploy.spec import node_stop, processes
-from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig, StoreConfig
+from argosy.deploy.spec.cluster import ClusterConfig, Endpoint, NodeConfig, StoreConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.port_mapping import PortMapping
 from argosy.deploy.spec.topology import Surroundings, Topology, on_lan, on_machine
@@ -29,6 +29,7 @@ CONFIGS = {
     "argosy.control_plane.metrics": "argosy.control_plane.metrics.config",
     "argosy.control_plane.ingress": "argosy.control_plane.ingress.config",
     "argosy.control_plane.dns": "argosy.control_plane.dns.config",
+    "argosy.deploy.failover": "argosy.deploy.failover.config",
     "argosy.deploy.network.relay": "argosy.deploy.network.relay",
     "argosy.node_agent": "argosy.node_agent.config",
     "argosy.node_agent.hollow.nodes": "argosy.node_agent.hollow.nodes",
@@ -73,6 +74,7 @@ def python_lines(config: ClusterConfig) -> list[list[str]]:
         CLUSTER,
         ClusterConfig("other", stores=0, etcd_servers=("https://127.0.0.1:2379",)),
         ClusterConfig("plain", stores=1, etcd_servers=("http://127.0.0.1:2379",)),
+        ClusterConfig("several", stores=1, address="192.0.2.10", endpoint=Endpoint("192.0.2.5", 6443, True)),
     ],
     ids=lambda config: config.name,
 )
@@ -289,3 +291,11 @@ def test_programs_are_run_from_where_they_were_installed(tmp_path: Path, monkeyp
     services = node.services(JOINED, topology_of(JOINED), JOINED.nodes[0], "/opt/cni/bin")["services"]
     assert services[0]["arguments"][0] == f"{tmp_path}/containerd"
     assert f'BinaryName = "{tmp_path}/crun"' in containerd.config(default_runtime="crun", cni_bin="")
+
+
+@pytest.mark.parametrize(("is_virtual", "unproven"), [(True, "192.0.2.7,192.0.2.5"), (False, "192.0.2.7,0.0.0.0/0")])
+def test_no_node_is_certified_for_an_address_of_the_api(is_virtual: bool, unproven: str) -> None:
+    endpoint = Endpoint("192.0.2.5", 6443, is_virtual)
+    config = ClusterConfig("several", stores=1, address="192.0.2.10", endpoint=endpoint, api_names=("a", "192.0.2.7"))
+    (line,) = (item.arguments for item in control_plane(config) if item.kind == "controllers")
+    assert line[line.index("--unproven-addresses") + 1] == unproven

@@ -144,3 +144,12 @@ def test_a_usual_life_is_not_written_down(site: tuple[Layout, ClusterConfig, Hos
     assert "certificate_life_s" not in json.loads(Path(layout.config_file).read_text())
     cluster.save(replace(config, certificate_life_s=60.0), layout)
     assert cluster.current(layout).certificate_life_s == 60.0
+
+
+def test_a_server_gets_a_certificate_for_a_new_name_at_once(site: tuple[Layout, ClusterConfig, Host]) -> None:
+    layout, config, host = site
+    first = ensure(*site)
+    second = ensure(layout, replace(config, api_names=("api.example.org",)), host)
+    assert {name for name in first if second[name] != first[name]} == {"pki/apiserver.crt"}
+    assert pki.lacks(first["pki/apiserver.crt"], ["api.example.org"])
+    assert not pki.lacks(second["pki/apiserver.crt"], ["api.example.org", "127.0.0.1"])

@@ -1,0 +1,77 @@
+"""`argosy server --virtual-ip`, `--endpoint` and `--tls-san`: what the API is called by, read and tried."""
+
+from __future__ import annotations
+
+import ipaddress
+import re
+from collections.abc import Iterable
+from dataclasses import replace
+from typing import Final
+
+from argosy.deploy.join import bootstrap
+from argosy.deploy.network.virtual_ip import VirtualIp
+from argosy.deploy.spec import external_store
+from argosy.deploy.spec.cluster import ClusterConfig, Endpoint
+from argosy.places import which
+
+_HOST: Final = re.compile(r"([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z]([a-z0-9-]{0,61}[a-z0-9])?", re.ASCII)
+
+
+def names(given: Iterable[str]) -> tuple[str, ...]:
+    """Of `--tls-san`. Raises ValueError."""
+    return tuple(_host(part, f"--tls-san {item}") for item in given for part in item.split(",") if part.strip())
+
+
+def with_names(config: ClusterConfig, given: Iterable[str]) -> ClusterConfig:
+    """Those that it has stay. Raises ValueError."""
+    return replace(config, api_names=tuple(dict.fromkeys((*config.api_names, *names(given)))))
+
+
+def with_endpoint(config: ClusterConfig, virtual_ip: str, endpoint: str) -> ClusterConfig:
+    """As the first of several control planes, where that is asked for. Raises ValueError, NoAddress, JoinError."""
+    if virtual_ip and endpoint:
+        raise ValueError("--virtual-ip and --endpoint: the cluster has one address; --tls-san gives it further names")
+    if not virtual_ip and not endpoint:
+        return config
+    flag = f"--virtual-ip {virtual_ip}" if virtual_ip else f"--endpoint {endpoint}"
+    wanted = _virtual(virtual_ip, config.port, flag) if virtual_ip else _users(endpoint, config.port, flag)
+    if config.endpoint is not None:
+        if wanted != config.endpoint:
+            raise ValueError(f"{flag}: cluster {config.name!r} has its address, {config.endpoint}, and keeps it")
+        return config
+    if config.etcd_servers:
+        raise ValueError(f"{flag}: several control planes are not supported with --etcd-servers")
+    if config.stores != 1:
+        fewer = f"`argosy up --stores 1{which(config.name)}` leaves one of a store that is there"
+        raise ValueError(f"{flag}: each of several control planes has one store member, not {config.stores}; {fewer}")
+    if wanted.is_virtual and VirtualIp(wanted.host, config.address).is_taken():
+        raise ValueError(
+            f"{flag}: a machine has that address; give one that is free, and that DHCP does not hand out"
+        )
+    return replace(config, endpoint=wanted)
+
+
+def _virtual(text: str, port: int, flag: str) -> Endpoint:
+    try:
+        return Endpoint(str(ipaddress.IPv4Address(text.strip())), port, is_virtual=True)
+    except ValueError:
+        raise ValueError(f"{flag}: not an IPv4 address; a name is given as --endpoint") from None
+
+
+def _users(text: str, own_port: int, flag: str) -> Endpoint:
+    host, port = bootstrap.parse_server(text.strip(), own_port)
+    host = _host(host, flag)
+    if ":" in host or external_store.is_loopback(host) or port == 65_535:
+        raise ValueError(f"{flag}: other machines are to reach it by IPv4, at that port and the next")
+    return Endpoint(host, port)
+
+
+def _host(text: str, flag: str) -> str:
+    """A name or an address, as certificates have it."""
+    host = text.strip().lower().removesuffix(".")
+    try:
+        return str(ipaddress.ip_address(host))
+    except ValueError:
+        if not _HOST.fullmatch(host):
+            raise ValueError(f"{flag}: neither an address nor a host's name in ASCII") from None
+    return host

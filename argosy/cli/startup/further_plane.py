@@ -1,0 +1,100 @@
+"""`argosy server --join`: this machine becomes a further control plane.
+
+It fetches the cluster's keys and configuration, makes its own certificates, has the store expect its member as a
+learner, and starts; `processes.wait` lets the member count once it has all data. A join that fails leaves nothing,
+here or in the store.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+from dataclasses import dataclass, replace
+
+from argosy.cli.cluster_config import process_flags
+from argosy.cli.progress import Progress
+from argosy.cli.startup import processes
+from argosy.deploy.join import bootstrap
+from argosy.deploy.join.server_tokens import Bundle, ServerToken
+from argosy.deploy.lifecycle import cleanup, launch
+from argosy.deploy.lifecycle.credentials import certificates, handover, user_kubeconfigs
+from argosy.deploy.lifecycle.store import planes, store_members
+from argosy.deploy.machine import preflight
+from argosy.deploy.network import machine_network
+from argosy.deploy.network.network import topology_of
+from argosy.deploy.network.virtual_ip import VirtualIp
+from argosy.deploy.spec.cluster import ClusterConfig
+from argosy.deploy.spec.layout import Layout
+from argosy.errors import UserError
+from argosy.host import real_host
+from argosy.places import which
+from argosy.wire.http import StreamHttp
+
+
+@dataclass(frozen=True)
+class Wanted:
+    """What the flags say."""
+
+    server: tuple[str, int]
+    token: ServerToken
+    address: str
+    """Empty: that of the route to the server."""
+    names: tuple[str, ...]
+    flags: dict[str, list[str]]
+    """These two come after the cluster's."""
+
+
+def join(layout: Layout, wanted: Wanted, progress: Progress) -> None:
+    """Raises UserError, ValueError, OSError."""
+    host, port = wanted.server
+    with launch.changing(layout):
+        if cleanup.exists(layout):
+            its_flag = which(layout.name)
+            raise ValueError(
+                f"this machine has a cluster {layout.name!r}: `argosy start{its_flag}` starts it, "
+                f"`argosy down{its_flag}` removes it, and another --name is for a control plane beside it"
+            )
+        preflight.check_server()
+        address = wanted.address or machine_network.own_address(towards=host)
+        machine_network.check_address(address, "--advertise-address")
+        with progress.step(f"{host}:{port} hands over the cluster's keys"):
+            bundle = asyncio.run(bootstrap.ask_bundle(StreamHttp(), wanted.server, wanted.token))
+        try:
+            config = _configuration(layout, bundle, address, wanted)
+        except BaseException:
+            cleanup.remove(layout)
+            raise
+        _start(layout, config, progress)
+        count = len(planes.current(layout, config))
+    print(f"This machine is a control plane after {progress.total_s():.1f} s.")
+    print(f"The cluster has {store_members.tolerance(count)}.")
+
+
+def _configuration(layout: Layout, bundle: Bundle, address: str, wanted: Wanted) -> ClusterConfig:
+    """With the files that asking the store takes."""
+    config = handover.unpack(bundle, layout, address)
+    flags = process_flags.merged(config.flags, wanted.flags)
+    config = replace(config, flags=flags, api_names=(*config.api_names, *wanted.names))
+    if config.endpoint is not None and config.endpoint.is_virtual:
+        VirtualIp(config.endpoint.host, address)
+    preflight.check_server_ports(config)
+    certificates.ensure_store_client(layout, config, real_host())
+    return planes.with_member(layout, config)
+
+
+def _start(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
+    """Ctrl-C leaves what is there to `argosy up` or `argosy down`."""
+    try:
+        launch.prepare(config, layout)
+        with progress.step(f"the store expects {topology_of(layout, config).stores[0].name}"):
+            planes.announce(layout, config)
+        processes.start(layout, config, progress)
+        processes.wait(layout, config, progress)
+    except (UserError, OSError):
+        # One that counts and cannot leave stays: the others may have no majority without it.
+        with contextlib.suppress(UserError, OSError):
+            planes.leave(layout, launch.current(layout))
+            launch.stop(layout)
+            user_kubeconfigs.remove(os.environ, layout.name)
+        raise

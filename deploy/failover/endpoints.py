@@ -1,0 +1,88 @@
+"""The endpoints of the Services that control planes serve (`kubernetes`, `kube-dns`, metrics) are those that answer.
+
+They are no pods, so no node tells of them. Each control plane tries the others' ports, and the first that is alive
+writes what it finds. Nobody is elected for that: a dead machine is out as soon as the store has a leader again,
+before resolvers ask a second time. One that is cut off sees itself as the first, and has no majority to write with.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Final
+
+from argosy import logs
+from argosy.client import Client
+from argosy.deploy.failover.config import Config
+from argosy.deploy.failover.probes import Probes, Serving
+from argosy.deploy.lifecycle import bring_up
+from argosy.deploy.spec import addon_objects
+from argosy.deploy.spec.addon_objects import Resource
+from argosy.deploy.spec.topology import MACHINE_DNS_METRICS_PORT, MACHINE_DNS_PORT, DnsPlace
+from argosy.host import Clock
+from argosy.objects import endpoint_slice, meta
+from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
+
+RESYNC_S: Final = 10.0
+WRITE_S: Final = 5.0
+
+log = logs.get("deploy.failover.endpoints")
+
+
+class EndpointKeeper:
+    def __init__(self, config: Config, clock: Clock, client: Client, probes: Probes) -> None:
+        self._config = config
+        self._clock = clock
+        self._client = client
+        self._probes = probes
+
+    async def run(self) -> None:
+        """Until cancelled."""
+        written: Serving | None = None
+        resync_s = 0.0
+        while True:
+            found = await self._probes.looked()
+            if found.api[:1] != (self._config.address,):
+                written = None
+            elif found != written or self._clock.monotonic() >= resync_s:
+                try:
+                    async with asyncio.timeout(WRITE_S):
+                        await asyncio.gather(*map(self._write, self._objects(found)))
+                except (ApiError, TimeoutError) as error:
+                    log.warning("the endpoints are not written yet", error=error)
+                    written = None
+                else:
+                    written, resync_s = found, self._clock.monotonic() + RESYNC_S
+
+    def _objects(self, found: Serving) -> list[Resource]:
+        """Where nobody serves, the last ones stay: one of them may come back."""
+        endpoints, slice_ = endpoint_slice.of_api(found.api, self._config.port)
+        wanted = [("", "v1", "endpoints", endpoints), ("discovery.k8s.io", "v1", "endpointslices", slice_)]
+        if found.dns:
+            place = DnsPlace(found.dns[0], MACHINE_DNS_PORT, "", metrics_port=MACHINE_DNS_METRICS_PORT)
+            wanted += bring_up.dns_objects(place, "", found.dns)
+        if found.metrics:
+            wanted += addon_objects.metrics(found.metrics)
+        return [item for item in wanted if item[2] != "services"]
+
+    async def _write(self, item: Resource) -> None:
+        """DNS and metrics may be replaced by the user's own; then they are left alone. Raises ApiError."""
+        group, version, plural, wanted = item
+        resource, is_api = self._client.resource(group, version, plural), meta.name(wanted) == "kubernetes"
+        try:
+            found = await resource.get(meta.name(wanted), namespace=meta.namespace(wanted))
+        except ApiError as error:
+            if error.code != 404:
+                raise
+            if is_api:
+                await resource.create(wanted)
+            return
+        if is_api:
+            content: JsonObject = {key: wanted[key] for key in ("subsets", "endpoints", "ports") if key in wanted}
+            is_changed = any(found.get(key) != value for key, value in content.items())
+            found |= content
+        else:
+            is_changed = bring_up.correct(found, wanted)
+        if is_changed:
+            await resource.update(found)
+            log.info("endpoints changed", kind=wanted["kind"], name=meta.name(wanted))

@@ -1,0 +1,84 @@
+"""What each control plane serves, as this one finds by trying their ports."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
+
+from argosy.deploy.failover.config import Config
+from argosy.deploy.spec.addon_objects import METRICS_PORT
+from argosy.deploy.spec.layout import ETCD_CLIENT_PORT
+from argosy.deploy.spec.topology import MACHINE_DNS_PORT
+
+Probe = Callable[[str, int, float], Awaitable[bool]]
+
+
+async def accepts(host: str, port: int, timeout_s: float) -> bool:
+    """The kernel answers, however busy the process is."""
+    with socket.socket() as sock:
+        sock.setblocking(False)
+        try:
+            async with asyncio.timeout(timeout_s):
+                await asyncio.get_running_loop().sock_connect(sock, (host, port))
+        except TimeoutError:
+            return _is_connected(sock)  # this process may have been the slow one
+        except OSError:
+            return False
+    return True
+
+
+def _is_connected(sock: socket.socket) -> bool:
+    try:
+        sock.getpeername()
+    except OSError:
+        return False
+    return True
+
+
+@dataclass(frozen=True)
+class Serving:
+    """Addresses, in the order of the store's members."""
+
+    api: tuple[str, ...] = ()
+    dns: tuple[str, ...] = ()
+    metrics: tuple[str, ...] = ()
+
+
+class Probes:
+    def __init__(self, config: Config, planes: Callable[[], Sequence[str]], probe: Probe = accepts) -> None:
+        """`planes` gives the control planes' addresses, in the same order on each."""
+        self.serving = Serving()
+        self._config = config
+        self._planes = planes
+        self._probe = probe
+        self._tried: Sequence[str] = ()
+        self._looked = asyncio.Event()
+
+    def is_gone(self, address: str) -> bool:
+        return address in self._tried and address not in self.serving.api
+
+    async def looked(self) -> Serving:
+        """What was found since the last call; for one caller."""
+        await self._looked.wait()
+        self._looked.clear()
+        return self.serving
+
+    async def run(self) -> None:
+        """Until cancelled."""
+        while True:
+            planes = self._planes()
+            # gRPC's port: the supervisor keeps that of REST open for an API server that is down.
+            ports = (ETCD_CLIENT_PORT, self._config.port + 1, MACHINE_DNS_PORT, METRICS_PORT)
+            stores, servers, *others = await asyncio.gather(*(self._open(planes, port) for port in ports))
+            api = tuple(ip for ip in servers if ip in stores)
+            # What runs beside an API server without a store tells ever older things.
+            dns, metrics = (tuple(ip for ip in found if ip in api) for found in others)
+            self.serving, self._tried = Serving(api, dns, metrics), planes
+            self._looked.set()
+            await asyncio.sleep(self._config.probe_period_s)
+
+    async def _open(self, planes: Sequence[str], port: int) -> list[str]:
+        answers = await asyncio.gather(*(self._probe(ip, port, self._config.probe_timeout_s) for ip in planes))
+        return [ip for ip, is_open in zip(planes, answers, strict=True) if is_open]

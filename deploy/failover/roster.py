@@ -1,0 +1,43 @@
+"""Which machines are control planes, as this one's store member knows; noted on disk for the commands."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Final
+
+from argosy import logs
+from argosy.deploy.lifecycle.store import planes
+from argosy.deploy.lifecycle.store.cluster_service import Store, StoreError
+from argosy.deploy.lifecycle.store.planes import Plane
+from argosy.deploy.spec.layout import ETCD_CLIENT_PORT, Layout
+
+PERIOD_S: Final = 1.0
+
+log = logs.get("deploy.failover.roster")
+
+
+class Roster:
+    def __init__(self, layout: Layout, address: str) -> None:
+        self._layout = layout
+        self._address = address
+        self._planes: list[Plane] = []
+
+    def addresses(self) -> list[str]:
+        """Of those that count; none before the store has answered."""
+        return [item.address for item in self._planes if not item.is_joining]
+
+    async def run(self) -> None:
+        """Until cancelled."""
+        async with Store(self._layout, [f"{self._address}:{ETCD_CLIENT_PORT}"]) as store:
+            while True:
+                try:
+                    found = planes.of_members(await store.members(0.0))
+                    if found != self._planes:
+                        self._planes = found
+                        log.info("the control planes", addresses=",".join(self.addresses()))
+                        await asyncio.to_thread(planes.note, self._layout, found)
+                except StoreError as error:
+                    log.debug("the store does not tell its members", error=error)
+                except OSError as error:
+                    log.warning("the control planes cannot be noted", error=error)
+                await asyncio.sleep(PERIOD_S)

@@ -1,0 +1,62 @@
+"""One control plane at a time has the cluster's virtual IP: the one that holds a Lease, as with kube-vip.
+
+Each asks for the Lease through its own API server, so the address is where requests are answered. The kernel keeps it
+no longer than the Lease is sure, also when this process hangs or is killed. A holder whose ports are closed is
+not waited for that long: were it alive, two machines would answer for a moment, and both with the same API.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from collections.abc import Callable
+from typing import Final, Protocol
+
+from argosy import logs
+from argosy.client import Client
+from argosy.deploy.failover.config import Config
+from argosy.deploy.linux.netns import CommandError
+from argosy.deploy.network.virtual_ip import LEASE
+from argosy.election import LeaderElector, LeaseConfig
+from argosy.host import Host
+
+RENEW_OF_LEASE: Final = 0.8
+RETRY_OF_LEASE: Final = 0.1
+HOLD_PERIOD_S: Final = 1.0
+
+log = logs.get("deploy.failover.virtual_ip")
+
+
+class Address(Protocol):
+    """`argosy.deploy.network.virtual_ip.VirtualIp`."""
+
+    def hold(self, life_s: int) -> None: ...
+    def drop(self) -> None: ...
+
+
+class VirtualIpHolder:
+    def __init__(
+        self, config: Config, host: Host, client: Client, address: Address, is_gone: Callable[[str], bool]
+    ) -> None:
+        lease_s = config.lease_s
+        times = {"lease_s": lease_s, "renew_s": lease_s * RENEW_OF_LEASE, "retry_s": lease_s * RETRY_OF_LEASE}
+        self._elector = LeaderElector(
+            client, host, LeaseConfig(LEASE, config.address, "kube-system", **times), is_gone
+        )
+        self._address = address
+
+    async def run(self) -> None:
+        """Until cancelled; the next holder need not wait then."""
+        await self._elector.run(self._hold)
+
+    async def _hold(self) -> None:
+        """Raises CommandError: the Lease is given back, for a machine that can have the address."""
+        try:
+            while True:
+                self._address.hold(max(1, math.ceil(self._elector.leads_for_s)))
+                await asyncio.sleep(HOLD_PERIOD_S)
+        finally:
+            try:
+                self._address.drop()
+            except CommandError as error:
+                log.warning("the virtual IP is left to end by itself", error=error)

@@ -1,0 +1,114 @@
+"""Tokens by which a machine becomes a further control plane, and so gets the cluster's keys.
+
+Such a token is `ID.SECRET.PIN.KEY`. Its Secret also holds what a control plane needs, sealed with KEY, which is
+printed once and never reaches the cluster: who reads Secrets learns no key. The token may read its own Secret and no
+more, and no other token may. Upstream: kubeadm's `--upload-certs` and certificate key.
+"""
+
+from __future__ import annotations
+
+import base64
+import re
+import zlib
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Final
+
+import msgspec
+
+from argosy.client import Client
+from argosy.deploy.join import tokens
+from argosy.deploy.join.cluster_info import RBAC
+from argosy.deploy.join.tokens import NAMESPACE, PREFIX, JoinToken, TokenError
+from argosy.host import Host
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+
+MOST_BYTES: Final = 900 << 10
+"""A Secret holds 1 MiB."""
+_KEY_BYTES, _NONCE_BYTES = 32, 12
+_KEY: Final = re.compile(r"[0-9a-f]{64}", re.ASCII)
+
+
+@dataclass(frozen=True)
+class ServerToken:
+    token: JoinToken
+    key: bytes
+
+    def __str__(self) -> str:
+        return f"{self.token}.{self.key.hex()}"
+
+
+class Bundle(msgspec.Struct, frozen=True):
+    """What one control plane gives another."""
+
+    cluster: str
+    """What the giver calls the cluster."""
+    files: Mapping[str, bytes]
+    """By their places in the state folder."""
+
+
+def parse(text: str) -> ServerToken:
+    """Raises TokenError."""
+    token, _, key = text.strip().rpartition(".")
+    if token.count(".") != 2 or not _KEY.fullmatch(key):
+        raise TokenError(
+            "--token is none for a control plane: `argosy token create --server` on one prints ID.SECRET.PIN.KEY"
+        )
+    return ServerToken(tokens.parse(token), bytes.fromhex(key))
+
+
+def secret_path(token: ServerToken) -> str:
+    return f"/api/v1/namespaces/{NAMESPACE}/secrets/{PREFIX}{token.token.token_id}"
+
+
+async def create(api: Client, host: Host, bundle: Bundle, *, ttl_s: float, description: str = "") -> ServerToken:
+    """A new token, good for `ttl_s` seconds; 0: for ever. Those that have ended go. Raises TokenError, ApiError."""
+    from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+
+    now_s = host.clock.now()
+    for item in await tokens.list_tokens(api):
+        if item.is_for_servers and item.expires_s is not None and item.expires_s <= now_s:
+            await tokens.delete(api, item.token_id)
+    made = ServerToken(tokens.new(host.rng, bundle.files["pki/ca.crt"]), host.rng.token(_KEY_BYTES))
+    nonce = host.rng.token(_NONCE_BYTES)
+    sealed = nonce + AESGCM(made.key).encrypt(nonce, zlib.compress(msgspec.msgpack.encode(bundle)), None)
+    if len(sealed) > MOST_BYTES:
+        largest = max(bundle.files, key=lambda name: len(bundle.files[name]))
+        raise TokenError(f"the files that flags name are too large to go with a token; the largest is {largest}")
+    secret = tokens.secret(made.token, now_s + ttl_s if ttl_s else None, description)
+    del secret["data"]["auth-extra-groups"]  # it makes no nodes
+    secret["data"][tokens.SEALED] = base64.b64encode(sealed).decode()
+    for plural, obj in _rights(await api.secrets.create(secret), made.token):
+        await api.resource(RBAC, "v1", plural).create(obj)
+    return made
+
+
+def unseal(secret: JsonObject, token: ServerToken) -> Bundle:
+    """Raises TokenError."""
+    from cryptography.exceptions import InvalidTag
+    from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+
+    try:
+        sealed = base64.b64decode(secret["data"][tokens.SEALED])
+        packed = AESGCM(token.key).decrypt(sealed[:_NONCE_BYTES], sealed[_NONCE_BYTES:], None)
+    except (KeyError, ValueError, InvalidTag):
+        raise TokenError("the token's last part does not open the cluster's keys: was it copied whole?") from None
+    return msgspec.msgpack.decode(zlib.decompress(packed), type=Bundle)
+
+
+def _rights(secret: JsonObject, token: JoinToken) -> list[tuple[str, JsonObject]]:
+    """By their plurals; they go when the Secret does."""
+    name = f"argosy:server-token:{token.token_id}"
+    owner = meta.owner_reference(secret, controller=False, block=False)
+    head = {
+        "apiVersion": f"{RBAC}/v1",
+        "metadata": {"name": name, "namespace": NAMESPACE, "ownerReferences": [owner]},
+    }
+    rule = {"apiGroups": [""], "resources": ["secrets"], "resourceNames": [meta.name(secret)], "verbs": ["get"]}
+    user = {"apiGroup": RBAC, "kind": "User", "name": f"system:bootstrap:{token.token_id}"}
+    role = {"apiGroup": RBAC, "kind": "Role", "name": name}
+    return [
+        ("roles", {**head, "kind": "Role", "rules": [rule]}),
+        ("rolebindings", {**head, "kind": "RoleBinding", "roleRef": role, "subjects": [user]}),
+    ]

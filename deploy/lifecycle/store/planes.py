@@ -1,0 +1,206 @@
+"""The control planes of a cluster that has several: who they are, and how one comes and goes.
+
+A control plane is a machine with a member of the store, so the store's list of members is the only list of them. Each
+machine notes what it last said (`Layout.planes_file`), to know whom to ask when its own member is down.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+from collections.abc import Sequence
+from dataclasses import asdict, dataclass, replace
+from typing import Final
+from urllib.parse import urlsplit
+
+from argosy.deploy.lifecycle import launch
+from argosy.deploy.lifecycle.store.cluster_service import Store, StoreError, peer_url
+from argosy.deploy.lifecycle.store.store_members import MOST
+from argosy.deploy.linux import netns
+from argosy.deploy.linux.files import write_private
+from argosy.deploy.network.network import topology_of
+from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, StoreConfig
+from argosy.deploy.spec.layout import ETCD_CLIENT_PORT, ETCD_PEER_PORT, Layout, store_name
+from argosy.deploy.spec.topology import StorePlace
+from argosy.pb import etcd_pb2 as pb
+from argosy.places import which
+
+ASK_S: Final = 5.0
+"""Longer than an election."""
+
+
+@dataclass(frozen=True)
+class Plane:
+    """One machine."""
+
+    address: str
+    member: str
+    """The name of its store member; empty until that has started."""
+    is_joining: bool = False
+
+    @property
+    def client_address(self) -> str:
+        return f"{self.address}:{ETCD_CLIENT_PORT}"
+
+    @property
+    def peer_url(self) -> str:
+        return f"https://{self.address}:{ETCD_PEER_PORT}"
+
+
+def of_members(members: Sequence[pb.Member]) -> list[Plane]:
+    return [Plane(urlsplit(item.peerURLs[0]).hostname or "", item.name, item.isLearner) for item in members]
+
+
+def as_note(planes: Sequence[Plane]) -> str:
+    return json.dumps([asdict(item) for item in planes], indent=1)
+
+
+def note(layout: Layout, planes: Sequence[Plane]) -> None:
+    """Raises OSError."""
+    write_private(layout.planes_file, as_note(planes))
+
+
+def noted(layout: Layout, config: ClusterConfig) -> list[Plane]:
+    """As they were last known; where nothing is, this one."""
+    with contextlib.suppress(FileNotFoundError, ValueError, TypeError), open(layout.planes_file, "rb") as file:
+        return [Plane(**item) for item in json.load(file)]
+    return [Plane(config.address, store_name(config.members_of_store[0].number))]
+
+
+def current(layout: Layout, config: ClusterConfig) -> list[Plane]:
+    """As a majority has them. Raises StoreError."""
+
+    async def ask() -> list[Plane]:
+        async with _store(layout, config) as store:
+            try:
+                return of_members(await store.members(ASK_S))
+            except StoreError:
+                known = ", ".join(item.address for item in noted(layout, config))
+                raise StoreError(f"no majority of the control planes ({known}) answers") from None
+
+    return asyncio.run(ask())
+
+
+def with_member(layout: Layout, config: ClusterConfig) -> ClusterConfig:
+    """The configuration of a machine that joins, with a store member whose name is free. Raises StoreError."""
+    planes = current(layout, config)
+    note(layout, planes)
+    for item in planes:
+        forget = f"`argosy store remove {item.member or item.address}{which(config.name)}` on a control plane"
+        if item.address == config.address:
+            raise StoreError(f"the cluster still has a control plane at {item.address}: {forget} makes room")
+        if item.is_joining or not item.member:
+            raise StoreError(f"{item.address} is joining, and one does at a time; if it was cut off, {forget} helps")
+        if not netns.accepts("", item.address, ETCD_CLIENT_PORT):
+            raise StoreError(
+                f"{item.client_address} does not answer, and all must when one joins; "
+                f"if that machine is gone for good, {forget} forgets it"
+            )
+    if len(planes) >= MOST:
+        raise StoreError(f"a cluster has at most {MOST} control planes")
+    names = {item.member for item in planes}
+    number = next(one for one in range(1, MOST + 1) if store_name(one) not in names)
+    peers = tuple(f"{item.member}={item.address}:{ETCD_PEER_PORT}" for item in planes)
+    return replace(config.with_stores([StoreConfig(number, (number,), joins=True, serves=False)]), store_peers=peers)
+
+
+def announce(layout: Layout, config: ClusterConfig) -> None:
+    """Have the others expect this machine's member. Raises StoreError."""
+
+    async def ask() -> None:
+        async with _store(layout, config, own=False) as store:
+            await store.expect(_own(layout, config))
+
+    asyncio.run(ask())
+
+
+def settle(layout: Layout, config: ClusterConfig) -> None:
+    """Once its process runs, this machine's member counts, and is known by the machine's address.
+
+    Whatever starts a control plane calls it, so that a change that was cut off goes on. Raises StoreError.
+    """
+    (member,), own = config.members_of_store, _own(layout, config)
+
+    async def take_in() -> None:
+        async with _store(layout, config, own=False) as store:
+            await store.take_in(own)
+
+    async def leave_loopback() -> None:
+        async with Store(layout, [f"{own.ip}:{own.client_port}"]) as store:
+            first, *others = await store.members(agreed=False)
+            if not others and peer_url(own) not in first.peerURLs:
+                moved = pb.MemberUpdateRequest(ID=first.ID, peerURLs=[peer_url(own)])
+                await store.call("MemberUpdate", moved, pb.MemberUpdateResponse)
+
+    if member.leaving:
+        raise StoreError(f"this machine had begun to leave the cluster: `argosy down{which(config.name)}` goes on")
+    if not member.serves:
+        asyncio.run(take_in())
+        launch.reload(config.with_stores([replace(member, serves=True)]), layout)
+    elif not config.store_peers:
+        asyncio.run(leave_loopback())
+
+
+def leave(layout: Layout, config: ClusterConfig) -> bool:
+    """Hand everything over to the others, and have them count on this machine no more; False for the last one.
+
+    Raises StoreError, having changed nothing, where they would go on counting on it.
+    """
+    try:
+        planes = current(layout, config)
+    except StoreError as error:
+        if all(item.address == config.address for item in noted(layout, config)):
+            return False
+        raise StoreError(f"{error}; `argosy start{which(config.name)}` starts those that are stopped") from None
+    if all(item.address == config.address or item.is_joining for item in planes):
+        return False
+    is_running = launch.is_running(layout)
+    if is_running:
+        launch.reload(config.with_stores([replace(config.members_of_store[0], leaving=True)]), layout)
+    try:
+        _remove(layout, config, planes, peer_url(_own(layout, config)))
+    except BaseException:
+        if is_running:
+            launch.reload(config, layout)
+        raise
+    return True
+
+
+def forget(layout: Layout, config: ClusterConfig, named: str) -> Plane:
+    """Remove a control plane that is gone, by its member's name or its address. Raises ConfigError, StoreError."""
+    planes = current(layout, config)
+    gone = next((item for item in planes if named and named in (item.member, item.address)), None)
+    if gone is None:
+        there = ", ".join(f"{item.member or 'one that joins'} at {item.address}" for item in planes)
+        raise ConfigError(f"cluster {config.name!r} has no store member {named!r}; its members: {there}")
+    if gone.address == config.address:
+        raise ConfigError(f"{named} is this machine's: `argosy down{which(config.name)}` makes it leave")
+    if not gone.is_joining and netns.accepts("", gone.address, ETCD_CLIENT_PORT):
+        raise ConfigError(
+            f"{named} runs: `argosy down{which(config.name)}` on {gone.address} makes that machine leave"
+        )
+    _remove(layout, config, planes, gone.peer_url)
+    return gone
+
+
+def _remove(layout: Layout, config: ClusterConfig, planes: Sequence[Plane], url: str) -> None:
+    async def ask() -> None:
+        staying = [item for item in planes if item.peer_url != url and not item.is_joining]
+        async with Store(layout, _nearest_first(staying, config)) as store:
+            await store.remove(url)
+
+    asyncio.run(ask())
+
+
+def _store(layout: Layout, config: ClusterConfig, *, own: bool = True) -> Store:
+    known = [item for item in noted(layout, config) if own or item.address != config.address]
+    return Store(layout, _nearest_first(known, config))
+
+
+def _nearest_first(planes: Sequence[Plane], config: ClusterConfig) -> list[str]:
+    return [item.client_address for item in sorted(planes, key=lambda item: item.address != config.address)]
+
+
+def _own(layout: Layout, config: ClusterConfig) -> StorePlace:
+    return topology_of(layout, config).stores[0]

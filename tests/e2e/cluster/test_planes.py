@@ -1,0 +1,218 @@
+"""Three control planes behind a virtual IP, and a node: machines die, come back and leave. The tests go in order."""
+
+from __future__ import annotations
+
+import json
+import socket
+import ssl
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from argosy.deploy.lifecycle import cleanup
+from argosy.deploy.linux import netns
+from argosy.deploy.linux.polling import wait_until
+from tests.e2e import clients, planes
+from tests.e2e.machines import Machine, segment
+from tests.e2e.planes import ADDRESS, VIRTUAL_IP, Load, await_served_by, cluster_of, holder, join_line
+from tests.stored.write import SEALING
+
+MOST_PAUSE_S = 20.0
+"""Two or three seconds are usual; the rest is for a machine that is busy."""
+
+
+@dataclass
+class Site:
+    planes: list[Machine]
+    node: Machine
+    service_ip: str
+    for_servers: list[str]
+    for_nodes: list[str]
+    """The two lines by which machines join."""
+
+    def load(self, staying: Machine) -> Load:
+        return Load(self.node, staying, self.service_ip)
+
+    def without(self, gone: Machine) -> list[Machine]:
+        return [item for item in self.planes if item is not gone]
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
+    folder = tmp_path_factory.mktemp("planes")
+    sealing = folder / "encryption.json"
+    sealing.write_text(json.dumps(SEALING))
+    with segment("planes", 4, folder) as machines:
+        first, second, third, node = machines.values()
+        flag = f"apiserver:--encryption-provider-config={sealing}"
+        printed = first.argosy("server", "--virtual-ip", VIRTUAL_IP, "--flag", flag)
+        for_nodes = next(line for line in printed.splitlines() if f"argosy join {ADDRESS} " in line).split()[1:]
+        for_servers = join_line(first, "--server")
+        cluster_of(first).apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "sealed"}})
+        second.argosy(*for_servers)
+        node.argosy(*for_nodes, "--node-name", "node")  # meanwhile the two members' link gets old enough for a third
+        assert "The cluster has 3, of which 1 may fail." in third.argosy(*for_servers)
+        yield Site([first, second, third], node, planes.start_web(first), for_servers, for_nodes)
+
+
+def states(plane: Machine) -> dict[str, str]:
+    report = json.loads(plane.argosy("status", "-o", "json"))
+    return {item["address"]: item["state"] for item in report["control_planes"]}
+
+
+def test_the_first_machine_dies_under_load_and_nothing_is_lost(site: Site) -> None:
+    """It has the address, leads the store and keeps the endpoints."""
+    first, second, third = site.planes
+    await_served_by(site.planes)
+    load = site.load(second)
+    with load.running():
+        first.die()
+        await_served_by([second, third])
+    load.check()
+    assert load.writes.pause_s < MOST_PAUSE_S
+    assert third.run(clients.newest(), "get", "secret", "sealed", "-o", "name").stdout == "secret/sealed\n"
+    first.plug("up")
+    first.argosy("start")
+    await_served_by(site.planes)
+    assert cluster_of(first).get("configmap", load.acknowledged[-1])
+
+
+def test_a_node_and_its_token_get_nothing_of_the_control_plane(site: Site) -> None:
+    plane, node = site.planes[1], site.node
+    sealed = f"https://{ADDRESS}/api/v1/namespaces/kube-system/secrets/bootstrap-token-{site.for_servers[-1][:6]}"
+    own = f"{node.layout.node_pki('node')}/agent"
+
+    def status(*who: str) -> str:
+        return node.run("curl", "-sk", "-o", "/dev/null", "-w", "%{http_code}", *who, sealed).stdout
+
+    assert status("-H", f"authorization: Bearer {site.for_servers[-1][:23]}") == "200"
+    assert status("-H", f"authorization: Bearer {site.for_nodes[-1][:23]}") == "403"
+    assert status("--cert", f"{own}.crt", "--key", f"{own}.key") == "403"
+
+    def is_heard(port: int, identity: str) -> bool:
+        context = ssl.create_default_context(cafile=f"{plane.layout.pki}/etcd-ca.crt")
+        if identity:
+            context.load_cert_chain(f"{identity}.crt", f"{identity}.key")
+        with (
+            netns.within(node.path),
+            context.wrap_socket(socket.create_connection((plane.ip, port), 10.0), server_hostname=plane.ip) as tls,
+        ):
+            try:
+                tls.sendall(b"GET /version HTTP/1.1\r\nhost: store\r\n\r\n")
+                return bool(tls.recv(1))
+            except (ssl.SSLError, ConnectionError):
+                return False
+
+    assert is_heard(2379, f"{plane.layout.pki}/apiserver-etcd-client")
+    assert not any(is_heard(2379, identity) for identity in ("", own, f"{plane.layout.pki}/admin"))
+    assert not list(Path(node.layout.state).rglob("*ca.key"))
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("holds", [True, False], ids=["with the address", "without it"])
+def test_another_dies(site: Site, holds: bool) -> None:
+    holding = holder(site.planes)
+    gone = holding if holds else site.without(holding)[-1]
+    staying = site.without(gone)
+    load = site.load(staying[0])
+    with load.running():
+        gone.die()
+        await_served_by(staying)
+    load.check()
+    assert states(staying[0]) == {item.ip: "Unreachable" if item is gone else "Ready" for item in site.planes}
+    cluster = cluster_of(staying[1])
+    top = ("get", "--raw", "/apis/metrics.k8s.io/v1beta1/nodes/node")
+    cluster.eventually(lambda: "usage" in staying[1].run(clients.newest(), *top, check=False).stdout)
+    gone.plug("up")
+    gone.argosy("start")
+    await_served_by(site.planes)
+
+
+@pytest.mark.soak
+def test_one_that_is_cut_off_lets_go_of_the_address(site: Site) -> None:
+    gone = holder(site.planes)
+    staying = site.without(gone)
+    load = site.load(staying[0])
+    with load.running():
+        gone.plug("down")
+        await_served_by(staying)
+        assert wait_until(lambda: VIRTUAL_IP not in gone.run("ip", "addr").stdout, 10.0)
+        load.await_more()
+        gone.plug("up")
+        await_served_by(site.planes)
+    load.check()
+
+
+@pytest.mark.soak
+def test_they_are_started_again_one_after_the_other(site: Site) -> None:
+    """As for an upgrade."""
+    load = site.load(site.planes[0])
+    with load.running():
+        for item in site.planes:
+            item.argosy("stop")
+            load.await_more()
+            item.argosy("start")
+    load.check()
+
+
+@pytest.mark.soak
+def test_what_cannot_be_is_refused_by_name_and_leaves_nothing(site: Site) -> None:
+    first, second, _ = site.planes
+    stranger = Machine(site.node.number, site.node.namespace, f"{site.node.name}-x", site.node.kubeconfig)
+    *joining, token = site.for_servers
+    cases = [
+        ((*joining, site.for_nodes[-1]), "none for a control plane"),
+        ((*joining, token[:-64] + "0" * 64), "does not open the cluster's keys"),
+        ((*joining, join_line(first, "--server", "--ttl", "1ms")[-1]), "not known or has expired"),
+        ((*joining, token, "--port", "7443"), "--port: with --join"),
+        (("join", ADDRESS, "--token", token), "one for a control plane"),
+        (("server", "--virtual-ip", VIRTUAL_IP), "a machine has that address"),
+        (("server", "--virtual-ip", "10.8.0.1"), "not of this machine's segment"),
+    ]
+    for done, (_, message) in zip(stranger.in_turn(*(line for line, _ in cases)), cases, strict=True):
+        assert done.code == 1 and message in done.said and not done.exists, done
+    cases = [
+        (("store", "add"), "`argosy server --join` adds one"),
+        (("store", "replace", "etcd-2"), "`argosy server --join` adds one"),
+        (("store", "remove", "etcd-1"), "is this machine's"),
+        (("store", "remove", "etcd-2"), f"` on {second.ip} makes that machine leave"),
+        (("server", "--virtual-ip", "10.9.0.101"), "and keeps it"),
+    ]
+    for done, (_, message) in zip(first.in_turn(*(line for line, _ in cases)), cases, strict=True):
+        assert done.code == 1 and message in done.said, done
+
+
+@pytest.mark.soak
+def test_one_that_died_for_good_is_replaced(site: Site) -> None:
+    first, second, third = site.planes
+    first.die()
+    cleanup.remove(first.layout)
+    first.plug("up")
+    await_served_by([second, third])
+    line = join_line(third, "--server")
+    cluster_of(second).eventually(lambda: second.run(clients.newest(), "version", check=False).returncode == 0)
+    assert "`argosy store remove etcd-1 " in first.refused(*line)
+    assert "the store has 2, of which none may fail" in second.argosy("store", "remove", "etcd-1")
+    first.argosy(*line)
+    await_served_by(site.planes)
+    assert cluster_of(first).get("secret", "sealed")
+
+
+@pytest.mark.soak
+def test_they_leave_one_after_the_other(site: Site) -> None:
+    staying = list(site.planes)
+    last = site.without(holder(staying))[0]
+    load = site.load(last)
+    with load.running():
+        for item in site.without(last):
+            assert "go on without this one" in item.argosy("down")
+            staying.remove(item)
+            await_served_by(staying)
+            assert VIRTUAL_IP not in item.run("ip", "addr").stdout
+    load.check()
+    assert states(last) == {last.ip: "Ready"}
+    last.argosy("stop")
+    last.argosy("start")
+    assert "go on without" not in last.argosy("down")

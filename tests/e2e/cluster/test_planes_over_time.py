@@ -1,0 +1,141 @@
+"""What becomes of a cluster of several machines over the years: it grows, is lost and restored, and is upgraded."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+from argosy.deploy.lifecycle import cleanup
+from argosy.deploy.linux import netns
+from tests.e2e import clients
+from tests.e2e.machines import Machine, segment
+from tests.e2e.planes import VIRTUAL_IP, await_served_by, cluster_of, join_line
+from tests.stored import PLANES, write_planes
+
+pytestmark = pytest.mark.soak
+
+CLAIM = {
+    "apiVersion": "v1",
+    "kind": "PersistentVolumeClaim",
+    "metadata": {"name": "data"},
+    "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}},
+}
+CONTAINER = {
+    "name": "c",
+    "image": "busybox:1.35",
+    "command": ["sleep", "1000"],
+    "volumeMounts": [{"name": "data", "mountPath": "/data"}],
+}
+POD = {
+    "apiVersion": "v1",
+    "kind": "Pod",
+    "metadata": {"name": "diary"},
+    "spec": {
+        "terminationGracePeriodSeconds": 0,
+        "containers": [CONTAINER],
+        "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}],
+    },
+}
+
+
+@pytest.fixture
+def machines(tmp_path: Path) -> Iterator[list[Machine]]:
+    with segment("years", 3, tmp_path) as found:
+        yield list(found.values())
+
+
+def lose(machine: Machine) -> None:
+    """With its disk; another with its address is there."""
+    machine.die()
+    with netns.within(machine.path):
+        cleanup.remove(machine.layout)
+    machine.plug("up")
+
+
+def await_diary(plane: Machine) -> None:
+    cluster = cluster_of(plane)
+    cluster.eventually(lambda: cluster.exec("diary", "cat", "/data/day"), equals="first\n", timeout_s=90.0)
+
+
+def test_one_server_becomes_several_and_all_machines_are_lost(machines: list[Machine], tmp_path: Path) -> None:
+    """As docs/machines.md has it. The store's one member is not the one that it began with, nor on the usual port."""
+    first, second, node = machines
+    first.argosy("server", "--stores", "3")
+    assert "one address first" in first.refused("token", "create", "--server")
+    node.argosy(*join_line(first), "--node-name", "node")
+    for member in ("etcd-1", "etcd-2"):
+        first.argosy("store", "remove", member)
+    for obj in (CLAIM, POD):
+        cluster_of(first).apply(obj)
+    cluster_of(first).wait("pod/diary", "condition=Ready", timeout_s=90.0)
+    cluster_of(first).exec("diary", "sh", "-c", "echo first >/data/day")
+
+    assert "nodes that have joined" in first.argosy("server", "--virtual-ip", VIRTUAL_IP)
+    second.argosy(*join_line(first, "--server"))
+    assert f"finds its cluster at {VIRTUAL_IP}:6443" in node.argosy(*join_line(second))
+    await_diary(second)
+
+    backup, volumes = tmp_path / "backup", tmp_path / "volumes.tar"
+    folder = f"{node.layout.node('node')}/var/lib"
+    second.argosy("backup", str(backup))
+    node.run("tar", "-C", folder, "--numeric-owner", "-cf", str(volumes), "local-path")
+    lose(second)
+    assert "--force removes it anyway" in first.refused("down")
+    first.argosy("down", "--force")
+    lose(node)
+
+    first.argosy("restore", str(backup))
+    node.argosy(*join_line(first), "--node-name", "node")
+    node.run("tar", "-C", folder, "--numeric-owner", "-xf", str(volumes))
+    await_diary(first)
+    second.argosy(*join_line(first, "--server"))
+    await_served_by([first, second])
+    stranger = Machine(node.number, node.namespace, f"{node.name}-x", node.kubeconfig)
+    assert "must be gone first" in stranger.refused("restore", str(backup))
+
+
+def test_a_load_balancer_of_the_users_is_the_one_address(machines: list[Machine]) -> None:
+    """The second control plane is a node, too. It goes on when the first has left."""
+    first, second, balancer = machines
+    sockets = [netns.listening(balancer.path, balancer.ip, port) for port in (8443, 8444)]
+    targets = ",".join(f"{first.ip}|{second.ip}:{port}" for port in (6443, 6444))
+    numbers = [item.fileno() for item in sockets]
+    relay = ["-m", "argosy.deploy.network.relay", "--targets", targets, "--listen-fds", ",".join(map(str, numbers))]
+    with subprocess.Popen(["nsenter", f"--net={balancer.path}", sys.executable, *relay], pass_fds=numbers) as process:
+        try:
+            first.argosy("server", "--endpoint", f"{balancer.ip}:8443")
+            second.argosy(*join_line(first, "--server"))
+            node = Machine(second.number, second.namespace, f"{second.name}-node", second.kubeconfig)
+            node.argosy(*join_line(first), "--node-name", "node")
+            first.argosy("down")
+            await_served_by([second])
+            assert f"https://{balancer.ip}:8443" in second.argosy("export", "kubeconfig")
+            second.run(clients.newest(), "run", "later", "--image=busybox:1.35", "--", "sleep", "1000")
+            cluster_of(second).wait("pod/later", "condition=Ready", timeout_s=90.0)
+        finally:
+            process.kill()
+            for item in sockets:
+                item.close()
+
+
+@pytest.mark.parametrize("archive", PLANES, ids=lambda path: path.name)
+def test_what_control_planes_stored_opens(machines: list[Machine], archive: Path, tmp_path: Path) -> None:
+    """All start at once, as after a power cut."""
+    shutil.unpack_archive(archive, tmp_path)
+    for machine, name in zip(machines, write_planes.NAMES, strict=True):
+        machine.name = name
+        shutil.copytree(tmp_path / name, machine.layout.state)
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(lambda machine: machine.argosy("start"), machines))
+    await_served_by(machines)
+    for machine in machines:
+        assert machine.run(clients.newest(), "get", "secret", write_planes.KEPT).returncode == 0
+    report = json.loads(machines[0].argosy("status", "-o", "json"))
+    assert [item["has_virtual_ip"] for item in report["control_planes"]].count(True) == 1

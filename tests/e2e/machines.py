@@ -1,0 +1,166 @@
+"""Machines for tests: network namespaces on one bridge, all of a test's making.
+
+`argosy` runs in each as it would on a machine, with a name for each, as they share their disks.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import signal
+import subprocess
+import sys
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from argosy.deploy.lifecycle import cleanup
+from argosy.deploy.linux import netns
+from argosy.deploy.spec import cluster
+from argosy.deploy.spec.layout import Layout
+from argosy.host import RealRng
+from argosy.testing import run
+from tests.e2e import commands
+from tests.e2e.commands import Done
+
+GATEWAY = "10.9.0.254"
+"""Where the machines' networks end: it knows the machines, but no pods."""
+ARGOSY = [sys.executable, "-m", "argosy.cli"]
+SETTINGS = ("ip_forward", "conf/all/route_localnet")
+
+
+@dataclass
+class Machine:
+    """One of them."""
+
+    number: int
+    namespace: str
+    name: str
+    """What it calls the cluster."""
+    kubeconfig: Path
+
+    @property
+    def ip(self) -> str:
+        return f"10.9.0.{self.number}"
+
+    @property
+    def layout(self) -> Layout:
+        return Layout(self.name)
+
+    @property
+    def path(self) -> str:
+        return f"{netns.FOLDER}/{self.namespace}"
+
+    def run(self, *command: str, check: bool = True, timeout_s: float = 180.0) -> subprocess.CompletedProcess[str]:
+        line = ["nsenter", f"--net={self.path}", "--", *command]
+        return run(line, environment={"KUBECONFIG": str(self.kubeconfig)}, check=check, timeout_s=timeout_s)
+
+    def argosy(self, *arguments: str) -> str:
+        return self.run(*ARGOSY, *arguments, "--name", self.name).stdout
+
+    def refused(self, *arguments: str) -> str:
+        """What a command that must fail says."""
+        done = self.run(*ARGOSY, *arguments, "--name", self.name, check=False)
+        assert done.returncode == 1, done.stdout + done.stderr
+        return done.stderr
+
+    def in_turn(self, *lines: Sequence[str]) -> list[Done]:
+        return commands.results(self.run(*commands.line(self.name, *lines)).stdout)
+
+    def plug(self, state: str) -> None:
+        """Its cable, `up` or `down`, at the switch."""
+        netns.batch([f"link set v{self.number} {state}"], self.namespace.rpartition("-")[0] + "-0")
+
+    def die(self) -> None:
+        """Without a last word: nobody hears its connections end."""
+        self.plug("down")
+        for name in self.clusters():
+            layout = Layout(name)
+            while pids := cleanup.processes(layout):
+                for pid in pids:
+                    with contextlib.suppress(ProcessLookupError):
+                        os.kill(pid, signal.SIGKILL)
+
+    def clusters(self) -> list[str]:
+        """What it calls those that it has: its name, or one that begins with it."""
+        return [name for name in cluster.clusters() if name.startswith(self.name)]
+
+    def settings(self) -> list[str]:
+        return [self.run("cat", f"/proc/sys/net/ipv4/{name}").stdout for name in SETTINGS]
+
+    def network(self) -> dict[str, str]:
+        """Links and routes, and the rules of either kind, but for the empty built-in chains."""
+        saved = self.run("sh", "-c", "iptables-save; ip6tables-save; nft list tables").stdout
+        lines = [
+            line for line in saved.splitlines() if re.search(r"^-A|^:(KUBE|CNI)|table.* (kube-proxy|argosy)", line)
+        ]
+        links = sorted(re.findall(r"^\d+: ([^:@]+)", self.run("ip", "-o", "link").stdout, re.MULTILINE))
+        return {"links": " ".join(links), "routes": self.run("ip", "route").stdout, "rules": "\n".join(lines)}
+
+
+@contextlib.contextmanager
+def segment(prefix: str, count: int, folder: Path) -> Iterator[dict[int, Machine]]:
+    """So many, numbered from 1. Their clusters go with them."""
+    if os.geteuid() != 0:
+        pytest.skip("needs root")
+    prefix += RealRng().token(3).hex()
+    machines = {
+        number: Machine(number, f"{prefix}-{number}", f"{prefix}-{number}", folder / f"kubeconfig-{number}")
+        for number in range(1, count + 1)
+    }
+    switch = f"{prefix}-0"
+    namespaces = [switch, *(item.namespace for item in machines.values())]
+    try:
+        netns.batch([f"netns add {name}" for name in namespaces])
+        netns.batch(["link add br0 type bridge", f"addr add {GATEWAY}/24 dev br0", "link set br0 up"], switch)
+        for item in machines.values():
+            cable = f"v{item.number}"
+            netns.batch([f"link add {cable} type veth peer name eth0 netns {item.namespace}"], switch)
+            netns.batch([f"link set {cable} master br0 up"], switch)
+            own = [f"addr add {item.ip}/24 dev eth0", "link set eth0 up", f"route add default via {GATEWAY}"]
+            netns.batch(["link set lo up", *own], item.namespace)
+        yield machines
+    finally:
+        for item in reversed(machines.values()):
+            for name in item.clusters():
+                with netns.within(item.path):
+                    cleanup.remove(Layout(name))
+        netns.batch([f"netns del {name}" for name in namespaces], force=True)
+
+
+def deployment(name: str, replicas: int = 2) -> list[dict]:
+    """Pods, no two on one node, and a Service for them."""
+    labels = {"app": name}
+    container = {
+        "name": "web",
+        "image": "busybox:1.35",
+        "command": ["sh", "-c", "mkdir /w; hostname >/w/index.html; echo up; exec httpd -f -p 8080 -h /w"],
+        "readinessProbe": {"tcpSocket": {"port": 8080}, "periodSeconds": 1},
+    }
+    apart = {"labelSelector": {"matchLabels": labels}, "topologyKey": "kubernetes.io/hostname"}
+    pod = {
+        "terminationGracePeriodSeconds": 0,
+        "affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [apart]}},
+        "containers": [container],
+    }
+    return [
+        {
+            "apiVersion": "apps/v1",
+            "kind": "Deployment",
+            "metadata": {"name": name},
+            "spec": {
+                "replicas": replicas,
+                "selector": {"matchLabels": labels},
+                "template": {"metadata": {"labels": labels}, "spec": pod},
+            },
+        },
+        {
+            "apiVersion": "v1",
+            "kind": "Service",
+            "metadata": {"name": name},
+            "spec": {"selector": labels, "ports": [{"port": 80, "targetPort": 8080}]},
+        },
+    ]

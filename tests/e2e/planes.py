@@ -1,0 +1,168 @@
+"""Several control planes on machines of a test (`tests.e2e.machines`), and a load that counts what they lose."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import json
+import ssl
+import threading
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field
+from http.client import HTTPConnection, HTTPException, HTTPSConnection
+
+from argosy.deploy.linux import netns
+from argosy.deploy.linux.polling import wait_until
+from argosy.host import RealClock
+from argosy.testing import Cluster
+from tests.e2e import clients
+from tests.e2e.machines import Machine, deployment
+
+VIRTUAL_IP = "10.9.0.100"
+ADDRESS = f"{VIRTUAL_IP}:6443"
+PACE_S = 0.02
+WRITES = "/api/v1/namespaces/default/configmaps"
+ASKING = """
+while [ ! -e /tmp/stop ]; do
+    wget -qO /dev/null http://web/ && cut -d " " -f 1 /proc/uptime || echo lost
+    usleep 50000
+done
+rm /tmp/stop"""
+"""By name, so that DNS is asked each time, as patiently as the C library does by itself."""
+
+
+def cluster_of(plane: Machine) -> Cluster:
+    """Asks its API server through its socket, which is on the disk that the machines share."""
+    return Cluster(plane.name, plane.kubeconfig, clients.newest())
+
+
+def join_line(plane: Machine, *flags: str) -> list[str]:
+    """What `argosy token create` says is to be typed, without `argosy`."""
+    return plane.argosy("token", "create", *flags).split()[1:]
+
+
+def start_web(plane: Machine) -> str:
+    """One pod behind a Service; gives that's address."""
+    cluster = cluster_of(plane)
+    for obj in deployment("web", replicas=1):
+        cluster.apply(obj)
+    cluster.wait("deployment/web", "condition=Available", timeout_s=90.0)
+    return str(cluster.get("service", "web")["spec"]["clusterIP"])
+
+
+def served_by(plane: Machine) -> dict[str, list[str]]:
+    """The endpoints of the Services that control planes serve."""
+    slices = cluster_of(plane).get("endpointslices", "-A")["items"]
+    found = {item["metadata"]["labels"].get("kubernetes.io/service-name"): item["endpoints"] for item in slices}
+    names = ("kubernetes", "kube-dns", "argosy-metrics")
+    return {name: sorted(endpoint["addresses"][0] for endpoint in found.get(name, ())) for name in names}
+
+
+def await_served_by(planes: Sequence[Machine]) -> None:
+    wanted = dict.fromkeys(("kubernetes", "kube-dns", "argosy-metrics"), sorted(item.ip for item in planes))
+    cluster_of(planes[0]).eventually(
+        lambda: served_by(planes[0]), equals=wanted, what="the control planes' endpoints"
+    )
+
+
+def holder(planes: Sequence[Machine]) -> Machine:
+    (found,) = (item for item in planes if f" {VIRTUAL_IP}/" in item.run("ip", "-4", "addr").stdout)
+    return found
+
+
+def tls_of(plane: Machine, identity: str = "admin") -> ssl.SSLContext:
+    pki = plane.layout.pki
+    context = ssl.create_default_context(cafile=f"{pki}/ca.crt")
+    context.load_cert_chain(f"{pki}/{identity}.crt", f"{pki}/{identity}.key")
+    return context
+
+
+@dataclass
+class Tally:
+    """Of one kind of request."""
+
+    answered_s: list[float] = field(default_factory=list)
+    failed: int = 0
+
+    @property
+    def pause_s(self) -> float:
+        """The longest time without an answer."""
+        return max(after - before for before, after in itertools.pairwise(self.answered_s))
+
+    def __str__(self) -> str:
+        return f"{len(self.answered_s)} answered, {self.failed} not, longest pause {self.pause_s:.1f} s"
+
+
+class Load:
+    """Writes at the cluster's one address, and requests through a Service: from a node, and by name from a pod."""
+
+    def __init__(self, node: Machine, plane: Machine, service_ip: str, host: str = VIRTUAL_IP) -> None:
+        """`plane` is one that stays."""
+        self.writes, self.requests = Tally(), Tally()
+        self.acknowledged: list[str] = []
+        self.by_name = Tally()
+        self._node, self._cluster, self._service_ip = node, cluster_of(plane), service_ip
+        self._api = HTTPSConnection(host, 6443, timeout=2.0, context=tls_of(plane))
+        self._ended = threading.Event()
+
+    @contextlib.contextmanager
+    def running(self) -> Iterator[None]:
+        pod = self._cluster.get("pods", "-l", "app=web")["items"][0]["metadata"]["name"]
+        self._cluster.exec(pod, "sh", "-c", f"mkdir -p /tmp; ({ASKING}) >/tmp/asked 2>/dev/null &")
+        kinds = ((self._write, self.writes), (self._request, self.requests))
+        threads = [threading.Thread(target=self._repeat, args=kind) for kind in kinds]
+        for thread in threads:
+            thread.start()
+        try:
+            self.await_more()
+            yield
+            self.await_more()
+        finally:
+            self._ended.set()
+            for thread in threads:
+                thread.join()
+            self._api.close()
+        ending = "touch /tmp/stop; while [ -e /tmp/stop ]; do usleep 50000; done; cat /tmp/asked"
+        asked = self._cluster.exec(pod, "sh", "-c", ending).split()
+        self.by_name = Tally([float(item) for item in asked if item != "lost"], asked.count("lost"))
+
+    def await_more(self) -> None:
+        wanted = len(self.acknowledged) + 30
+        assert wait_until(lambda: len(self.acknowledged) >= wanted, 60.0, PACE_S), "writes do not go on"
+
+    def check(self) -> None:
+        """Nothing was lost."""
+        there = {item["metadata"]["name"] for item in self._cluster.get("configmaps")["items"]}
+        print(f"writes: {self.writes}; requests: {self.requests}; by name: {self.by_name}")
+        assert not set(self.acknowledged) - there
+        assert (self.requests.failed, self.by_name.failed) == (0, 0)
+
+    def _repeat(self, attempt: Callable[[], bool], tally: Tally) -> None:
+        with netns.within(self._node.path):
+            while not self._ended.wait(PACE_S):
+                try:
+                    is_answered = attempt()
+                except (OSError, HTTPException):
+                    is_answered = False
+                if is_answered:
+                    tally.answered_s.append(RealClock().monotonic())
+                else:
+                    tally.failed += 1
+
+    def _write(self) -> bool:
+        body = json.dumps({"metadata": {"generateName": "written-"}})
+        try:
+            self._api.request("POST", WRITES, body, {"content-type": "application/json"})
+            answer = self._api.getresponse()
+            content = answer.read()
+        except (OSError, HTTPException):
+            self._api.close()
+            raise
+        if answer.status == 201:
+            self.acknowledged.append(json.loads(content)["metadata"]["name"])
+        return answer.status == 201
+
+    def _request(self) -> bool:
+        with contextlib.closing(HTTPConnection(self._service_ip, timeout=10.0)) as connection:
+            connection.request("GET", "/")
+            return connection.getresponse().status == 200

@@ -1,0 +1,49 @@
+"""`python -m tests.stored.write_planes N`: what three control planes keep, as `planes-N.tar.xz` beside this file.
+
+To be run as root in a checkout of the release that stores it. It has a state folder for each of `NAMES`; the machines
+are those of `tests.e2e.machines`, and the cluster has the Secret `KEPT`.
+"""
+
+from __future__ import annotations
+
+import sys
+import tarfile
+import tempfile
+from pathlib import Path
+
+from tests.e2e.machines import segment
+from tests.e2e.planes import VIRTUAL_IP, cluster_of, join_line
+
+NAMES = ("stored-plane-1", "stored-plane-2", "stored-plane-3")
+KEPT = "kept"
+
+
+def write(target: Path, folder: Path) -> None:
+    with segment("stored", len(NAMES), folder) as machines:
+        for machine, name in zip(machines.values(), NAMES, strict=True):
+            machine.name = name
+        first, *others = machines.values()
+        first.argosy("server", "--virtual-ip", VIRTUAL_IP, "--flag", "etcd:--segment-bytes=500000")
+        line = join_line(first, "--server")
+        for machine in others:
+            machine.argosy(*line)
+        cluster_of(first).apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": KEPT}})
+        with tarfile.open(target, "w:xz", preset=9) as archive:
+            for machine in machines.values():
+                machine.argosy("stop")
+                archive.add(machine.layout.state, machine.name, filter=_is_kept)
+
+
+def _is_kept(entry: tarfile.TarInfo) -> tarfile.TarInfo | None:
+    return None if entry.name.endswith(("/LOCK", "/kubeconfigs.json")) else entry
+
+
+def main() -> None:
+    target = Path(__file__).with_name(f"planes-{sys.argv[1]}.tar.xz")
+    with tempfile.TemporaryDirectory() as folder:
+        write(target, Path(folder))
+    print(f"{target}: {target.stat().st_size} bytes")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,48 @@
+"""The one address of several control planes, as people type it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from argosy.cli.cluster_config import endpoint_flags
+from argosy.deploy.spec.cluster import ClusterConfig, Endpoint
+from argosy.errors import UserError
+
+SERVER = ClusterConfig("unit", stores=1, port=7443, address="192.0.2.10")
+
+
+@pytest.mark.parametrize(
+    ("typed", "meant"),
+    [("api.example.org", "api.example.org:7443"), (" https://API.Example.org.:8443/\r", "api.example.org:8443"),
+     ("192.0.2.5", "192.0.2.5:7443")],
+)  # fmt: skip
+def test_an_endpoint_is_read(typed: str, meant: str) -> None:
+    found = endpoint_flags.with_endpoint(SERVER, "", typed)
+    assert found.api_address == meant
+    assert endpoint_flags.with_endpoint(found, "", typed) == endpoint_flags.with_endpoint(found, "", "") == found
+
+
+@pytest.mark.parametrize(
+    ("config", "virtual_ip", "endpoint", "said"),
+    [
+        (SERVER, "192.0.2.5", "api", "has one address"),
+        (SERVER, "api.example.org", "", "a name is given as --endpoint"),
+        (SERVER, "", "localhost", "other machines are to reach it"),
+        (SERVER, "", "api:65535", "at that port and the next"),
+        (SERVER, "", "bücher.example", "in ASCII"),
+        (SERVER, "", "192.0.2.300", "neither an address nor"),
+        (replace(SERVER, stores=3), "", "api", "`argosy up --stores 1 --name unit`"),
+        (replace(SERVER, stores=0, etcd_servers=("http://a:2379",)), "", "api", "not supported with --etcd-servers"),
+        (replace(SERVER, endpoint=Endpoint("api", 7443)), "", "other", "has its address, api:7443"),
+    ],
+)
+def test_what_cannot_be_is_refused(config: ClusterConfig, virtual_ip: str, endpoint: str, said: str) -> None:
+    with pytest.raises((ValueError, UserError), match=said):
+        endpoint_flags.with_endpoint(config, virtual_ip, endpoint)
+
+
+def test_further_names_are_added_once() -> None:
+    found = endpoint_flags.with_names(replace(SERVER, api_names=("a",)), ["A, b.example", "192.0.2.7,"])
+    assert found.api_names == ("a", "b.example", "192.0.2.7")

@@ -1,0 +1,164 @@
+"""Three control planes in virtual time: who has the address, and who is an endpoint, when one of them fails."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+
+from argosy.client import Client
+from argosy.daemon.entry import together
+from argosy.deploy.failover.config import Config
+from argosy.deploy.failover.endpoints import EndpointKeeper
+from argosy.deploy.failover.probes import Probes, accepts
+from argosy.deploy.failover.virtual_ip import VirtualIpHolder
+from argosy.deploy.lifecycle import bring_up
+from argosy.deploy.spec.topology import MACHINE_DNS_METRICS_PORT, MACHINE_DNS_PORT, DnsPlace
+from argosy.host import SeededRng
+from argosy.wire.memory import MemoryNetwork
+from tests.memory_api import MemoryApi
+from tests.scene import real_time, scene, virtual_time
+from tests.sim import virtual
+
+A, B, C = PLANES = ("192.0.2.1", "192.0.2.2", "192.0.2.3")
+
+
+class Kernel:
+    """Keeps the address for as long as it is told."""
+
+    def __init__(self) -> None:
+        self.until_s = 0.0
+
+    def hold(self, life_s: int) -> None:
+        self.until_s = asyncio.get_running_loop().time() + life_s
+
+    def drop(self) -> None:
+        self.until_s = 0.0
+
+
+class World:
+    def __init__(self) -> None:
+        self.host = virtual.virtual_host(asyncio.get_running_loop(), 1)
+        self.api = MemoryApi(self.host)
+        self.network = MemoryNetwork(SeededRng(1), latency_s=0.001)
+        self.kernels = {ip: Kernel() for ip in PLANES}
+        self.tasks: dict[str, asyncio.Task[None]] = {}
+        self.unseen: set[tuple[str, str]] = set()
+        """Who does not reach whom."""
+        self.closed: set[tuple[str, int]] = set()
+
+    async def __aenter__(self) -> World:
+        await self.network.host("server").serve("api:6444", self.api.methods())
+        self.client = Client(self.network.host("test"), ["api:6444"])
+        dns = DnsPlace(A, MACHINE_DNS_PORT, "", metrics_port=MACHINE_DNS_METRICS_PORT)
+        for group, version, plural, obj in bring_up.dns_objects(dns, "10.96.0.10"):
+            await self.client.resource(group, version, plural).create(obj)
+        for ip in PLANES:
+            self._start(ip)
+            await asyncio.sleep(2)
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        for task in self.tasks.values():
+            assert not task.done() or task.cancelled(), task.exception()
+            task.cancel()
+        await asyncio.gather(*self.tasks.values(), return_exceptions=True)
+
+    def _start(self, own: str) -> None:
+        async def probe(ip: str, port: int, timeout_s: float) -> bool:
+            if (own, ip) in self.unseen:
+                await asyncio.sleep(timeout_s)
+                return False
+            return (ip, port) not in self.closed
+
+        config, client = Config("unit", own, ()), Client(self.network.host(own), ["api:6444"])
+        probes = Probes(config, lambda: PLANES, probe)
+        holder = VirtualIpHolder(config, self.host, client, self.kernels[own], probes.is_gone)
+        keeper = EndpointKeeper(config, self.host.clock, client, probes)
+        self.tasks[own] = asyncio.create_task(together(probes, holder, keeper))
+
+    def cut_off(self, ip: str) -> None:
+        self.network.partition(ip, "server")
+        self.unseen |= {pair for other in PLANES if other != ip for pair in ((ip, other), (other, ip))}
+
+    def holders(self) -> set[str]:
+        return {ip for ip, kernel in self.kernels.items() if kernel.until_s > asyncio.get_running_loop().time()}
+
+    def endpoints(self, name: str) -> tuple[str, ...]:
+        (slice_,) = (item for item in self.api.all("endpointslices") if item["metadata"]["name"].startswith(name))
+        (older,) = (item for item in self.api.all("endpoints") if item["metadata"]["name"] == name)
+        found = tuple(item["addresses"][0] for item in slice_["endpoints"])
+        assert found == tuple(item["ip"] for item in older["subsets"][0]["addresses"])
+        return found
+
+
+@scene(virtual_time)
+async def test_one_that_is_gone_is_replaced_before_a_resolver_asks_again() -> None:
+    async with World() as world:
+        assert world.holders() == {A}
+        assert world.endpoints("kubernetes") == world.endpoints("kube-dns") == PLANES
+        world.cut_off(A)
+        await asyncio.sleep(2.5)
+        assert world.holders() & {B, C}
+        assert world.endpoints("kubernetes") == world.endpoints("kube-dns") == (B, C)
+        await asyncio.sleep(2.5)
+        assert world.holders() in ({B}, {C})
+        world.network.heal()
+        world.unseen.clear()
+        await asyncio.sleep(10)
+        assert world.endpoints("kubernetes") == PLANES
+        assert world.holders() in ({B}, {C})
+
+
+@scene(virtual_time)
+async def test_a_holder_with_open_ports_is_waited_for_until_it_has_let_go() -> None:
+    async with World() as world:
+        world.network.partition(A, "server")
+        for _ in range(70):
+            await asyncio.sleep(0.1)
+            assert len(world.holders()) <= 1
+        assert world.holders() in ({B}, {C})
+
+
+@scene(virtual_time)
+async def test_a_holder_that_renews_keeps_the_address_though_another_does_not_see_it() -> None:
+    async with World() as world:
+        world.unseen |= {(A, B), (B, A)}
+        for _ in range(300):
+            await asyncio.sleep(0.1)
+            assert world.holders() == {A}
+
+
+@scene(virtual_time)
+async def test_one_that_stops_hands_the_address_over_at_once() -> None:
+    async with World() as world:
+        world.tasks[A].cancel()
+        await asyncio.sleep(0.7)
+        assert world.holders() in ({B}, {C})
+
+
+@scene(virtual_time)
+async def test_each_service_has_those_that_serve_it() -> None:
+    async with World() as world:
+        world.closed = {(B, MACHINE_DNS_PORT), (C, 2379)}
+        await asyncio.sleep(1)
+        assert (world.endpoints("kubernetes"), world.endpoints("kube-dns")) == ((A, B), (A,))
+        world.closed.add((A, MACHINE_DNS_PORT))
+        await asyncio.sleep(1)
+        assert world.endpoints("kube-dns") == (A,), "the last stays"
+
+
+@scene(virtual_time)
+async def test_nothing_but_the_lease_is_written_while_nothing_changes_nor_what_a_user_removed() -> None:
+    async with World() as world:
+        await world.client.endpoints.delete("kube-dns", namespace="kube-system")
+        world.api.calls.clear()
+        await asyncio.sleep(60)
+        assert {resource for _, resource, _, _ in world.api.calls} == {"leases"}
+
+
+@scene(real_time)
+async def test_a_port_is_open_while_somebody_listens() -> None:
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        port = listener.getsockname()[1]
+        assert await accepts("127.0.0.1", port, 5.0)
+    assert not await accepts("127.0.0.1", port, 5.0)

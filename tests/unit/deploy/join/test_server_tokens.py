@@ -1,0 +1,83 @@
+"""A token for control planes opens the cluster's keys, and nothing that the cluster stores does."""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+from dataclasses import replace
+
+import pytest
+
+from argosy import pki
+from argosy.client import Client
+from argosy.deploy.join import server_tokens, tokens
+from argosy.deploy.join.server_tokens import Bundle
+from argosy.deploy.join.tokens import TokenError
+from argosy.host import Host, RealRng, SeededRng, real_host
+from argosy.wire.memory import MemoryNetwork
+from tests.memory_api import MemoryApi
+from tests.scene import scene, virtual_time
+from tests.sim import virtual
+
+AUTHORITY = pki.Authority.create("test", real_host()).identity
+BUNDLE = Bundle("unit", {"pki/ca.crt": AUTHORITY.certificate, "pki/ca.key": AUTHORITY.key})
+FOR_NODES = f"abcdef.{'0' * 16}.{'a' * 64}"
+
+
+async def begin() -> tuple[MemoryApi, Client, Host]:
+    host = virtual.virtual_host(asyncio.get_running_loop(), 1)
+    api = MemoryApi(host)
+    return api, await api.client(MemoryNetwork(SeededRng(1)).host("test")), host
+
+
+@scene(virtual_time)
+async def test_only_its_key_opens_it() -> None:
+    api, client, host = await begin()
+    made = await server_tokens.create(client, host, BUNDLE, ttl_s=60.0)
+    (secret,) = api.all("secrets")
+    assert server_tokens.unseal(secret, server_tokens.parse(f" {made}\r\n")) == BUNDLE
+    stored = b"".join(map(base64.b64decode, secret["data"].values()))
+    assert made.key not in stored and made.key.hex().encode() not in stored
+    with pytest.raises(TokenError, match="does not open"):
+        server_tokens.unseal(secret, replace(made, key=bytes(32)))
+
+
+@scene(virtual_time)
+async def test_it_may_read_its_own_secret_and_makes_no_nodes() -> None:
+    api, client, host = await begin()
+    token_id = (await server_tokens.create(client, host, BUNDLE, ttl_s=60.0)).token.token_id
+    (secret,), (role,), (binding,) = map(api.all, ("secrets", "roles", "rolebindings"))
+    assert "auth-extra-groups" not in secret["data"]
+    assert [(rule["verbs"], rule["resourceNames"]) for rule in role["rules"]] == [
+        (["get"], [tokens.PREFIX + token_id])
+    ]
+    assert [item["name"] for item in binding["subjects"]] == [f"system:bootstrap:{token_id}"]
+    assert {obj["metadata"]["ownerReferences"][0]["uid"] for obj in (role, binding)} == {secret["metadata"]["uid"]}
+
+
+@scene(virtual_time)
+async def test_those_that_ended_go_when_another_is_made() -> None:
+    _, client, host = await begin()
+    for ttl_s in (60.0, 0.0):
+        await server_tokens.create(client, host, BUNDLE, ttl_s=ttl_s, description=f"{ttl_s:g}")
+    await tokens.create(client, host, AUTHORITY.certificate, ttl_s=60.0, description="node")
+    await asyncio.sleep(61)
+    await server_tokens.create(client, host, BUNDLE, ttl_s=60.0, description="new")
+    found = {item.description: item.is_for_servers for item in await tokens.list_tokens(client)}
+    assert found == {"0": True, "node": False, "new": True}
+
+
+@scene(virtual_time)
+async def test_what_no_secret_holds_is_named() -> None:
+    api, client, host = await begin()
+    large = Bundle("unit", {**BUNDLE.files, "files/large": RealRng().token(1 << 20)})
+    with pytest.raises(TokenError, match="files/large"):
+        await server_tokens.create(client, host, large, ttl_s=60.0)
+    assert not api.all("secrets")
+
+
+def test_neither_kind_is_taken_for_the_other() -> None:
+    with pytest.raises(TokenError, match="token create --server"):
+        server_tokens.parse(FOR_NODES)
+    with pytest.raises(TokenError, match="one for a control plane"):
+        tokens.parse(f"{FOR_NODES}.{'b' * 64}")
