@@ -20,6 +20,7 @@ from argosy.deploy.spec import cluster
 from argosy.deploy.spec.layout import Layout, store_name
 from argosy.errors import UserError
 from argosy.pb import etcd_pb2 as pb
+from argosy.places import DEFAULT_NAME, which
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Channel, Code, RpcError
 
@@ -45,7 +46,9 @@ class Forgotten(NotRead):
 class StoreReader:
     """Asks the first member that answers a consistent read, and stays with it. Everything raises NotRead."""
 
-    def __init__(self, members: Mapping[str, Channel]) -> None:
+    def __init__(self, members: Mapping[str, Channel], name: str = DEFAULT_NAME) -> None:
+        """`name` is the cluster's."""
+        self._name = name
         self._members = dict(members)
         self._order = list(members)
 
@@ -114,7 +117,8 @@ class StoreReader:
                     raise NotRead(f"revision {request.revision}: {error.message.rpartition(': ')[2]}") from None
                 problems.append(f"{member}: {error.message}")
                 self._order.append(self._order.pop(0))
-        raise NotRead(f"the store does not answer ({'; '.join(problems)}); `argosy store members` shows its state")
+        how = f"`argosy store members{which(self._name)}` shows its state"
+        raise NotRead(f"the store does not answer ({'; '.join(problems)}); {how}")
 
 
 def _span(prefix: bytes) -> tuple[bytes, bytes]:
@@ -137,7 +141,7 @@ def read(layout: Layout, work: Callable[[StoreReader], Awaitable[None]]) -> None
     async def main() -> None:
         members = {name: Http2Network().dial(address, tls) for name, address in addresses.items()}
         try:
-            await work(StoreReader(members))
+            await work(StoreReader(members, layout.name))
         finally:
             for channel in members.values():
                 await channel.close()
