@@ -9,7 +9,7 @@ Each resource comes once, in the version that its group prefers. Source: apidisc
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Protocol
 
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
@@ -55,7 +55,13 @@ class Discovery:
     """`GROUP/VERSION` of what could not be asked of now: what is known of it is old, or nothing."""
 
 
-async def discover(client: Client) -> Discovery:
+class Documents(Protocol):
+    """A `Client` is one."""
+
+    async def get_raw(self, path: str) -> JsonObject: ...
+
+
+async def discover(client: Documents) -> Discovery:
     """Raises ApiError."""
     found: list[ApiResource] = []
     stale: list[str] = []

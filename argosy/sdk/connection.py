@@ -1,6 +1,6 @@
 """How the SDK reaches a cluster and as whom: from its name on this machine, or from a kubeconfig.
 
-`Client.from_cluster` and `Client.from_kubeconfig` are the callers.
+`Client.from_cluster`, `Client.from_kubeconfig` and `argosy why` are the callers.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ import base64
 import binascii
 import os
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
@@ -26,6 +26,19 @@ class ClusterAccess:
     addresses: Sequence[str]
     tls: Tls
     token: str = ""
+
+
+@dataclass(frozen=True)
+class Login:
+    """What a context of the kubeconfig at `path` says."""
+
+    path: str
+    cluster: str
+    user: str
+    server: str
+    """An https URL."""
+    tls: Tls
+    token: str
 
 
 def client(access: ClusterAccess, field_manager: str, patience_s: float) -> Client:
@@ -56,6 +69,15 @@ def of_cluster(name: str) -> ClusterAccess:
 
 def of_kubeconfig(path: str, context: str) -> ClusterAccess:
     """Raises ValueError."""
+    found = login(path, context)
+    addresses, server_name = _addresses(found)
+    if not found.tls.certificate or not found.tls.key:
+        raise ValueError(f"{found.path}: user {found.user} has no client certificate, which gRPC asks everybody for")
+    return ClusterAccess(addresses, replace(found.tls, server_name=found.tls.server_name or server_name), found.token)
+
+
+def login(path: str, context: str) -> Login:
+    """Raises ValueError."""
     path = path or places.kubeconfig(os.environ)
     config = _read(path)
     chosen = context or str(config.get("current-context") or "")
@@ -67,17 +89,15 @@ def of_kubeconfig(path: str, context: str) -> ClusterAccess:
         _entry(config, "clusters", "cluster", name, path),
         _entry(config, "users", "user", user_name, path),
     )
-    addresses, server_name = _addresses(name, cluster, path)
+    server = _server(name, cluster, path)
     if cluster.get("insecure-skip-tls-verify"):
-        raise ValueError(f"{path}: cluster {name}: insecure-skip-tls-verify is not supported: gRPC always verifies")
+        raise ValueError(f"{path}: cluster {name}: insecure-skip-tls-verify is not supported: Argosy always verifies")
     folder = os.path.dirname(os.path.abspath(path))
     authority = _bytes(cluster, "certificate-authority", folder, path)
     certificate = _bytes(user, "client-certificate", folder, path)
     key = _bytes(user, "client-key", folder, path)
-    if not certificate or not key:
-        raise ValueError(f"{path}: user {user_name} has no client certificate, which gRPC asks everybody for")
-    tls = Tls(authority, certificate, key, str(cluster.get("tls-server-name") or "") or server_name)
-    return ClusterAccess(addresses, tls, _token(user, folder, path))
+    tls = Tls(authority, certificate, key, str(cluster.get("tls-server-name") or ""))
+    return Login(path, name, user_name, server, tls, _token(user, folder, path))
 
 
 def contexts(path: str) -> tuple[str, dict[str, str]]:
@@ -89,17 +109,24 @@ def contexts(path: str) -> tuple[str, dict[str, str]]:
     return str(config.get("current-context") or ""), spaces
 
 
-def _addresses(name: str, cluster: dict[str, Any], path: str) -> tuple[list[str], str]:
-    """(addresses, the name in the server's certificate if that is not the host's)."""
-    url = urlsplit(str(cluster.get("server") or ""))
+def _server(name: str, cluster: dict[str, Any], path: str) -> str:
+    server = str(cluster.get("server") or "")
+    url = urlsplit(server)
     try:
-        host, port = url.hostname, url.port or 443
+        host, _ = url.hostname, url.port
     except ValueError:
-        host, port = None, 0
+        host = None
     if url.scheme != "https" or not host:
         raise ValueError(f"{path}: cluster {name}: server {cluster.get('server')!r} is no https URL")
+    return server
+
+
+def _addresses(found: Login) -> tuple[list[str], str]:
+    """(addresses, the name in the server's certificate if that is not the host's)."""
+    url = urlsplit(found.server)
+    host, port = url.hostname or "", url.port or 443
     if host in ("127.0.0.1", "::1", "localhost"):
-        own = places.cluster_name(name)
+        own = places.cluster_name(found.cluster)
         sockets = places.api_sockets(own) if own else []
         if sockets:
             return [f"unix:{socket}" for socket in sockets], "localhost"

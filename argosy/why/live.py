@@ -22,7 +22,7 @@ from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.why import diagnosis
 from argosy.why.explanation import Explanation
-from argosy.why.rules.container import LOG_LINES
+from argosy.why.readers import ClientReader, Reader
 from argosy.why.rules.phrases import listed, named, subject
 from argosy.why.snapshot import EVERY_KIND, LogKey, Lookup, Snapshot, kind_name, kind_of
 
@@ -36,7 +36,6 @@ MAX_ROUNDS: Final = 12
 MAX_CALLS: Final = 16
 """At once."""
 MAX_LOGS: Final = 40
-MAX_LOG_BYTES: Final = 256 << 10
 MAX_SINGLE: Final = 8
 """More lookups of one kind in one namespace become one list."""
 _WITH_DATA: Final = ("Secret", "ConfigMap")
@@ -47,7 +46,7 @@ T = TypeVar("T")
 
 
 async def why(
-    client: Client,
+    client: Client | Reader,
     obj: JsonObject,
     *,
     timeout_s: float = TIMEOUT_S,
@@ -74,7 +73,7 @@ async def why(
 
 
 async def unwell(
-    client: Client,
+    client: Client | Reader,
     namespace: str | None,
     *,
     kinds: Sequence[str] = (),
@@ -97,9 +96,16 @@ class _Inquiry:
     """What has been fetched for one question."""
 
     def __init__(
-        self, client: Client, timeout_s: float, clock: Clock | None, cluster: str, context: str, kubeconfig: str
+        self,
+        client: Client | Reader,
+        timeout_s: float,
+        clock: Clock | None,
+        cluster: str,
+        context: str,
+        kubeconfig: str,
     ) -> None:
-        self._client, self._timeout_s = client, timeout_s
+        self._reader = client if isinstance(client, Reader) else ClientReader(client)
+        self._timeout_s = timeout_s
         self._cluster, self._context, self._kubeconfig = cluster, context, kubeconfig
         self._clock = clock or real_host().clock
         self._end_s = asyncio.get_running_loop().time() + timeout_s
@@ -118,7 +124,7 @@ class _Inquiry:
     async def run(self, ask: Callable[[Snapshot], T]) -> T:
         try:
             async with asyncio.timeout_at(self._end_s):
-                for each in reversed((await discovery.discover(self._client)).resources):
+                for each in reversed((await discovery.discover(self._reader)).resources):
                     self._resources[kind_name(each.api_version, each.kind)] = each
         except (ApiError, TimeoutError) as error:
             self._note("anything", error)
@@ -171,17 +177,9 @@ class _Inquiry:
         if served is None:
             self._complete.add(lookup)
             return
-        resource = self._client.resource(served.group, served.version, served.plural)
-        namespace = lookup.namespace if served.namespaced else ""
         try:
             async with asyncio.timeout_at(self._end_s), self._calls:
-                if lookup.name:
-                    items = [await resource.get(lookup.name, namespace=namespace)]
-                else:
-                    resource = resource.outlines() if lookup.kind in _ONLY_METADATA else resource
-                    items = (
-                        await resource.list(namespace=namespace, labels=lookup.labels, fields=lookup.fields)
-                    ).items
+                items = await self._reader.objects(served, lookup, outlines=lookup.kind in _ONLY_METADATA)
         except (ApiError, TimeoutError) as error:
             if not isinstance(error, ApiError) or error.code != 404:
                 self._note(named(lookup.kind, lookup.name) if lookup.name else served.plural, error)
@@ -200,17 +198,9 @@ class _Inquiry:
 
     async def _fetch_log(self, key: LogKey) -> None:
         end_s = min(self._end_s, asyncio.get_running_loop().time() + min(LOG_TIMEOUT_S, self._timeout_s / 2))
-        lines = self._client.pods.logs(
-            key.pod,
-            namespace=key.namespace,
-            container=key.container,
-            previous=key.previous,
-            tail_lines=2 * LOG_LINES,
-            limit_bytes=MAX_LOG_BYTES,
-        )
         try:
             async with asyncio.timeout_at(end_s), self._calls:
-                self._logs[key] = [line async for line in lines if line.strip()]
+                self._logs[key] = [line for line in await self._reader.log(key) if line.strip()]
         except (ApiError, TimeoutError) as error:
             if isinstance(error, TimeoutError):
                 self.gaps.setdefault("its node did not answer in time", []).append(f"the log of pod/{key.pod}")

@@ -11,6 +11,7 @@ import re
 import shlex
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from functools import cached_property
 from typing import Final, NamedTuple
 
 from argosy import places
@@ -19,6 +20,7 @@ from argosy.objects.endpoint_slice import SERVICE_LABEL
 from argosy.objects.selectors import Selector
 from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
+from argosy.scheduling import resources
 
 EVERY_KIND: Final = "*"
 _BUILT_IN_GROUPS: Final = ("", "apps", "batch", "autoscaling", "policy")
@@ -189,6 +191,14 @@ class Snapshot:
         """In any namespace."""
         self.knows(kind, fields=_field("metadata.name", name))
         return [obj for obj in self._objects.get((kind, ""), {}).values() if meta.name(obj) == name]
+
+    @cached_property
+    def most_allocatable(self) -> resources.Amounts:
+        """Of each resource, what the node with the most has."""
+        most: resources.Amounts = {}
+        for node in self.all("Node"):
+            most |= {name: max(amount, most.get(name, 0)) for name, amount in resources.allocatable(node).items()}
+        return most
 
     def pods_on(self, node: str) -> list[JsonObject]:
         self.knows("Pod", fields=f"spec.nodeName={node}")

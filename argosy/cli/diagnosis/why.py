@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import json
 import os
@@ -17,9 +18,9 @@ from argosy.cli.options import NAME_VARIABLE, OutputOption, check_output, comman
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from argosy.client import Client
     from argosy.discovery import ApiResource
     from argosy.why import Explanation
+    from argosy.why.readers import Reader
 
 NOT_WELL: Final = 1
 CANNOT_TELL: Final = 2
@@ -104,19 +105,19 @@ async def _ask(flags: Flags) -> tuple[list[Explanation], str]:
         raise ValueError(f"--timeout {flags.timeout}: it must be longer than nothing")
     if flags.everywhere and (flags.namespace or any(name for _, name in targets)):
         raise ValueError("-A looks in every namespace, so it goes with neither -n nor a name")
-    client, access, own_namespace = _connect(flags)
+    reader, access, own_namespace = _connect(flags)
     namespace = None if flags.everywhere else flags.namespace.strip().lower() or own_namespace
-    async with client:
-        served = await _served(client, access, timeout_s)
+    async with contextlib.aclosing(reader):
+        served = await _served(reader, access, timeout_s)
         wanted = [(_resource(served, type_), name) for type_, name in targets if (type_, name) != ("all", "")]
         if any(name for _, name in wanted):
             objects = [_stub(resource, name, namespace or "") for resource, name in wanted]
-            asking = (live.why(client, each, timeout_s=timeout_s, **access) for each in objects)
+            asking = (live.why(reader, each, timeout_s=timeout_s, **access) for each in objects)
             return list(await asyncio.gather(*asking)), ""
         kinds = [kind_name(each.api_version, each.kind) for each, _ in wanted] if len(wanted) == len(targets) else []
         if kinds and not any(each.namespaced for each, _ in wanted):
             namespace = None
-        found = await live.unwell(client, namespace, kinds=kinds, timeout_s=timeout_s, **access)
+        found = await live.unwell(reader, namespace, kinds=kinds, timeout_s=timeout_s, **access)
     what = f"All {' and '.join(each.plural for each, _ in wanted)} are" if kinds else "All is"
     where = f"the namespace {namespace}; -A looks in every namespace" if namespace else "the cluster"
     return found, f"{what} well in {where}."
@@ -137,27 +138,29 @@ def _targets(words: Sequence[str]) -> list[tuple[str, str]]:
     return [(type_.lower(), name) for type_, name in parts]
 
 
-def _connect(flags: Flags) -> tuple[Client, Access, str]:
+def _connect(flags: Flags) -> tuple[Reader, Access, str]:
     """The last is the namespace that kubectl would take."""
     from argosy.client import Client
     from argosy.sdk import connection
+    from argosy.why.readers import ClientReader, HttpsReader
 
     path = flags.kubeconfig or places.kubeconfig(os.environ)
     current, namespaces = connection.contexts(path) if flags.kubeconfig or os.path.exists(path) else ("", {})
     is_by_name = not (flags.context or flags.kubeconfig) and bool(flags.name or not current)
     name = flags.name or places.DEFAULT_NAME
     context = places.context_name(name) if is_by_name else flags.context or current
-    # Who is not root reaches root's cluster by its context only.
-    if is_by_name and (context not in namespaces or places.api_sockets(name)):
-        client = Client.from_cluster(name, patience_s=0)
+    reader: Reader
+    if is_by_name and context not in namespaces:
+        reader = ClientReader(Client.from_cluster(name, patience_s=0))
     else:
-        client = Client.from_kubeconfig(path, context=context, patience_s=0)
+        login = connection.login(path, context)
+        reader = HttpsReader(login.server, login.tls, login.token)
     cluster = places.cluster_name(context) or places.DEFAULT_NAME
     access = Access(cluster=cluster, context="" if context == current else context, kubeconfig=flags.kubeconfig)
-    return client, access, namespaces.get(context) or "default"
+    return reader, access, namespaces.get(context) or "default"
 
 
-async def _served(client: Client, access: Access, timeout_s: float) -> Sequence[ApiResource]:
+async def _served(reader: Reader, access: Access, timeout_s: float) -> Sequence[ApiResource]:
     """Raises ApiError, ValueError."""
     import asyncio
 
@@ -166,8 +169,11 @@ async def _served(client: Client, access: Access, timeout_s: float) -> Sequence[
 
     try:
         async with asyncio.timeout(timeout_s):
-            return (await discovery.discover(client)).resources
+            return (await discovery.discover(reader)).resources
     except (ApiError, TimeoutError) as error:
+        if isinstance(error, ApiError) and error.code == 401:
+            again = f"argosy export kubeconfig{places.which(access['cluster'])}"
+            raise ValueError(f"the API server does not know this user; `{again}` gives a new kubeconfig") from None
         if isinstance(error, ApiError) and error.code not in (503, 504):
             raise
         said = error.message if isinstance(error, ApiError) else f"not within {timeout_s:g}s"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import difflib
+import heapq
 import json
 from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple
@@ -13,7 +14,7 @@ from argosy.why.explanation import Finding
 from argosy.why.snapshot import Snapshot, kind_of
 
 MAX_LISTED: Final = 5
-MAX_COMPARED: Final = 2000
+MAX_COMPARED: Final = 20
 _SHORT: Final = {"PersistentVolumeClaim": "pvc", "PersistentVolume": "pv"}
 
 
@@ -52,10 +53,18 @@ def pairs(labels: dict[str, str]) -> str:
 def nearest(name: str, names: Sequence[str]) -> str:
     """The one that was probably meant, or nothing."""
     by_lower = {each.lower(): each for each in names}
-    close = difflib.get_close_matches(name.lower(), list(by_lower)[:MAX_COMPARED], n=1, cutoff=0.75)
-    close += [each for each in by_lower if len(each) == len(name) and sorted(each) == sorted(name.lower())]
-    begun = [each for each in by_lower if each.startswith(f"{name.lower()}-")]
-    return by_lower[name.lower()] if name.lower() in by_lower else by_lower.get([*close, *begun, ""][0], "")
+    asked = name.lower()
+    if asked in by_lower:
+        return by_lower[asked]
+    # difflib is too slow for thousands, so it gets those with about the same letters.
+    letters = set(asked)
+    some = heapq.nsmallest(
+        MAX_COMPARED, by_lower, key=lambda each: len(letters.symmetric_difference(each)) + abs(len(each) - len(asked))
+    )
+    close = difflib.get_close_matches(asked, some, n=1, cutoff=0.75)
+    close += [each for each in some if sorted(each) == sorted(asked)]
+    close += [each for each in by_lower if each.startswith(f"{asked}-")]
+    return by_lower[close[0]] if close else ""
 
 
 def hint(name: str, names: Sequence[str]) -> str:

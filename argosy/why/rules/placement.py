@@ -84,7 +84,7 @@ def _room(snapshot: Snapshot, pod: JsonObject, nodes: list[JsonObject], resource
         resource, str
     )
     asked = resources.pod_requests(pod).get(resource, 0)
-    largest = max((resources.allocatable(each).get(resource, 0) for each in nodes), default=0)
+    largest = snapshot.most_allocatable.get(resource, 0)
     if nodes and asked > largest:
         detail = f"it requests {show(asked)}, " + (f"the largest has {show(largest)}" if largest else "none has any")
         return detail, change(snapshot, pod, f"request less {resource}")

@@ -180,10 +180,13 @@ def _no_pods(snapshot: Snapshot, service: JsonObject) -> list[Finding]:
     if miss := _near_miss(snapshot, namespace, selector):
         evidence = f"{subject(miss[0])} comes closest, with {pairs(miss[1])}"
         next_step = "if that was meant, select it", about(snapshot, "set selector", service, pairs(miss[1]))
-    elif elsewhere := [
-        pod for pod in snapshot.pods("", selectors.from_labels(selector)) if meta.namespace(pod) != namespace
-    ]:
-        evidence = f"pods in {meta.namespace(elsewhere[0])} match it, but a Service selects only in its own namespace"
+    elif snapshot.knows("Pod", namespace):  # else a near miss may yet spare the look into every namespace
+        others = sorted(
+            {meta.namespace(pod) for pod in snapshot.pods("", selectors.from_labels(selector))} - {namespace}
+        )
+        evidence = f"pods in {listed(others)} match it, but a Service selects only in its own namespace" * bool(
+            others
+        )
     return [Finding(Reason.SELECTOR, subject(service), cause, (evidence,), *next_step)]
 
 

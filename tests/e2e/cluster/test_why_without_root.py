@@ -40,6 +40,7 @@ def why(user: User, *words: str) -> tuple[int, str]:
         (f"deploy/web -n default --context argosy-{NAME}", 1, "argosy why deployment/web -n shop\n"),
         ("-n shpo", 1, "did you mean shop?"),
         ("pod/a,b=c", 1, "it does not exist\n    there is: web-"),
+        ("pod/..", 1, "it does not exist"),
         ("deplyment/web", 2, "no resource type deplyment; did you mean deployment?"),
         ("pod/web -A", 2, "neither -n nor a name"),
         ("--name other", 2, "no cluster 'other' runs"),
@@ -61,6 +62,20 @@ def test_a_custom_resource_by_another_kubeconfig(user: User) -> None:
     (finding,) = json.loads(printed)["explanations"][0]["findings"]
     assert (code, finding["cause"]) == (1, "no controller has written its status")
     assert finding["command"] == f"argosy why -A --kubeconfig {other}"
+
+
+def test_a_token_that_may_only_view(user: User) -> None:
+    user.kubectl("create", "rolebinding", "view", "--clusterrole=view", "--serviceaccount=shop:default")
+    user.kubectl("config", "set-credentials", "viewer", "--token", user.kubectl("create", "token", "default").strip())
+    user.kubectl("config", "set-context", "viewer", f"--cluster=argosy-{NAME}", "--user=viewer", "--namespace=shop")
+    assert why(user, "deploy/web", "--context", "viewer")[0] == 0
+    code, printed = why(user, "--context", "viewer")
+    assert code == 2 and "could not be judged" in printed and "you are not allowed to" in printed, printed
+
+
+def test_by_name_without_a_kubeconfig(user: User) -> None:
+    line = ["env", f"KUBECONFIG={user.home}/none", sys.executable, "-m", "argosy.cli", "why", "--name", NAME]
+    assert "All is well" in user.type(*line).stdout
 
 
 def test_a_cluster_that_is_stopped(user: User) -> None:

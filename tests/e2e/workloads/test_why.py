@@ -15,6 +15,7 @@ from argosy import discovery
 from argosy.client import Client
 from argosy.testing import Cluster, run
 from argosy.why import Explanation, Finding, live
+from tests.e2e.cluster.test_api_only import USER
 from tests.e2e.conftest import EXAMPLES
 from tests.pages.reader import environment
 
@@ -142,8 +143,8 @@ def finding_of(cluster: Cluster, case: Case) -> Finding:
 
 
 def why(cluster: Cluster, *words: str) -> subprocess.CompletedProcess[str]:
-    """By the kubeconfig alone."""
-    line = [sys.executable, "-m", "argosy.cli", "why", *words]
+    """As a user who is not root and has only the kubeconfig."""
+    line = [*USER, sys.executable, "-m", "argosy.cli", "why", *words]
     return run(line, environment={"KUBECONFIG": str(cluster.kubeconfig)}, check=False)
 
 
@@ -161,6 +162,7 @@ def test_a_namespace_is_told_with_its_root_cause_first(broken: Cluster) -> None:
         found = json.loads(done.stdout)["explanations"]
         assert [each["subject"] for each in found] == ["deployment/db", "service/web", "deployment/api"]
         assert [each["alike"] for each in found[2]["findings"]] == [1]
+        assert "| cannot connect to db:5432" in found[2]["findings"][0]["evidence"]
         assert done.returncode == 1
         assert "not-to-be-shown" not in done.stdout and "bm90LXRv" not in done.stdout
         return True

@@ -1,0 +1,155 @@
+"""The few reads that `argosy.why.live` makes, by either wire.
+
+The SDK's client speaks gRPC, which a cluster of `argosy up` serves on sockets that only root may open. Whoever has
+just a kubeconfig reads by HTTPS instead, as kubectl does.
+"""
+
+from __future__ import annotations
+
+import ssl
+import tempfile
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Final, Protocol, runtime_checkable
+from urllib.parse import quote, urlencode
+
+import orjson
+
+from argosy.objects import errors
+from argosy.objects.types import JsonObject
+from argosy.why.rules.container import LOG_LINES
+from argosy.why.snapshot import LogKey, Lookup
+from argosy.wire.http import HttpError, Request, verifying_context
+from argosy.wire.http_pool import PooledHttp
+
+if TYPE_CHECKING:
+    from argosy.client import Client
+    from argosy.discovery import ApiResource
+    from argosy.wire.rpc import Tls
+
+TAIL_LINES: Final = 2 * LOG_LINES
+"""Some may be empty."""
+MAX_LOG_BYTES: Final = 256 << 10
+MAX_LIST_BYTES: Final = 512 << 20
+CALL_TIMEOUT_S: Final = 600.0
+"""Callers have shorter limits of their own."""
+_JSON: Final = "application/json"
+_DISCOVERY: Final = f"{_JSON};g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
+_OUTLINES: Final = f"{_JSON};g=meta.k8s.io;v=v1;as=PartialObjectMetadataList,{_JSON}"
+
+
+@runtime_checkable
+class Reader(Protocol):
+    """Every read raises ApiError; 503 when there is no server."""
+
+    async def get_raw(self, path: str) -> JsonObject:
+        """A discovery document."""
+
+    async def objects(self, served: ApiResource, lookup: Lookup, *, outlines: bool) -> list[JsonObject]:
+        """With `outlines` a list brings only metadata."""
+
+    async def log(self, key: LogKey) -> list[str]:
+        """Its last lines."""
+
+    async def aclose(self) -> None: ...
+
+
+class ClientReader:
+    def __init__(self, client: Client) -> None:
+        self._client = client
+
+    async def get_raw(self, path: str) -> JsonObject:
+        return await self._client.get_raw(path)
+
+    async def objects(self, served: ApiResource, lookup: Lookup, *, outlines: bool) -> list[JsonObject]:
+        resource = self._client.resource(served.group, served.version, served.plural)
+        namespace = lookup.namespace if served.namespaced else ""
+        if lookup.name:
+            return [await resource.get(lookup.name, namespace=namespace)]
+        resource = resource.outlines() if outlines else resource
+        return (await resource.list(namespace=namespace, labels=lookup.labels, fields=lookup.fields)).items
+
+    async def log(self, key: LogKey) -> list[str]:
+        lines = self._client.pods.logs(
+            key.pod,
+            namespace=key.namespace,
+            container=key.container,
+            previous=key.previous,
+            tail_lines=TAIL_LINES,
+            limit_bytes=MAX_LOG_BYTES,
+        )
+        return [line async for line in lines]
+
+    async def aclose(self) -> None:
+        await self._client.close()
+
+
+class HttpsReader:
+    """Raises ValueError for certificates that cannot be used."""
+
+    def __init__(self, server: str, tls: Tls, token: str) -> None:
+        self._server, self._server_name = server.rstrip("/"), tls.server_name
+        self._headers = {"Authorization": f"Bearer {token}"} if token else {}
+        self._http = PooledHttp()
+        try:
+            self._tls = verifying_context(tls.ca.decode())
+            if tls.certificate:
+                with tempfile.NamedTemporaryFile() as file:  # ssl takes a key from nowhere else
+                    file.write(tls.certificate + b"\n" + tls.key)
+                    file.flush()
+                    self._tls.load_cert_chain(file.name)
+        except ssl.SSLError as error:
+            raise ValueError(f"the kubeconfig's certificates for {server} cannot be used: {error}") from None
+
+    async def get_raw(self, path: str) -> JsonObject:
+        return _decoded(await self._get(path, {}, _DISCOVERY))
+
+    async def objects(self, served: ApiResource, lookup: Lookup, *, outlines: bool) -> list[JsonObject]:
+        inside = _path("namespaces", lookup.namespace) if served.namespaced and lookup.namespace else ""
+        path = f"/{'apis' if served.group else 'api'}/{served.api_version}{inside}/{served.plural}"
+        if lookup.name:
+            return [_decoded(await self._get(path + _path(lookup.name), {}, _JSON))]
+        query = {"labelSelector": lookup.labels, "fieldSelector": lookup.fields}
+        return list(_decoded(await self._get(path, query, _OUTLINES if outlines else _JSON)).get("items") or ())
+
+    async def log(self, key: LogKey) -> list[str]:
+        query = {"container": key.container, "previous": "true" * key.previous}
+        query |= {"tailLines": str(TAIL_LINES), "limitBytes": str(MAX_LOG_BYTES)}
+        body = await self._get("/api/v1" + _path("namespaces", key.namespace, "pods", key.pod, "log"), query, "*/*")
+        return body.decode("utf-8", "replace").split("\n")
+
+    async def aclose(self) -> None:
+        await self._http.close()
+
+    async def _get(self, path: str, query: Mapping[str, str], accept: str) -> bytes:
+        asked = urlencode({name: value for name, value in query.items() if value})
+        request = Request("GET", f"{self._server}{path}?{asked}".rstrip("?"), {**self._headers, "Accept": accept})
+        try:
+            answer = await self._http.send(
+                request,
+                timeout_s=CALL_TIMEOUT_S,
+                tls=self._tls,
+                max_body_bytes=MAX_LIST_BYTES,
+                server_name=self._server_name,
+            )
+        except HttpError as error:
+            raise errors.unavailable(str(error).replace(request.url, self._server)) from None
+        if answer.status == 200:
+            return answer.body
+        said = _decoded(answer.body).get("message") if answer.body.startswith(b"{") else ""
+        raise errors.status_error(answer.status, "", str(said or f"{self._server} answers with {answer.status}"))
+
+
+def _path(*names: str) -> str:
+    if {".", ".."} & set(names):
+        raise errors.status_error(404, "NotFound", "nothing can have such a name")
+    return "".join(f"/{quote(name, safe='')}" for name in names)
+
+
+def _decoded(body: bytes) -> JsonObject:
+    try:
+        found = orjson.loads(body)
+    except orjson.JSONDecodeError:
+        found = None
+    if not isinstance(found, dict):
+        raise errors.internal("the server's answer is not an object of the API")
+    return found
