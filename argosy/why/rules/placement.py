@@ -14,6 +14,7 @@ from argosy.why.snapshot import Snapshot
 
 _REFUSAL: Final = re.compile(r"0/(\d+) nodes are available: (.*?)\.?(?: no new claims.*| preemption: .*)?", re.DOTALL)
 _FILTER: Final = re.compile(r"(?:^|, )(\d+) (.*?)(?=, \d+ |$)")
+_NODES: Final = re.compile(r"^node\(s\) (?:were |had )?")
 _DEFAULT_SCHEDULER: Final = "default-scheduler"
 
 Detail = tuple[str, tuple[str, str]]
@@ -37,9 +38,8 @@ def finding(snapshot: Snapshot, pod: JsonObject) -> Finding:
     lines, steps = [], []
     for number, text in _FILTER.findall(refusal[2]) if refusal else ():
         detail, step = _detail(snapshot, pod, nodes, text)
-        lines.append(
-            f"{count(int(number), 'node')}: {text.removeprefix('node(s) ')}{f' ({detail})' if detail else ''}"
-        )
+        compared = f" ({detail})" if detail else ""
+        lines.append(f"{count(int(number), 'node')}: {_NODES.sub('', text)}{compared}")
         steps.append(step)
     cause = f"0 of {count(int(refusal[1]), 'node')} can take it" if refusal else "no node can take it"
     step = steps[0] if steps else ("see what it asks for", about(snapshot, "describe", pod))

@@ -74,11 +74,16 @@ class Entrance:
 
     def limit(self) -> str:
         """Who alone is let in; empty if everybody is."""
-        return "" if self._is_open else f"{self._title} lets in only {listed(map(_peer_text, self._peers))}"
+        if self._is_open:
+            return ""
+        local = [each for each in self._peers if isinstance(each, Peer) and each.namespaces is None]
+        is_nobody = local == self._peers and not any(self._snapshot.pods(each.namespace, each.pods) for each in local)
+        none = ", and there are none" if is_nobody else ""
+        return f"{self._title} lets in only {listed(map(_peer_text, self._peers))}{none}"
 
     def closed(self, service: JsonObject) -> Finding | None:
-        """If nobody is let in."""
-        if self._is_open or self._peers:
+        """If nobody is let in. A name that no port has is another rule's matter."""
+        if self._is_open or self._peers or not self._port.first:
             return None
         others = [_port_text(port) for rule in self._rules for port in rule.ports or ()]
         evidence = f"it opens only {listed(others)}; policies mean the pod's port, not the Service's"

@@ -72,9 +72,8 @@ def judge(snapshot: Snapshot, service: JsonObject) -> Verdict:
     if not pods:
         if has_endpoints or (has_endpoints is None and not spec.get("selector")):
             return Verdict("its endpoints are not chosen by a selector", _no_address(snapshot, service))
-        if spec.get("selector") and not snapshot.knows(
-            "Pod", meta.namespace(service), labels=pairs(spec["selector"])
-        ):
+        labels = pairs(spec.get("selector") or {})
+        if labels and not snapshot.knows("Pod", meta.namespace(service), labels=labels):
             return Verdict("its pods are not known")
         return Verdict("it has no endpoints", _no_pods(snapshot, service))
     ready = [pod for pod in pods if pod_rules.is_ready(pod) or spec.get("publishNotReadyAddresses")]
@@ -122,9 +121,13 @@ def _is_served(pod: JsonObject, port: JsonObject) -> bool:
         for kind in ("readiness", "liveness")
     ]
     probed = [(probe.get(how) or {}).get("port") for probe in probes for how in ("httpGet", "tcpSocket", "grpc")]
-    return any(_is_target(each, port) for each in _declared(pod)) or (
-        isinstance(_target(port), int) and _target(port) in probed
-    )
+    is_probed = isinstance(_target(port), int) and _target(port) in probed
+    return is_probed or any(_is_target(each, port) for each in _declared(pod))
+
+
+def _port_text(declared: JsonObject) -> str:
+    name = f" ({declared['name']})" if declared.get("name") else ""
+    return f"{declared.get('containerPort')}/{declared.get('protocol', 'TCP')}{name}"
 
 
 def _wrong_ports(snapshot: Snapshot, service: JsonObject, pods: list[JsonObject]) -> list[Finding]:
@@ -138,21 +141,15 @@ def _wrong_ports(snapshot: Snapshot, service: JsonObject, pods: list[JsonObject]
             continue
         what = "is not a port that its pods declare" if isinstance(target, int) else "names no port of its pods"
         cause = f"its targetPort {target} {what}"
-        there = [
-            f"{each.get('containerPort')}/{each.get('protocol', 'TCP')}"
-            + (f" ({each['name']})" if each.get("name") else "")
-            for each in _declared(pods[0])
-        ]
-        meant = [
-            each["containerPort"] for each in spare if each.get("protocol", "TCP") == port.get("protocol", "TCP")
-        ]
+        protocol = port.get("protocol", "TCP")
+        meant = [each["containerPort"] for each in spare if each.get("protocol", "TCP") == protocol]
         next_step = "correct its targetPort or its protocol", about(snapshot, "edit", service)
         if meant:
             next_step = (
                 f"if they listen on {meant[0]}, make that its targetPort",
                 replacement(snapshot, service, f"/spec/ports/{at}/targetPort", meant[0]),
             )
-        evidence = (f"{subject(pods[0])} declares {listed(there)}",)
+        evidence = (f"{subject(pods[0])} declares {listed(map(_port_text, _declared(pods[0])))}",)
         found.append(Finding(Reason.PORT, subject(service), cause, evidence, *next_step))
     return found
 
@@ -169,9 +166,8 @@ def _no_pods(snapshot: Snapshot, service: JsonObject) -> list[Finding]:
     for each in (each for kind in _WORKLOADS for each in snapshot.all(kind, namespace)):
         if selector.items() <= meta.labels(meta.spec(each).get("template") or {}).items():
             if meta.spec(each).get("replicas") != 0:
-                return [*workload.judge(snapshot, each).findings] or [
-                    _not_yet(snapshot, service, "it has no pods yet")
-                ]
+                found = list(workload.judge(snapshot, each).findings)
+                return found or [_not_yet(snapshot, service, "it has no pods yet")]
             next_step = "give it a pod", about(snapshot, "scale", each, "--replicas=1")
             return [Finding(Reason.NO_ENDPOINTS, subject(service), f"{subject(each)} is scaled to 0", (), *next_step)]
     cause = f"its selector {pairs(selector)} matches no pod"
@@ -181,12 +177,9 @@ def _no_pods(snapshot: Snapshot, service: JsonObject) -> list[Finding]:
         evidence = f"{subject(miss[0])} comes closest, with {pairs(miss[1])}"
         next_step = "if that was meant, select it", about(snapshot, "set selector", service, pairs(miss[1]))
     elif snapshot.knows("Pod", namespace):  # else a near miss may yet spare the look into every namespace
-        others = sorted(
-            {meta.namespace(pod) for pod in snapshot.pods("", selectors.from_labels(selector))} - {namespace}
-        )
-        evidence = f"pods in {listed(others)} match it, but a Service selects only in its own namespace" * bool(
-            others
-        )
+        matching = snapshot.pods("", selectors.from_labels(selector))
+        if others := sorted({meta.namespace(pod) for pod in matching} - {namespace}):
+            evidence = f"pods in {listed(others)} match it, but a Service selects only in its own namespace"
     return [Finding(Reason.SELECTOR, subject(service), cause, (evidence,), *next_step)]
 
 

@@ -154,8 +154,8 @@ def test_each_filter_is_told_with_its_nodes() -> None:
     assert finding.cause == "0 of 3 nodes can take it"
     assert finding.evidence == (
         "1 node: Insufficient cpu (it requests 1500m, more than other pods' requests have left)",
-        "1 node: had untolerated taint(s) (gpu=yes:NoSchedule on node-2)",
-        "1 node: were unschedulable (cordoned: node-3)",
+        "1 node: untolerated taint(s) (gpu=yes:NoSchedule on node-2)",
+        "1 node: unschedulable (cordoned: node-3)",
     )
 
 

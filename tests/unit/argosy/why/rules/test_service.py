@@ -72,6 +72,13 @@ def test_policies_add_up_and_mean_the_pods_port(port: dict, is_open: bool) -> No
     assert [each.reason for each in explanation.findings] == ([] if is_open else [Reason.NETWORK_POLICY])
 
 
+def test_a_policy_for_clients_that_do_not_exist_is_remarked_on() -> None:
+    clients = policy("some", {"from": [{"podSelector": {"matchLabels": {"app": "client"}}}]})
+    assert "only pods with app=client in shop, and there are none" in told(service(), pod(), clients).summary
+    client = pod("client", metadata={"labels": {"app": "client"}})
+    assert "there are none" not in told(service(), pod(), clients, client).summary
+
+
 def ingress(*, served: bool = True, **more) -> dict:
     status = {"loadBalancer": {"ingress": [{"ip": "10.0.0.1"}] if served else []}}
     backend = {"service": {"name": "web", "port": {"number": 80}}}
