@@ -18,7 +18,7 @@ from typing import Any, Final
 from urllib.parse import SplitResult, urlsplit
 
 from argosy.deploy.config import toml
-from argosy.deploy.config.registry_hosts import CERTS
+from argosy.deploy.config.registry_hosts import CERTS, DEFAULT_FOLDER
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.spec.cluster import LOOPBACK, Mount
 from argosy.deploy.spec.external_store import is_loopback
@@ -71,17 +71,19 @@ def is_local(registry: str) -> bool:
 
 def files(hosts: Mapping[str, str], auth: Mapping[str, Mapping[str, str]], secret: str) -> dict[str, str]:
     """What is in `FOLDER`, by path. `hosts` has the texts of `hosts.toml`, and `auth` passwords, by registry."""
-    result = {
-        f"{ANY}/hosts.toml": toml.dumps({"server": _GATEWAY, "header": {REGISTRY_KEY_HEADER: secret}, "host": {}})
-    }
+    led = {}
     for registry, text in {**dict.fromkeys(filter(is_local, auth), ""), **hosts}.items():
-        try:
-            led = _led(registry, tomllib.loads(text), auth, secret)
-        except (ValueError, TypeError, AttributeError):
-            continue  # of a mount: containerd's log says what is wrong with it
-        if is_local(registry) or _GATEWAY in led:
-            result[f"{FOLDER}/{registry}/hosts.toml"] = led
-    return result
+        # Of a mounted file, containerd's log says what is wrong with it.
+        with contextlib.suppress(ValueError, TypeError, AttributeError):
+            led[registry] = _led(registry, tomllib.loads(text), auth, secret)
+    hides_others = _GATEWAY in led.get(DEFAULT_FOLDER, "")
+    result = {
+        f"{FOLDER}/{registry}/hosts.toml": text
+        for registry, text in led.items()
+        if hides_others or is_local(registry) or _GATEWAY in text
+    }
+    unnamed = {"server": _GATEWAY, "header": {REGISTRY_KEY_HEADER: secret}, "host": {}}
+    return {**result, f"{ANY}/hosts.toml": toml.dumps(unnamed)}
 
 
 def _led(registry: str, tree: dict[str, Any], auth: Mapping[str, Mapping[str, str]], secret: str) -> str:
@@ -99,6 +101,8 @@ def _led(registry: str, tree: dict[str, Any], auth: Mapping[str, Mapping[str, st
         return f"{_GATEWAY}/{parts.netloc}{port}{parts.path}", {**kept, "header": header}
 
     mirrors, server = tree.pop("host", {}), tree.pop("server", "")
+    for settings in (tree, *mirrors.values()):
+        settings |= {name: _absolute(settings[name], registry) for name in ("ca", "client") if name in settings}
     if is_local(registry):
         mirrors = {url: settings for url, settings in mirrors.items() if not _is_container(url)}
         server = registry if not server or _is_container(server) else server
@@ -107,6 +111,13 @@ def _led(registry: str, tree: dict[str, Any], auth: Mapping[str, Mapping[str, st
         tree = tree if url == registry else {"server": url, **tree}
     # containerd 1.6 refuses a file without this table.
     return toml.dumps({**tree, "host": dict(through_gateway(url, settings) for url, settings in mirrors.items())})
+
+
+def _absolute(paths: Any, registry: str) -> Any:
+    """Certificates stay in the usual folder, which a relative path means. Lists of them may be nested."""
+    if isinstance(paths, list):
+        return [_absolute(item, registry) for item in paths]
+    return paths and os.path.join(CERTS, registry, paths)
 
 
 def _parts(url: str) -> SplitResult:

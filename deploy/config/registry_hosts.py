@@ -17,6 +17,8 @@ from argosy.deploy.spec.layout import Layout
 
 CERTS: Final = "/etc/containerd/certs.d"
 """The folder of those files on a node."""
+DEFAULT_FOLDER: Final = "_default"
+"""There, for registries that have none."""
 DOCKER: Final = ("docker.io", "registry-1.docker.io")
 """Docker's registry by its name in images, and by that of its server."""
 

@@ -63,3 +63,12 @@ def test_mounted_files_count(tmp_path: Path, below: str) -> None:
     (tmp_path / "localhost_5001_" / "hosts.toml").write_text(KINDS, encoding="utf-8-sig")
     mounts = (Mount(f"{tmp_path}{below}", CERTS + below), Mount(str(tmp_path), "/data"))
     assert loopback_registries.by_registry(loopback_registries.mounted(mounts)) == {"localhost:5001": KINDS}
+
+
+def test_a_default_on_loopback_hides_no_other_registry() -> None:
+    """containerd takes the default of its first folder before it looks into the second."""
+    hosts = {"_default": '[host."http://localhost:5002"]', "a.example": '[host."https://b.example"]\nca = "own.pem"'}
+    found = loopback_registries.files(hosts, {}, "sesame")
+    assert GATEWAY in found[f"{FOLDER}/_default/hosts.toml"]
+    other = tomllib.loads(found[f"{FOLDER}/a.example/hosts.toml"])
+    assert other == {"host": {"https://b.example": {"ca": f"{CERTS}/a.example/own.pem"}}}
