@@ -110,8 +110,8 @@ def _published(config: ClusterConfig) -> Iterator[Published]:
 def _registry_advice(config: ClusterConfig) -> str:
     host = f"localhost:{config.local_registry_port}"
     return (
-        f"`argosy up{which(config.name)} --local-registry-port PORT` chooses another. If a registry has it, none is "
-        f"needed: nodes pull from {host} as it is, and `--registry {host}=http://{host}` announces it to Tilt"
+        f"`argosy up{which(config.name)} --local-registry-port PORT` chooses another. If that is a registry, use "
+        f"it: nodes pull from {host} as it is, and `--registry {host}=http://{host}` announces it to Tilt"
     )
 
 
