@@ -64,6 +64,8 @@ def finding(container: Container) -> Finding:
             meta.namespace(pod), *words, "--docker-username=USER", "--docker-password=PASSWORD"
         )
         next_step = "check the image's name; a private one needs a Secret that imagePullSecrets names", command
+    elif image.startswith("localhost:") and reason != "ErrImageNeverPull":
+        next_step = "see that this machine's registry runs, and push the image", f"docker push {shlex.quote(image)}"
     elif near := _meant(tagged, there):
         evidence.append(f"the node has {near}")
         next_step = _set_image(container, "if that was meant, use it", near)

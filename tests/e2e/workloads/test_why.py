@@ -46,7 +46,7 @@ CASES = [
         True,
     ),
     Case("pods po/wrong-tag", "needs the image busybox:1.53", "the node has busybox:1.35", "app=busybox:1.35", True),
-    Case("pods po/no-registry", "cannot pull its image localhost:1/shop:1", "localhost:1/v2/", "image load -"),
+    Case("pods po/no-registry", "cannot pull its image localhost:1/shop:1", "No registry listens", "docker push"),
     Case(
         "pods po/bad-image-name",
         "invalid image: Shop/API:1",
