@@ -8,6 +8,7 @@ _APPLIED = r"^\S+/web (created)$"
 """Another test may have left it."""
 
 LEEWAY: dict[str, tuple[str, ...]] = {
+    "addons": (r"^(?:registry|scaled-objects|vpa) +(no)",),  # the shared cluster may have them
     "audit": (r'"requestURI":"[^"?]*([^"]*)".*"userAgent":"([^"]*)"',),
     "autoscaling": (
         r"CPU(\(%\)).*MEMORY(\(%\))",  # `CPU%` in older kubectls
@@ -20,6 +21,7 @@ LEEWAY: dict[str, tuple[str, ...]] = {
         r"^(error: failed to create \w+: )",
     ),
     "faults": (r"is the link of (.*)\)", r"^ +([\d.]+ s  for .*)"),  # by which components there are
+    "images": (r"MiB +(node-1)$",),
     "ingress": (_APPLIED,),
     "networking": (_APPLIED,),
     "scale": (r"CrashLoopBackOff +(\d.*\))",),
