@@ -1,0 +1,42 @@
+"""Pages show what a reader sees and has: real outputs, and the files that `argosy examples` copies."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+
+from tests.pages.blocks import CUT, Step, steps
+from tests.pages.leeway import LEEWAY
+from tests.root import ROOT
+
+PAGES = sorted((ROOT / "docs").glob("*.md"))
+each_page = pytest.mark.parametrize("page", PAGES, ids=lambda page: page.stem)
+
+
+def steps_of(page: Path) -> list[Step]:
+    return list(steps(page.read_text(encoding="utf-8")))
+
+
+@each_page
+def test_no_draft_is_left(page: Path) -> None:
+    drafts = [
+        f"{step.line}: {step.command}" for step in steps_of(page) if step.is_draft and CUT in "".join(step.shown)
+    ]
+    assert not drafts, "PASTE=1 puts outputs in their place: see tests/e2e/cluster/test_docs.py"
+
+
+@each_page
+def test_examples_need_no_clone(page: Path) -> None:
+    text = page.read_text(encoding="utf-8")
+    assert "deploy/examples" not in text
+    used = re.findall(r"(?<![\w/])examples/([\w./-]+\.(?:yaml|py))\b", text)
+    assert not [name for name in used if not (ROOT / "deploy" / "examples" / name).exists()]
+    assert not used or "argosy examples examples" in text, "the page says where its files come from"
+
+
+@pytest.mark.parametrize("name", LEEWAY)
+def test_no_leeway_is_left_over(name: str) -> None:
+    lines = [line for step in steps_of(ROOT / "docs" / f"{name}.md") for line in step.shown]
+    assert not [pattern for pattern in LEEWAY[name] if not any(re.search(pattern, line) for line in lines)]
