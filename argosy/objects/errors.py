@@ -201,10 +201,9 @@ def status_error(code: int, reason: str, message: str, details: JsonObject | Non
         "status": "Failure",
         "message": shorten(message, MAX_MESSAGE),
         **({"reason": reason} if reason else {}),
-        "code": code,
+        **({"details": details} if details else {}),
+        "code": code,  # last, as Go writes it: clients' tests compare the text
     }
-    if details:
-        status["details"] = details
     return ApiError(status)
 
 

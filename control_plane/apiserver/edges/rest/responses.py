@@ -135,4 +135,6 @@ def error(request: web.BaseRequest, failure: ApiError, warnings: Sequence[str] =
     if media != JSON:
         content = encode(failure.status) if media == PROTOBUF else yaml_text.dump(failure.status)
         return body(request, content, failure.code, media, headers, warnings)
-    return json(request, orjson.dumps(failure.status), failure.code, headers, warnings)
+    return json(
+        request, orjson.dumps(failure.status, option=orjson.OPT_APPEND_NEWLINE), failure.code, headers, warnings
+    )

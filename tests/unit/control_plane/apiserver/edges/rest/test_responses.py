@@ -1,0 +1,14 @@
+"""An error's body is upstream's to the letter: the Python client's own tests compare it as text."""
+
+from __future__ import annotations
+
+from aiohttp.test_utils import make_mocked_request
+
+from argosy.control_plane.apiserver.edges.rest import responses
+from argosy.objects import errors
+
+
+def test_the_code_comes_last_and_a_newline_after_it() -> None:
+    failure = errors.status_error(409, "AlreadyExists", "it is there", {"name": "web"})
+    answer = responses.error(make_mocked_request("POST", "/"), failure)
+    assert answer.body.endswith(b'"reason":"AlreadyExists","details":{"name":"web"},"code":409}\n')
