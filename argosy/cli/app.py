@@ -39,6 +39,7 @@ COMMANDS: Final = {
     "image": "components",
     "logs": "diagnosis",
     "export": "diagnosis",
+    "record": "diagnosis",
     "backup": "clusters",
     "restore": "clusters",
     "setup": "machines",

@@ -58,6 +58,7 @@ class Config:
     audit_log_maxage: int = option(0, "days that old audit logs are kept; 0: however old")
     audit_log_maxbackup: int = option(0, "how many old audit logs are kept; 0: all")
     audit_log_maxsize: int = option(0, "megabytes after which a new audit log is begun; 0: 100")
+    recording_part: str = option("", "FOLDER/NAME: where this server writes while that folder's recording is on")
     event_ttl_s: float = option(3600.0, "how long Events are kept")
     max_requests_inflight: int = option(
         400, "requests being answered at once, with the next one; priority levels share them"

@@ -18,6 +18,7 @@ from argosy.control_plane.apiserver.background import own_writes
 from argosy.control_plane.apiserver.background.aggregation.manager import AggregationManager
 from argosy.control_plane.apiserver.background.flow_status import FLOW_SCHEMAS, FlowStatus
 from argosy.control_plane.apiserver.background.policy_status import PolicyStatus
+from argosy.control_plane.apiserver.background.recorder import Recorder
 from argosy.control_plane.apiserver.bootstrap import kubernetes_service, objects, rbac_objects, service_addresses
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.edges.rpc.api import GrpcApi
@@ -30,6 +31,8 @@ from argosy.kinds.admission.validating_admission_policy import POLICIES
 from argosy.kinds.flowcontrol import flow_defaults
 from argosy.kinds.kind import Kind
 from argosy.objects.errors import ApiError
+from argosy.recording import switch
+from argosy.recording.part import Part
 from argosy.wire.http_pool import PooledHttp
 from argosy.wire.rpc import Methods, Network, Server, Tls
 
@@ -54,10 +57,12 @@ class ApiServer:
         tls: Tls | None = None,
         trusted: User | None = None,
         http: PooledHttp | None = None,
+        part: Part | None = None,
     ) -> None:
         """`tls` stands for the certificate files, for embedding. `trusted` is who gRPC callers without certificate
         and token are: for the simulator only, no flag sets it. `http` asks
-        webhooks and aggregated API servers. Raises OSError, ValueError."""
+        webhooks and aggregated API servers. `part` stands for `recording_part`, for who needs no socket to switch a
+        recording. Raises OSError, ValueError."""
         self.config = config
         self._host = host
         self._network = network
@@ -66,6 +71,9 @@ class ApiServer:
         self.parts = assembly.assemble(config, host, network, http or PooledHttp(), listed)
         self.pipeline = self.parts.pipeline
         self._grpc = GrpcApi(self.parts, config, trusted)
+        part = part or (Part(config.recording_part) if config.recording_part else None)
+        self._recorder = None if part is None else Recorder(self.pipeline, part)
+        self._switch: asyncio.Server | None = None
         self.ready = asyncio.Event()
         self._stopping = asyncio.Event()
         self._servers: list[Server] = []
@@ -101,6 +109,7 @@ class ApiServer:
             tasks.append(asyncio.create_task(self.parts.custom.run(), name="custom-resources"))
             await self._until_stopped(self._bootstrap(), tasks)
             await self._until_stopped(self.parts.custom.followed(), tasks)
+            await self._offer_recording()
             await self._listen()
             if self.config.compaction_interval_s > 0:
                 client = self.parts.store.client
@@ -169,6 +178,15 @@ class ApiServer:
                 log.warning("cannot set up the cluster yet", error=error.message)
                 await asyncio.sleep(START_RETRY_S)
 
+    async def _offer_recording(self) -> None:
+        """Before any client is let in; the socket first, so that no start is missed."""
+        if self._recorder is None:
+            return
+        if self.config.recording_part:
+            part = self._recorder.part
+            self._switch = await switch.serve(part.folder, part.name, self._recorder.called)
+        self._recorder.look()
+
     async def _listen(self) -> None:
         config = self.config
         tls = self._tls
@@ -194,6 +212,10 @@ class ApiServer:
         for task in tasks:
             with contextlib.suppress(asyncio.CancelledError, Exception):
                 await task
+        if self._switch is not None:
+            self._switch.close()
+        if self._recorder is not None:
+            self._recorder.close()
         await self.parts.store.client.close()
         if self.parts.auditor is not None:
             await self.parts.auditor.close()

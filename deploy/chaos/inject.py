@@ -14,7 +14,7 @@ from dataclasses import replace
 from typing import Final
 
 from argosy import logs
-from argosy.deploy.chaos import journal
+from argosy.deploy.chaos import journal, recorded
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError
 from argosy.deploy.chaos.kinds import kind_of
@@ -59,8 +59,10 @@ def inject(cluster: LocalCluster, fault: Fault, for_s: float = FOREVER) -> Fault
         fault = check(cluster, fault, for_s)
         if not kind.lasts(fault):
             kind.apply(cluster, fault)
+            recorded.tell(cluster.layout, fault, "struck")
             return fault
         fault = journal.add(cluster.layout, fault)
+        recorded.tell(cluster.layout, fault, "begun")
         try:
             if fault.until_s:
                 _start_healer(cluster.layout, fault)
@@ -115,6 +117,7 @@ def _heal(cluster: LocalCluster, fault: Fault) -> None:
     journal.put(cluster.layout, replace(fault, healing=True))
     kind_of(fault.kind).heal(cluster, fault)
     journal.remove(cluster.layout, fault)
+    recorded.tell(cluster.layout, fault, "healed")
     _end_healer(cluster.layout, fault)
 
 

@@ -9,6 +9,7 @@ import os
 import ssl
 import sys
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
@@ -17,7 +18,7 @@ from argosy.control_plane.apiserver.__main__ import serve
 from argosy.control_plane.apiserver.access.auth.x509 import AUTHENTICATED
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.state.request import User
-from argosy.deploy.envtest import keys
+from argosy.deploy.envtest import keys, recording
 from argosy.deploy.envtest.api_flags import FLAGS, PROGRAM, check_gates
 from argosy.deploy.envtest.command_line import Flags, UsageError
 from argosy.deploy.network.machine_network import NoAddress, own_address
@@ -153,7 +154,8 @@ def main(arguments: Sequence[str], environment: Mapping[str, str]) -> int:
         print(note, file=sys.stderr)
     logs.setup("debug" if flags.number("v", 0) >= VERBOSE else "info")
     try:
-        _serve(config, names, host)
+        with recording.kept(environment, host.clock) as part:
+            _serve(replace(config, recording_part=part), names, host)
     except (OSError, ValueError, ssl.SSLError) as error:
         print(f"{PROGRAM}: {error}", file=sys.stderr)
         return 1

@@ -161,7 +161,7 @@ def _first_line(command: list[str]) -> str:
 
 
 def give(folder: str, environment: Mapping[str, str]) -> None:
-    """To whoever typed `sudo`, if anyone did."""
+    """With all that is in it, or a file, to whoever typed `sudo`, if anyone did."""
     uid, gid = environment.get("SUDO_UID", ""), environment.get("SUDO_GID", "")
     if os.geteuid() != 0 or not uid.isdecimal() or not gid.isdecimal():
         return

@@ -102,6 +102,28 @@ def pids(group: str) -> list[int]:
     return sorted(result)
 
 
+def usage(group: str, found: list[Hierarchy]) -> tuple[float, int]:
+    """Processor seconds so far, and the working set in bytes. Raises OSError, ValueError, LookupError."""
+    if is_unified(found):
+        folder = f"{ROOT}/{group}"
+        used_bytes, idle_bytes = (
+            _number(f"{folder}/memory.current"),
+            _number(f"{folder}/memory.stat", "inactive_file"),
+        )
+        return _number(f"{folder}/cpu.stat", "usage_usec") / 1e6, max(0, used_bytes - idle_bytes)
+    folders = {name: f"{item.path}/{group}" for item in found for name in item.options.split(",")}
+    used_bytes = _number(f"{folders['memory']}/memory.usage_in_bytes")
+    idle_bytes = _number(f"{folders['memory']}/memory.stat", "total_inactive_file")
+    return _number(f"{folders['cpuacct']}/cpuacct.usage") / 1e9, max(0, used_bytes - idle_bytes)
+
+
+def _number(path: str, name: str = "") -> int:
+    """The only one of a file, or that after a name."""
+    with open(path, "rb") as file:
+        words = file.read().split()
+    return int(words[words.index(name.encode()) + 1 if name else 0])
+
+
 def kill(group: str) -> int:
     """SIGKILL to every process of a group; gives how many there were."""
     found = pids(group)

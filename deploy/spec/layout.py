@@ -170,6 +170,11 @@ class Layout:
         return f"{self.controls(process)}.hold"
 
     @property
+    def recording(self) -> str:
+        """The folder in which one is made (argosy.recording)."""
+        return f"{self.state}/recording"
+
+    @property
     def images(self) -> str:
         return f"{self.state}/images"
 

@@ -194,6 +194,7 @@ def _api_server(
             *("--proxy-client-certificate", f"{pki}/front-proxy-client.crt"),
             *("--proxy-client-key", f"{pki}/front-proxy-client.key"),
             *("--requestheader-client-ca", f"{pki}/front-proxy-ca.crt"),
+            *("--recording-part", f"{layout.recording}/{name}"),
             *("--service-account-key", f"{pki}/sa.key", "--service-cidr", config.service_cidr),
             *("--node-port-range", NODE_PORT_RANGE, *_log(layout, name), *_further(config, "apiserver", name)),
         ),

@@ -37,6 +37,7 @@ from argosy.deploy.spec.topology import NetworkMember
 from argosy.deploy.supervisor import adoption, orphans
 from argosy.deploy.supervisor.listening_sockets import ListeningSockets
 from argosy.deploy.supervisor.node_removal import NodeRemovals
+from argosy.deploy.supervisor.recorder import Recorder
 from argosy.deploy.supervisor.spawner import Spawner
 from argosy.deploy.supervisor.unit import FAILED_STARTS, Hooks, Unit
 from argosy.errors import UserError
@@ -101,6 +102,7 @@ class Supervisor:
         self._begun_s = 0.0
         self._node_removals = NodeRemovals(layout, self._bring_about, self._clear_node)
         self._spawner = Spawner(layout)
+        self._recorder = Recorder(layout, self.units, lambda: self.config)
 
     async def run(self) -> None:
         """Until stopped. Raises AlreadyRunning, CommandError, OSError."""
@@ -120,6 +122,7 @@ class Supervisor:
                 "ping": self._ping,
             },
         )
+        recording = asyncio.create_task(self._recorder.run())  # to the last: the processes' ends belong to it
         tasks = []
         groups: LocalNodeGroups | None = None
         try:
@@ -151,6 +154,7 @@ class Supervisor:
             await self._node_removals.close()
             await self._shut_down()
             await self._spawner.end_zygote()
+            recording.cancel()
             server.close()
             for path in (self.layout.control_socket, self.layout.children_file, self.layout.pid_file):
                 with contextlib.suppress(FileNotFoundError):
@@ -381,6 +385,7 @@ class Supervisor:
 
     def _save_children(self) -> None:
         adoption.note(self.layout, self.units)
+        self._recorder.note_units()
 
     async def _housekeeping(self) -> None:
         while True:

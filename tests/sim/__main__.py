@@ -3,6 +3,7 @@
 python -m tests.sim 17                    # one seed, its trace on stdout
 python -m tests.sim 17 --messages         # with every message
 python -m tests.sim 17 --plant lying-disk # with a planted bug
+python -m tests.sim 17 --recording FILE   # for `argosy ui FILE` and `argosy recording show FILE`
 python -m tests.sim --seeds 200-999       # many, on all cores; exit status 1 when one fails
 python -m tests.sim --seeds 0-199 --cover # plays none, but names a few that have all kinds of faults
 """
@@ -14,16 +15,22 @@ import gc
 import logging
 import os
 import sys
+import tempfile
 import traceback
 
 from tests.sim import faults, planted_bugs
 from tests.sim.pool import Job, Pool, WorkerDied, encode
+from tests.sim.recording import Recording
 from tests.sim.scenario import Outcome, draw, play, warm_up
 from tests.sim.trace import Trace
 
 
-def one(seed: int, messages: bool, plant: str) -> int:
-    outcome = outcome_of(seed, plant, Trace(print, messages))
+def one(seed: int, messages: bool, plant: str, path: str) -> int:
+    with tempfile.TemporaryDirectory() as folder:
+        recording = Recording(folder, seed) if path else None
+        outcome = outcome_of(seed, plant, Trace(print, messages, recording))
+        if recording is not None:
+            recording.save(path, outcome.virtual_s)
     print(summary(outcome))
     return 1 if outcome.violations else 0
 
@@ -107,9 +114,12 @@ def main() -> int:
     parser.add_argument("--replays", type=int, default=0)
     parser.add_argument("--cover", action="store_true")
     parser.add_argument("--messages", action="store_true")
+    parser.add_argument("--recording", default="", metavar="FILE")
     parser.add_argument("--worker", action="store_true")
     arguments = parser.parse_args()
     logging.basicConfig(level=logging.WARNING, handlers=[logging.NullHandler()])
+    if arguments.seeds and arguments.recording:
+        parser.error("--recording is of one seed")
     if arguments.seeds:
         first, _, last = arguments.seeds.partition("-")
         seeds = range(int(first), int(last or first) + 1)
@@ -121,7 +131,7 @@ def main() -> int:
         return work()
     if arguments.seed is None:
         parser.error("a seed, or --seeds FIRST-LAST")
-    return one(arguments.seed, arguments.messages, arguments.plant)
+    return one(arguments.seed, arguments.messages, arguments.plant, arguments.recording)
 
 
 if __name__ == "__main__":

@@ -272,7 +272,10 @@ class Scenario:
                 fault = pick(self._chance, self.faults, self._kinds)
                 self.faults += 1
                 world.trace.line("fault", kind=fault.__name__)
-                pending.append(asyncio.ensure_future(fault(world)))
+                breaking = fault(world)
+                if world.trace.recording is not None:
+                    breaking = world.trace.recording.fault(fault.__name__, breaking)
+                pending.append(asyncio.ensure_future(breaking))
                 if world.rng.random() < 0.7:
                     await pending[-1]
             if not world.violations and loop.time() > 4 * DURATION_S:

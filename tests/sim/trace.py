@@ -12,14 +12,19 @@ from hashlib import blake2b
 
 import msgspec
 
+from tests.sim.recording import Recording
+
 RECENT = 40
 HASHED_AT_ONCE = 500
 
 
 class Trace:
-    """`show` gets the lines as text; messages only with `messages`."""
+    """`show` gets the lines as text; messages only with `messages`. A `recording` gets the lines, too."""
 
-    def __init__(self, show: Callable[[str], None] | None = None, messages: bool = False) -> None:
+    def __init__(
+        self, show: Callable[[str], None] | None = None, messages: bool = False, recording: Recording | None = None
+    ) -> None:
+        self.recording = recording
         self.recent: list[str] = []
         """The last lines that were not messages."""
         self.messages = 0
@@ -47,6 +52,8 @@ class Trace:
             del self.recent[0]
         if self._show is not None:
             self._show(text)
+        if self.recording is not None:
+            self.recording.hear(what, pairs)
 
     def message(self, source: str, target: str, method: str, data: bytes) -> None:
         """A message was sent: `argosy.wire.memory.Observer`."""

@@ -204,12 +204,17 @@ class World:
         for name, task in dead.items():
             self.network.crash(name, silent=silent)
             self._forget(name)
+            self._note(name, "power cut" if power else "killed")
             task.cancel()
             self._cut(name, power)
         for name, task in dead.items():
             with contextlib.suppress(asyncio.CancelledError):
                 await task
             self._cut(name, power)
+
+    def _note(self, name: str, ended: str = "") -> None:
+        if self.trace.recording is not None:
+            self.trace.recording.process(name, ended)
 
     def _forget(self, name: str) -> None:
         self.members.pop(name, None)
@@ -227,6 +232,7 @@ class World:
         while True:
             self.boots += 1
             begun_s = loop.time()
+            self._note(name)
             try:
                 await self._process(name)()
                 self.violation(f"{name} ended")
@@ -239,6 +245,7 @@ class World:
             except Exception as error:
                 self.violation(f"{name} ended: {error!r}")
             self._forget(name)
+            self._note(name, "by itself")
             self.network.crash(name)
             if loop.time() - begun_s > STEADY_S:
                 pause_s = RESTART_S
@@ -277,7 +284,8 @@ class World:
                 default_unreachable_toleration_seconds=10,
             )
             trusted = User("kubernetes-admin", ("system:masters",))
-            server = self.servers[name] = ApiServer(api, host, network, trusted=trusted)
+            part = self.trace.recording and self.trace.recording.part(name)
+            server = self.servers[name] = ApiServer(api, host, network, trusted=trusted, part=part)
             return server.run
         if name in self.controllers:
             manager = ControllersConfig(

@@ -95,17 +95,23 @@ def node_size(node_cpus: float, node_memory: str, nodes: int) -> tuple[float, in
     return node_cpus or float(os.cpu_count() or 1), min(memory_bytes, whole_bytes) >> 20 << 20
 
 
+def size(text: str, flag: str) -> int:
+    """In bytes. Raises ValueError."""
+    from argosy.objects.quantity import value
+
+    try:
+        return value(text)
+    except ValueError:
+        raise ValueError(f"{flag} {text}: a size such as 512Mi or 8Gi is wanted") from None
+
+
 def disk_size(text: str, flag: str) -> int:
     """Bytes of a disk; 0 for none of its own. Raises ValueError."""
     from argosy.deploy.nodes.disks import LEAST_BYTES
-    from argosy.objects.quantity import value
 
     if not text:
         return 0
-    try:
-        size_bytes = value(text)
-    except ValueError:
-        raise ValueError(f"{flag} {text}: a size such as 512Mi or 8Gi is wanted") from None
+    size_bytes = size(text, flag)
     if not LEAST_BYTES <= size_bytes <= MOST_DISK_BYTES:
         raise ValueError(f"{flag} {text}: {LEAST_BYTES >> 20}Mi at least, {MOST_DISK_BYTES >> 40}Ti at most")
     if shutil.which("mkfs.ext4") is None:

@@ -54,6 +54,8 @@ class Pipeline:
         self._subresources = subresources
         self._virtual = virtual
         self.served = ServedRequests()
+        self.witness: Callable[[Request, Awaitable[Result]], Awaitable[Result]] | None = None
+        """While a recording is on: awaits each answer in the pipeline's place."""
 
     async def call(self, request: Request) -> Result:
         """Raises ApiError; 429 when too many are being answered. A watch counts until it has begun."""
@@ -70,7 +72,8 @@ class Pipeline:
                 raise
             begun_s = clock.monotonic()
             try:
-                result = await self._call(request, action)
+                answering = self._call(request, action)
+                result = await (answering if self.witness is None else self.witness(request, answering))
             finally:
                 self.flows.leave(flow)
             code = 201 if request.verb == "create" else 200
@@ -109,7 +112,8 @@ class Pipeline:
 
     async def trusted(self, request: Request) -> Result:
         """A call of the server itself: no authorisation, everything else as for everyone."""
-        return await _VERBS[request.verb](self.context, request)
+        answering = _VERBS[request.verb](self.context, request)
+        return await (answering if self.witness is None else self.witness(request, answering))
 
 
 def path_not_found() -> errors.ApiError:

@@ -24,8 +24,8 @@ import asyncio
 import contextlib
 import heapq
 from collections import OrderedDict
-from collections.abc import Callable
-from typing import Final
+from collections.abc import Callable, Iterable, Sequence
+from typing import Final, Protocol
 
 from argosy import logs
 from argosy.control_plane.apiserver.state.cache.entry import Entry
@@ -66,6 +66,16 @@ class KeySet:
         """Up to where `names` is complete."""
 
 
+class Listener(Protocol):
+    """Who is told what the caches are, after them: a recording."""
+
+    def changed(self, events: Sequence[pb.Event]) -> None:
+        """Of every key, in the store's order; those of a revision that a broken watch left half may come again."""
+
+    def reloaded(self) -> None:
+        """Changes were missed, and everything was read again."""
+
+
 class Feeder:
     """`run` keeps the caches fed; caches are added before it or while it runs (custom resources)."""
 
@@ -101,6 +111,10 @@ class Feeder:
         self.revision = 0
         """Every change up to here is in the caches."""
         self.ready = asyncio.Event()
+        self.listener: Listener | None = None
+
+    def caches(self) -> Iterable[ResourceCache]:
+        return self._caches.values()
 
     def add(self, cache: ResourceCache) -> None:
         """Feed one more cache; before `run`."""
@@ -276,6 +290,8 @@ class Feeder:
             keys.names = names.get(prefix, set())
         self._reached(revision)
         self.ready.set()
+        if self.listener is not None:
+            self.listener.reloaded()
 
     def _route(self, key: str) -> tuple[ResourceCache | KeySet, str] | None:
         """The cache or key set of a store key, and the key inside it."""
@@ -401,6 +417,8 @@ class Feeder:
                 self._apply_to(owner, event)
         # Of the last revision in a fragment more may follow.
         self._reached(response.events[-1].kv.mod_revision - response.fragment)
+        if self.listener is not None:
+            self.listener.changed(response.events)
 
     def _apply_to(self, cache: ResourceCache, event: pb.Event) -> None:
         key = event.kv.key.decode()

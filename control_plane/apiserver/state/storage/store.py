@@ -7,7 +7,7 @@ back, in the same transaction. `verbs/` and `allocate/` are the callers.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -98,6 +98,8 @@ class Store:
         self._transformer = transformer
         self._reading: asyncio.Task[int] | None = None
         self._next_reading: asyncio.Task[int] | None = None
+        self.on_write: Callable[[int], None] | None = None
+        """Told the revision of each write, in the task that made it."""
 
     @property
     def client(self) -> EtcdClient:
@@ -144,6 +146,8 @@ class Store:
         request.success.add().request_delete_range.key = key.encode()
         outcome = await self._client.txn(request)
         if outcome.response.succeeded:
+            if self.on_write is not None:
+                self.on_write(outcome.response.header.revision)
             return outcome.response.header.revision
         current = await self._current(outcome)
         if current is None and outcome.retried:
@@ -249,9 +253,13 @@ class Store:
                 put.lease = await pool.lease()
         outcome = await (self._client.txn(request) if revision else self._client.creation(request))
         if outcome.response.succeeded:
+            if self.on_write is not None:
+                self.on_write(outcome.response.header.revision)
             return outcome.response.header.revision
         current = await self._current(outcome)
         if current is not None and outcome.retried and current.value == value:
+            if self.on_write is not None:
+                self.on_write(current.revision)
             return current.revision
         if (current.revision if current else 0) == revision:
             for answer, claim in zip(outcome.response.responses[1:], claims.take, strict=True):

@@ -1,0 +1,109 @@
+"""Makes the file's lines from merged ones: keys by resource, updates as patches, no credentials, times in order."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterable, Iterator
+from typing import Final
+
+import msgspec
+
+from argosy.objects.types import JsonObject
+from argosy.recording import patches, redaction
+from argosy.recording.file import Line, encode
+
+MAX_PATCHES: Final = 32
+"""In a row: so many a reader applies at most to have an object."""
+EARLIER_LOG_LINES: Final = 20
+"""Of each container, from before the beginning."""
+_NEVER_SECRET: Final = ("key", "name", "pod")
+
+
+class Editor:
+    def __init__(self, begun_s: float) -> None:
+        self.last_s = round(begun_s, 6)
+        self._objects: dict[str, tuple[str, JsonObject, int]] = {}
+        """By the store's key: the file's key, the object, and how many patches led to it."""
+
+    def edit(self, lines: Iterable[Line]) -> Iterator[Line]:
+        for line in lines:
+            if line["type"] in ("object", "change"):
+                edited = self._of_object(line)
+            elif redaction.is_suspect(encode(line)):
+                edited = {**redaction.scrub(line), **{name: line[name] for name in _NEVER_SECRET if name in line}}
+            else:
+                edited = dict(line)
+            if edited is None:
+                continue
+            if line["type"] == "log" and line["t"] < self.last_s:
+                edited["written"] = line["t"]
+            edited["t"] = self.last_s = max(self.last_s, round(line["t"], 6))
+            yield edited
+
+    def _of_object(self, line: Line) -> Line | None:
+        """None for a key of the store that is no object."""
+        known = self._objects.pop(line["key"], None)
+        edited = {name: value for name, value in line.items() if name != "object"}
+        if "object" not in line:
+            return known and {**edited, "key": known[0]}
+        obj = _decode(bytes(line["object"]), line["rev"])
+        if obj is None:
+            return None
+        key = _key(line["key"], obj)
+        is_update = known is not None and line["type"] == "change" and known[2] < MAX_PATCHES
+        patch = patches.between(known[1], obj) if known and is_update else None
+        self._objects[line["key"]] = key, obj, known[2] + 1 if known and patch is not None else 0
+        return {**edited, "key": key, **({"object": obj} if patch is None else {"patch": patch})}
+
+
+def _decode(raw: bytes, revision: int) -> JsonObject | None:
+    obj: JsonObject = msgspec.json.decode(raw)
+    if not isinstance(obj.get("metadata"), dict) or not isinstance(obj.get("apiVersion"), str):
+        return None
+    obj["metadata"].pop("managedFields", None)
+    obj["metadata"]["resourceVersion"] = str(revision)
+    return redaction.scrub(obj) if redaction.is_suspect(raw) else obj
+
+
+def _key(stored: str, obj: JsonObject) -> str:
+    """`/registry/apps/deployments/default/web` is `deployments.apps/default/web`."""
+    group = obj["apiVersion"].rpartition("/")[0]
+    path = stored.removeprefix("/registry/")
+    if not group:
+        return path
+    plural, _, name = path.removeprefix(f"{group}/").partition("/")
+    return f"{plural}.{group}/{name}"
+
+
+def cut(lines: Iterable[Line], since_s: float) -> Iterator[Line]:
+    """Merged lines, with those up to that moment summed up to how things stood then."""
+    standing: dict[tuple[str, str], Line] = {}
+    earlier_logs: dict[tuple[str, str], deque[Line]] = {}
+    rest = iter(lines)
+    first = []
+    for line in rest:
+        if line["t"] > since_s:
+            first.append(line)
+            break
+        match line["type"]:
+            case "object" | "change" if "object" in line:
+                kept = {name: line[name] for name in ("t", "key", "rev", "object")}
+                standing["object", line["key"]] = {"type": "object", **kept}
+            case "change":
+                standing.pop(("object", line["key"]), None)
+            case "process":
+                standing["process", line["name"]] = line
+            case "fault" if line["state"] == "begun":
+                standing["fault", line["id"]] = line
+            case "fault":
+                standing.pop(("fault", line["id"]), None)
+            case "log":
+                earlier_logs.setdefault((line["pod"], line["container"]), deque(maxlen=EARLIER_LOG_LINES)).append(
+                    line
+                )
+    yield from standing.values()
+    for (pod, _), end in earlier_logs.items():
+        if ("object", f"/registry/pods/{pod}") in standing:
+            yield from end
+    yield from first
+    yield from rest

@@ -1,0 +1,148 @@
+"""The lines of a recording from the parts in its folder: all at once, or as they come."""
+
+from __future__ import annotations
+
+import bisect
+import heapq
+import math
+from collections.abc import Iterable, Iterator
+from operator import itemgetter
+from typing import Final
+
+from argosy.host import Clock, RealClock
+from argosy.recording import container_logs, editor, folder, revisions
+from argosy.recording.editor import Editor
+from argosy.recording.file import VERSION, Line, RecordingError, check_first
+from argosy.recording.folder import Settings
+from argosy.recording.revisions import Revisions
+from argosy.recording.segments import Segments
+
+SETTLE_S: Final = 0.3
+"""So long a line that is followed waits for what other parts have to say of its time: its author, above all."""
+_TIME: Final = itemgetter("t")
+_WHAT: Final = {folder.LOGS: "logs", folder.MACHINE: "processes"}
+
+
+class _Merge:
+    """All parts in the order of time."""
+
+    def __init__(self, path: str, settings: Settings | None = None) -> None:
+        """Raises RecordingError, OSError."""
+        found = settings or folder.settings(path)
+        if found is None:
+            raise RecordingError(f"{path} has no recording")
+        check_first(path, {"type": "recording", "version": found.version})
+        self.settings: Settings = found
+        self.begun_s: float | None = None
+        """Of the oldest state of objects that is kept; known with the first lines."""
+        self._segments = Segments(path, found.begun_s)
+        self._revisions = Revisions()
+        self._others: list[Line] = []
+        self._heard_s: dict[str, float] = {}
+        """When a part last wrote."""
+        self._standing: dict[tuple[str, str], Line] = {}
+        """The last line of each process and fault: every segment repeats them."""
+
+    def take(self, until_s: float, further: Iterable[Line] = ()) -> Iterator[Line]:
+        """Raises OSError."""
+        for part, line in self._segments.read():
+            self._add(part, line)
+        objects = self._revisions.take(until_s)
+        self.begun_s = self._revisions.begun_s
+        if self.begun_s is None:
+            if until_s < math.inf:
+                return iter(())
+            self.begun_s = self.settings.begun_s
+        self._others += further
+        self._others.sort(key=_TIME)
+        due = bisect.bisect(self._others, until_s, key=_TIME)
+        others, self._others = self._others[:due], self._others[due:]
+        return heapq.merge(objects, filter(self._is_news, others), key=_TIME)
+
+    def _add(self, part: str, line: Line) -> None:
+        if line["type"] == "segment" and part not in _WHAT:
+            self._revisions.begin_segment(part, continues=line["continues"])
+        elif line["type"] == "segment":
+            if not line["continues"] and (line["lost"] or part in self._heard_s):
+                text = "they made room for later ones" if line["lost"] else "the supervisor did not record"
+                gap = {"since": self._heard_s.get(part, self.settings.begun_s), "what": _WHAT[part]}
+                self._others.append(
+                    {"type": "gap", "t": line["t"], **gap, "text": f"{_WHAT[part]} are missing: {text}"}
+                )
+        elif line["type"] in revisions.TYPES:
+            self._revisions.add(part, line)
+        elif line["type"] == "output":
+            self._others += container_logs.lines(line)
+        else:
+            self._others.append(line)
+        self._heard_s[part] = line.get("t") or self._heard_s[part]
+
+    def _is_news(self, line: Line) -> bool:
+        if line["type"] not in ("process", "fault") or line["state"] == "struck":
+            return True
+        name, said = (line["type"], line.get("name") or line["id"]), {**line, "t": 0}
+        is_news = self._standing.get(name) != said
+        self._standing[name] = said
+        return is_news
+
+    def first(self, t: float, title: str = "") -> Line:
+        return {"type": "recording", "t": t, "version": VERSION, "cluster": self.settings.cluster, "title": title}
+
+
+class Follower:
+    """Follows the recording that a folder has now; one that is started later takes another follower."""
+
+    def __init__(self, path: str, clock: Clock | None = None) -> None:
+        """Raises RecordingError, OSError."""
+        self._path = path
+        self._clock = clock or RealClock()
+        self._merge = _Merge(path)
+        self._editor: Editor | None = None
+        self.has_ended = False
+
+    def read(self) -> list[Line]:
+        """What came since the last call, from the first line on; `end` once it is stopped. Raises OSError."""
+        if self.has_ended:
+            return []
+        now_s, found = self._clock.now(), folder.settings(self._path)
+        is_replaced = found is None or found.begun_s != self._merge.settings.begun_s
+        ended_s = None if found is None else found.ended_s
+        self.has_ended = is_replaced or (ended_s is not None and ended_s < now_s - SETTLE_S)
+        merged = iter(()) if is_replaced else self._merge.take(math.inf if self.has_ended else now_s - SETTLE_S)
+        lines = []
+        if self._editor is None:
+            if self._merge.begun_s is None:
+                return []
+            self._editor = Editor(self._merge.begun_s)
+            lines.append(self._merge.first(self._editor.last_s))
+            merged = editor.cut(merged, self._merge.begun_s)
+        lines += self._editor.edit(merged)
+        return lines + list(
+            self._editor.edit(_ending(None if is_replaced else found, now_s) if self.has_ended else ())
+        )
+
+
+def whole(
+    path: str, settings: Settings | None = None, since_s: float = 0.0, title: str = "", further: Iterable[Line] = ()
+) -> Iterator[Line]:
+    """All that a folder has, with `further` lines in their places. Raises RecordingError, OSError.
+
+    It begins no earlier than `since_s`, with the state of that moment. It has an `end` only if `settings`, by default
+    the folder's, have one: nobody knows otherwise whether its writers were done.
+    """
+    merge = _Merge(path, settings)
+    merged = merge.take(math.inf, further)
+    assert merge.begun_s is not None
+    begun_s = max(merge.begun_s, since_s)
+    edits = Editor(begun_s)
+    yield merge.first(edits.last_s, title)
+    yield from edits.edit(editor.cut(merged, begun_s))
+    if merge.settings.ended_s is not None:
+        yield from edits.edit(_ending(merge.settings, merge.settings.ended_s))
+
+
+def _ending(settings: Settings | None, now_s: float) -> Iterator[Line]:
+    ended_s = (settings and settings.ended_s) or now_s
+    if settings is not None and settings.missing_s is not None:
+        yield revisions.gap(max(settings.missing_s, settings.begun_s), ended_s)
+    yield {"type": "end", "t": ended_s}

@@ -1,0 +1,154 @@
+"""What one process writes of a recording: numbered segments of JSON lines, of which the oldest go at a limit.
+
+Each segment begins with the state that its lines change, so that any of them can be the first. Nothing is synced: a
+recording outlives its process, not its machine. Whatever fails here never reaches the cluster: the part begins a new
+segment that does not continue the last, and readers see a gap.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from collections.abc import Callable, Iterable
+from typing import Final
+
+from argosy import logs
+from argosy.host import Clock, Disk, File, RealClock, RealDisk
+from argosy.recording import folder
+from argosy.recording.file import RecordingError, encode
+from argosy.recording.folder import Settings
+
+FLUSH_S: Final = 0.1
+"""So long lines wait for others: a system call for each would cost more than all the rest."""
+BUFFER_BYTES: Final = 1 << 20
+SEGMENTS: Final = 4
+"""Of a part's share."""
+RETRY_S: Final = 5.0
+log = logs.get("recording.part")
+
+State = Callable[[], Iterable[bytes]]
+
+
+class Part:
+    """`path` is `FOLDER/NAME`. Clock and disk are the machine's own by default, whatever faults a process has."""
+
+    def __init__(
+        self, path: str, clock: Clock | None = None, disk: Disk | None = None, flush_s: float = FLUSH_S
+    ) -> None:
+        """With a `flush_s` of 0 every line is written at once, and no timer is set."""
+        self.folder, self.name = os.path.split(path)
+        self.clock: Clock = clock or RealClock()
+        self.state: State = tuple
+        """The lines with which a segment begins. It has all that was added before."""
+        self._disk = disk or RealDisk()
+        self._flush_s = flush_s
+        self._settings: Settings | None = None
+        self._file: File | None = None
+        self._size_bytes = 0
+        self._full_bytes = 0
+        self._waiting: list[bytes] = []
+        self._waiting_bytes = 0
+        self._timer: asyncio.TimerHandle | None = None
+        self._retry_at_s = 0.0
+
+    @property
+    def is_on(self) -> bool:
+        return self._settings is not None
+
+    @property
+    def is_failing(self) -> bool:
+        return self.is_on and self._file is None
+
+    def look(self) -> bool:
+        """Write what waits, and go by what the folder says now; whether that begins a recording."""
+        self.flush()
+        try:
+            found = folder.in_force(self.folder)
+        except (RecordingError, OSError) as error:
+            log.error("cannot tell whether to record", error=error)
+            found = None
+        if found == self._settings:
+            return False
+        self.close()
+        self._settings = found
+        if found is not None:
+            self.begin_anew()
+        return found is not None
+
+    def add(self, lines: bytes) -> None:
+        """Whole lines, with their ends."""
+        self._waiting.append(lines)
+        self._waiting_bytes += len(lines)
+        if not self._flush_s or self._waiting_bytes > BUFFER_BYTES:
+            self.flush()
+        elif self._timer is None:
+            self._timer = asyncio.get_running_loop().call_later(self._flush_s, self.flush)
+
+    def flush(self) -> None:
+        self._write_waiting()
+        if self._file is not None and self._size_bytes >= self._full_bytes:
+            self._begin_segment(continues=True)
+        elif self.is_failing and self.clock.monotonic() >= self._retry_at_s:
+            self._begin_segment(continues=False)
+
+    def begin_anew(self) -> None:
+        """Something was missed: go on from the state."""
+        self._write_waiting()
+        self._begin_segment(continues=False)
+
+    def close(self) -> None:
+        self._write_waiting()
+        self._close_file()
+        self._settings = None
+
+    def _write_waiting(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
+        data = b"".join(self._waiting)
+        self._waiting.clear()
+        self._waiting_bytes = 0
+        if self._file is None or not data:
+            return
+        try:
+            self._file.pwrite(data, self._size_bytes)
+            self._size_bytes += len(data)
+        except OSError as error:
+            self._fail(error)
+
+    def _begin_segment(self, *, continues: bool) -> None:
+        """It has its name once its state is whole; only then do older ones go."""
+        assert self._settings is not None
+        self._close_file()
+        head = {"type": "segment", "t": self.clock.now(), "of": self._settings.begun_s, "continues": continues}
+        data = b"".join((encode(head), *self.state()))
+        share_bytes = self._settings.share_bytes(self.name)
+        self._size_bytes = len(data)
+        self._full_bytes = len(data) + max(len(data), share_bytes // SEGMENTS - len(data))
+        unnamed = f"{self.folder}/{self.name}.new"
+        try:
+            numbers = folder.segments(self.folder).get(self.name, [])
+            self._file = self._disk.open(unnamed, create=True)
+            self._file.truncate(0)
+            self._file.pwrite(data, 0)
+            self._disk.rename(unnamed, folder.segment_path(self.folder, self.name, max(numbers, default=0) + 1))
+            self._drop_oldest(numbers, share_bytes - self._full_bytes)
+        except OSError as error:
+            self._fail(error)
+
+    def _drop_oldest(self, numbers: list[int], room_bytes: int) -> None:
+        for number in reversed(numbers):
+            path = folder.segment_path(self.folder, self.name, number)
+            room_bytes -= os.path.getsize(path)
+            if room_bytes < 0:
+                self._disk.unlink(path)
+
+    def _fail(self, error: OSError) -> None:
+        log.error("cannot write the recording", part=self.name, error=error)
+        self._close_file()
+        self._retry_at_s = self.clock.monotonic() + RETRY_S
+
+    def _close_file(self) -> None:
+        if self._file is not None:
+            self._file.close()
+            self._file = None

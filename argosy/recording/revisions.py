@@ -1,0 +1,147 @@
+"""One history of objects from the parts of all API servers.
+
+Each server tells every change, as its cache gets it from the store, and the authors of those that it wrote itself. So
+changes are put in the store's order and taken once, and what one server missed is a gap only if the others did, too.
+"""
+
+from __future__ import annotations
+
+import bisect
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import Final
+
+from argosy.recording.file import Line
+
+AUTHOR: Final = ("user", "manager", "verb", "subresource")
+TYPES: Final = ("state", "object", "change", "author", "reached")
+"""Of the lines that are merged here."""
+
+Position = tuple[int, int]
+"""How often the store has begun again, as one in memory does, and its revision."""
+
+
+@dataclass
+class _Run:
+    """What a server followed without a break: its state at `revision`, and every change up to `reached`."""
+
+    t: float
+    revision: int
+    reached: int
+    objects: list[Line] = field(default_factory=list)
+
+
+class Revisions:
+    """`add` takes each part's lines in their order; `take` gives `object`, `change` and `gap` lines.
+
+    Their keys are still the store's, and their objects whole and not decoded.
+    """
+
+    def __init__(self) -> None:
+        self._runs: list[_Run] = []
+        self._current: dict[str, _Run] = {}
+        self._continuing: set[str] = set()
+        """Parts whose next state says nothing new."""
+        self._waiting: list[Line | _Run] = []
+        self._authors: list[Line] = []
+        self._resets_s: list[float] = []
+        self._position: Position | None = None
+        self._keys: set[str] = set()
+        """Those that were changed at `_position`: a transaction may write several."""
+        self._known: dict[str, int] = {}
+        """The revision of every object that there is."""
+        self._last_s = 0.0
+        self.begun_s: float | None = None
+        """The time of the first state, once that is taken."""
+
+    def begin_segment(self, part: str, *, continues: bool) -> None:
+        (self._continuing.add if continues else self._continuing.discard)(part)
+
+    def add(self, part: str, line: Line) -> None:
+        match line["type"]:
+            case "state" if part not in self._continuing:
+                if part in self._current and line["rev"] < self._current[part].reached:
+                    bisect.insort(self._resets_s, line["t"])
+                run = self._current[part] = _Run(line["t"], line["rev"], line["rev"])
+                self._runs.append(run)
+                self._waiting.append(run)
+            case "object" if part not in self._continuing:
+                self._current[part].objects.append(line)
+            case "change":
+                self._current[part].reached = line["rev"]
+                self._waiting.append(line)
+            case "reached":
+                self._current[part].reached = max(self._current[part].reached, line["rev"])
+            case "author":
+                self._authors.append(line)
+
+    def take(self, until_s: float) -> list[Line]:
+        """What happened until then, in order."""
+        self._waiting.sort(key=self._order)
+        due = next((at for at, item in enumerate(self._waiting) if _time(item) > until_s), len(self._waiting))
+        authors = {self._at(line["t"], line["rev"]): line for line in self._authors}
+        lines: list[Line] = []
+        for item in self._waiting[:due]:
+            lines += self._resume(item) if isinstance(item, _Run) else self._change(item, authors)
+        del self._waiting[:due]
+        self._authors = [line for at, line in authors.items() if self._position is None or at >= self._position]
+        return lines
+
+    def _at(self, t: float, revision: int) -> Position:
+        return bisect.bisect(self._resets_s, t), revision
+
+    def _order(self, item: Line | _Run) -> tuple[Position, bool, float]:
+        """A state comes after the changes of its revision, and who saw a change first tells its time."""
+        if isinstance(item, _Run):
+            return self._at(item.t, item.revision), True, item.t
+        return self._at(item["t"], item["rev"]), False, item["t"]
+
+    def _change(self, line: Line, authors: dict[Position, Line]) -> Iterator[Line]:
+        at, key = self._at(line["t"], line["rev"]), line["key"]
+        if self._position is None or at < self._position or (at == self._position and key in self._keys):
+            return
+        if at > self._position:
+            self._position, self._keys = at, set()
+        self._keys.add(key)
+        self._last_s = max(self._last_s, line["t"])
+        if "object" in line:
+            op = "update" if key in self._known else "create"
+            self._known[key] = line["rev"]
+        elif self._known.pop(key, None) is not None:
+            op = "delete"
+        else:
+            return
+        author = authors.get(at, {})
+        yield {**line, "t": self._last_s, "op": op, **{name: author[name] for name in AUTHOR if author.get(name)}}
+
+    def _resume(self, run: _Run) -> Iterator[Line]:
+        """The first state; of a later one what differs, if no other server has told the changes up to it."""
+        objects, run.objects = run.objects, []
+        at = self._at(run.t, run.revision)
+        if self._position is not None and (at <= self._position or self._is_covered(run)):
+            return
+        since_s, t = self._last_s, max(self._last_s, run.t)
+        is_reset = self._position is not None and at[0] > self._position[0]
+        if self._position is None:
+            self.begun_s = t
+        else:
+            yield gap(since_s, t)
+        before, self._known = self._known, {line["key"]: line["rev"] for line in objects}
+        self._position, self._keys, self._last_s = at, set(), t
+        for key in before:
+            if key not in self._known:
+                yield {"type": "change", "t": t, "key": key, "rev": run.revision, "op": "delete"}
+        yield from ({**line, "t": t} for line in objects if is_reset or before.get(line["key"]) != line["rev"])
+
+    def _is_covered(self, run: _Run) -> bool:
+        at = self._at(run.t, run.revision)
+        return any(self._at(other.t, other.revision) < at <= self._at(other.t, other.reached) for other in self._runs)
+
+
+def gap(since_s: float, until_s: float) -> Line:
+    text = "no API server recorded: changes of this time are missing, with who made them"
+    return {"type": "gap", "t": until_s, "since": since_s, "what": "objects", "text": text}
+
+
+def _time(item: Line | _Run) -> float:
+    return item.t if isinstance(item, _Run) else float(item["t"])

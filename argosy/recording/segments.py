@@ -1,0 +1,76 @@
+"""Reads the segments of a folder's parts as they grow, each line once."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Final
+
+import msgspec
+
+from argosy.recording import folder
+from argosy.recording.file import Line
+
+_LAZY: Final = msgspec.json.Decoder(dict[str, msgspec.Raw])
+
+
+@dataclass
+class _Place:
+    """How far a part is read."""
+
+    number: int = 0
+    offset_bytes: int = 0
+    is_whole: bool = False
+    """Nothing is missing between the start of that segment and there."""
+
+
+class Segments:
+    """A line's `object` stays a `msgspec.Raw`: most are those of another API server again, or are never asked for."""
+
+    def __init__(self, path: str, begun_s: float) -> None:
+        self._folder = path
+        self._begun_s = begun_s
+        self._places: dict[str, _Place] = {}
+
+    def read(self) -> Iterator[tuple[str, Line]]:
+        """What is new, with its part's name. Raises OSError.
+
+        A `segment` line `continues` only if all before it was read; it has `lost` if earlier ones are gone unread.
+        """
+        for part, numbers in folder.segments(self._folder).items():
+            place = self._places.setdefault(part, _Place())
+            for number in numbers:
+                if number >= place.number:
+                    yield from ((part, line) for line in self._read(part, number, place))
+
+    def _read(self, part: str, number: int, place: _Place) -> Iterator[Line]:
+        offset_bytes = place.offset_bytes if number == place.number else 0
+        try:
+            file = open(folder.segment_path(self._folder, part, number), "rb")  # noqa: SIM115
+        except FileNotFoundError:
+            return
+        with file:
+            file.seek(offset_bytes)
+            for text in file:
+                if not text.endswith(b"\n"):
+                    return
+                line = _decode(text)
+                if offset_bytes == 0:
+                    if line is None or line.get("of") != self._begun_s:
+                        return  # of a process that has not yet heard of this recording
+                    line["lost"] = number != place.number + 1
+                    line["continues"] = line["continues"] and place.is_whole and not line["lost"]
+                    place.number, place.is_whole = number, True
+                place.offset_bytes = offset_bytes = offset_bytes + len(text)
+                if line is None:
+                    place.is_whole = False
+                else:
+                    yield line
+
+
+def _decode(text: bytes) -> Line | None:
+    try:
+        fields = _LAZY.decode(text)
+        return {name: raw if name == "object" else msgspec.json.decode(raw) for name, raw in fields.items()}
+    except (ValueError, RecursionError):
+        return None

@@ -1,0 +1,160 @@
+"""An API server's part of a recording: every change that the store tells it, who made its own, and what it refused.
+
+It is hooked into feeder, store and pipeline only while a recording is on. Objects go out as the bytes that the store
+sent; all that takes time (patches, the search for tokens) is left to whoever reads (`argosy.recording.follower`).
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Awaitable, Iterator, Sequence
+from contextvars import ContextVar
+from typing import Final
+
+import orjson
+
+from argosy.control_plane.apiserver.pipeline.pipeline import Pipeline, Result
+from argosy.control_plane.apiserver.pipeline.verbs.field_managers import manager_of
+from argosy.control_plane.apiserver.state.request import Request
+from argosy.control_plane.apiserver.state.storage.encryption.providers import ENCRYPTED
+from argosy.control_plane.apiserver.state.storage.store import ROOT
+from argosy.objects.errors import ApiError
+from argosy.pb import etcd_pb2 as pb
+from argosy.recording import redaction
+from argosy.recording.file import encode
+from argosy.recording.part import Part
+
+SECRETS: Final = f"{ROOT}secrets/"
+CATCH_UP_S: Final = 1.0
+MAX_MESSAGE: Final = 2000
+_READS: Final = ("get", "list", "watch")
+_SECRETS: Final = SECRETS.encode()
+_DELETE: Final = pb.Event.DELETE
+_request: ContextVar[Request | None] = ContextVar("recorded request", default=None)
+
+
+class Recorder:
+    """`look` begins or ends it, as the part's folder says; the caches must be loaded by then."""
+
+    def __init__(self, pipeline: Pipeline, part: Part) -> None:
+        self._pipeline = pipeline
+        self._feeder = pipeline.context.feeder
+        self._store = pipeline.context.store
+        self.part = part
+        part.state = self._state
+
+    def look(self) -> None:
+        if self.part.is_on:
+            self.part.add(encode({"type": "reached", "t": self.part.clock.now(), "rev": self._feeder.revision}))
+        self.part.look()
+        self._hook()
+
+    async def called(self, _line: bytes) -> bool:
+        """`argosy.recording.switch.Look`. What was acknowledged before the call is in, if the store answers."""
+        with contextlib.suppress(ApiError, TimeoutError):
+            await asyncio.wait_for(self._feeder.consistent(), CATCH_UP_S)
+        self.look()
+        return not self.part.is_failing
+
+    def close(self) -> None:
+        self.part.close()
+        self._hook()
+
+    def _hook(self) -> None:
+        is_on = self.part.is_on
+        self._feeder.listener = self if is_on else None
+        self._store.on_write = self._wrote if is_on else None
+        self._pipeline.witness = self._witness if is_on else None
+
+    def _state(self) -> Iterator[bytes]:
+        yield encode({"type": "state", "t": self.part.clock.now(), "rev": self._feeder.revision})
+        for cache in self._feeder.caches():
+            for entry in cache.entries():
+                raw = orjson.dumps(redaction.secret(entry.obj)) if cache.prefix == SECRETS else entry.raw
+                key = orjson.dumps(cache.prefix + entry.key)
+                yield b'{"type":"object","key":%b,"rev":%d,"object":%b}\n' % (key, entry.revision, _one_line(raw))
+
+    # ---- what the feeder tells
+
+    def reloaded(self) -> None:
+        self.part.begin_anew()
+
+    def changed(self, events: Sequence[pb.Event]) -> None:
+        now, lines = orjson.dumps(self.part.clock.now()), []
+        for event in events:
+            kv = event.kv
+            key = orjson.dumps(kv.key.decode())
+            if event.type == _DELETE:
+                lines.append(b'{"type":"change","t":%b,"key":%b,"rev":%d}\n' % (now, key, kv.mod_revision))
+            elif (value := self._value(kv)) is not None:
+                line = b'{"type":"change","t":%b,"key":%b,"rev":%d,"object":%b}\n'
+                lines.append(line % (now, key, kv.mod_revision, value))
+        self.part.add(b"".join(lines))
+
+    def _value(self, kv: pb.KeyValue) -> bytes | None:
+        """None for what is no JSON, as a node port's claim, or cannot be read, which no client can then."""
+        value = kv.value
+        try:
+            if value.startswith(ENCRYPTED):
+                value = self._store.stored(kv).value
+            if not value.startswith(b"{"):
+                return None
+            if kv.key.startswith(_SECRETS):
+                return orjson.dumps(redaction.secret(orjson.loads(value)))
+        except ValueError:
+            return None
+        return _one_line(value)
+
+    # ---- what pipeline and store tell
+
+    async def _witness(self, request: Request, answering: Awaitable[Result]) -> Result:
+        token = _request.set(request)
+        try:
+            return await answering
+        except ApiError as error:
+            if error.code == 403 or (request.verb not in _READS and error.code != 404):
+                self._refused(request, error)
+            raise
+        finally:
+            _request.reset(token)
+
+    def _wrote(self, revision: int) -> None:
+        """Its line comes before or after that of the change, and maybe in another server's part."""
+        request = _request.get()
+        if request is not None:
+            line = {
+                "type": "author",
+                "t": self.part.clock.now(),
+                "rev": revision,
+                "user": request.user.name,
+                "manager": manager_of(request),
+                "verb": request.verb,
+                "subresource": request.subresource,
+            }
+            self.part.add(orjson.dumps(line, option=orjson.OPT_APPEND_NEWLINE))
+
+    def _refused(self, request: Request, error: ApiError) -> None:
+        served = request.served
+        resource = f"{served.plural}.{served.group}" if served.group else served.plural
+        # Who refuses a Secret's content may quote it. That the request may not be made at all is said before.
+        may_quote = resource in ("secrets", "tokenreviews.authentication.k8s.io") and bool(request.body)
+        is_plain = error.code == 409 or f'User "{request.user.name}" cannot {request.verb} resource' in error.message
+        line = {
+            "type": "refusal",
+            "t": self.part.clock.now(),
+            "user": request.user.name,
+            "manager": manager_of(request),
+            "verb": request.verb,
+            "key": f"{resource}/{served.cache_key(request.namespace, request.name)}",
+            "subresource": request.subresource,
+            "code": error.code,
+            "reason": error.reason,
+            "message": redaction.LEFT_OUT if may_quote and not is_plain else error.message[:MAX_MESSAGE],
+        }
+        self.part.add(encode(line))
+
+
+def _one_line(value: bytes) -> bytes:
+    """What somebody put into the store by hand may have several."""
+    return value.replace(b"\n", b" ")

@@ -1,0 +1,46 @@
+"""`ARGOSY_RECORDING=FOLDER`: each API server that envtest starts leaves a recording there."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import sys
+import tempfile
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from datetime import UTC, datetime
+from typing import Final
+
+from argosy.host import Clock
+from argosy.recording import file, folder, follower
+
+VARIABLE: Final = "ARGOSY_RECORDING"
+
+
+@contextlib.contextmanager
+def kept(environment: Mapping[str, str], clock: Clock) -> Iterator[str]:
+    """Gives the API server's `recording_part`, which is empty without the variable. Raises OSError.
+
+    The file is made at the end. Of a server that is killed the folder stays, which is read as a file is.
+    """
+    if not (above := environment.get(VARIABLE, "")):
+        yield ""
+        return
+    settings = folder.Settings("envtest", clock.now())
+    try:
+        os.makedirs(above, exist_ok=True)
+        prefix = f"envtest-{datetime.fromtimestamp(settings.begun_s, UTC):%Y%m%d-%H%M%S}-"
+        path = os.path.abspath(tempfile.mkdtemp(prefix=prefix, dir=above))
+    except OSError as error:
+        raise OSError(f"{VARIABLE}={above}: {error.strerror}; it names a folder for recordings") from None
+    folder.begin(path, settings)
+    try:
+        yield f"{path}/apiserver"
+    finally:
+        if folder.segments(path):
+            # `go test` runs a suite in its package's folder, which tells one suite's recording from another's.
+            lines = follower.whole(path, replace(settings, ended_s=clock.now()), title=os.getcwd())
+            file.write(f"{path}.jsonl.gz", lines)
+            print(f"The recording is in {path}.jsonl.gz", file=sys.stderr)
+        shutil.rmtree(path)

@@ -1,0 +1,106 @@
+"""Starts, stops and saves a cluster's recording: what `argosy record` and the pytest plugin do.
+
+Its processes write the parts themselves, and go on after they are started again; no process is added for it.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+
+from argosy.deploy.spec import cluster
+from argosy.deploy.spec.layout import HOLLOW_LABEL, Layout
+from argosy.host import RealClock
+from argosy.places import which
+from argosy.recording import file, folder, follower, switch
+from argosy.recording.file import Line, RecordingError
+from argosy.recording.folder import DEFAULT_LIMIT_BYTES, LEAST_LIMIT_BYTES, MACHINE, Settings
+
+
+def is_on(layout: Layout) -> bool:
+    return folder.in_force(layout.recording) is not None
+
+
+def start(layout: Layout, limit_bytes: int = DEFAULT_LIMIT_BYTES) -> bool:
+    """In the place of one that was stopped; False where one is on, which goes on. Raises UserError, OSError."""
+    config = cluster.current(layout)
+    if limit_bytes < LEAST_LIMIT_BYTES:
+        raise RecordingError(f"a recording's limit is at least {LEAST_LIMIT_BYTES >> 20}Mi, not {limit_bytes} bytes")
+    if not config.has_control_plane:
+        raise RecordingError("this machine is only a node: record on one that has an API server")
+    if is_on(layout):
+        return False
+    if not _api_servers(switch.call_all(layout.recording)):
+        again = f"`argosy start{which(layout.name)}` starts it"
+        raise RecordingError(
+            f"no API server of cluster {layout.name!r} answers: {again}, after `argosy stop` if it runs since an "
+            "earlier release"
+        )
+    settings = Settings(layout.name, RealClock().now(), limit_bytes, config.apiservers)
+    folder.begin(layout.recording, settings)
+    if not _api_servers(switch.call_all(layout.recording)):
+        stop(layout)
+        raise RecordingError(f"{layout.recording} cannot be written to; the API server's log says why")
+    return True
+
+
+def stop(layout: Layout) -> bool:
+    """What is recorded stays, to be saved. False where none is on. Raises UserError, OSError."""
+    cluster.current(layout)
+    settings = folder.in_force(layout.recording)
+    if settings is None:
+        return False
+    # The first call has all written that happened so far; a follower is done soon after it sees the end.
+    missing_s = _missing_since(layout)
+    folder.put(layout.recording, replace(settings, ended_s=RealClock().now(), missing_s=missing_s))
+    switch.call_all(layout.recording)
+    return True
+
+
+def lines(layout: Layout, *, since_s: float = 0.0, title: str = "", further: Iterable[Line] = ()) -> Iterator[Line]:
+    """All up to now, or from a moment on, with `further` lines in their places. Raises UserError, OSError."""
+    cluster.current(layout)
+    settings = folder.settings(layout.recording)
+    if settings is None:
+        start_it = f"`argosy record start{which(layout.name)}` begins it"
+        raise RecordingError(f"cluster {layout.name!r} has no recording; {start_it}")
+    if settings.ended_s is None:
+        missing_s = _missing_since(layout)
+        settings = replace(settings, ended_s=RealClock().now(), missing_s=missing_s)
+    return _with_other_machines(follower.whole(layout.recording, settings, since_s, title, further))
+
+
+def save(layout: Layout, path: file.Path) -> None:
+    """The recording goes on if it is on. Raises UserError, OSError."""
+    file.write(path, lines(layout))
+
+
+def _api_servers(names: Iterable[str]) -> list[str]:
+    return [name for name in names if name not in (MACHINE, folder.LOGS)]
+
+
+def _missing_since(layout: Layout) -> float | None:
+    """Have all written; where no API server answers, when one last wrote."""
+    if _api_servers(switch.call_all(layout.recording)):
+        return None
+    found = folder.segments(layout.recording)
+    paths = [folder.segment_path(layout.recording, part, found[part][-1]) for part in _api_servers(found)]
+    return max(map(os.path.getmtime, paths), default=0.0)
+
+
+def _with_other_machines(recorded: Iterator[Line]) -> Iterator[Line]:
+    """Say before the end of which nodes nothing but their objects is known."""
+    begun_s, here, nodes = 0.0, set(), set()
+    for line in recorded:
+        if line["type"] == "recording":
+            begun_s = line["t"]
+        elif line["type"] == "process":
+            here.add(line["name"])
+        elif "object" in line and line["key"].startswith("nodes/"):
+            if HOLLOW_LABEL.partition("=")[0] not in (line["object"]["metadata"].get("labels") or {}):
+                nodes.add(line["key"].removeprefix("nodes/"))
+        elif line["type"] == "end" and here and (others := sorted(nodes - here)):
+            text = f"logs and processes are missing of nodes that do not run on this machine: {', '.join(others)}"
+            yield {"type": "gap", "t": line["t"], "since": begun_s, "what": "logs", "text": text}
+        yield line

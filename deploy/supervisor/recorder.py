@@ -1,0 +1,189 @@
+"""The supervisor's parts of a recording: processes, faults, what nodes use, and containers' logs."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import itertools
+from collections.abc import Callable, Iterator, Mapping
+from typing import Final
+
+import msgspec
+
+from argosy.deploy.linux import cgroups
+from argosy.deploy.nodes.services import host_pids, services
+from argosy.deploy.spec.cluster import ClusterConfig
+from argosy.deploy.spec.layout import Layout
+from argosy.deploy.supervisor.log_tails import LogTails
+from argosy.deploy.supervisor.unit import Unit
+from argosy.recording import switch
+from argosy.recording.file import Line, encode
+from argosy.recording.folder import LOGS, MACHINE
+from argosy.recording.part import Part
+
+LOGS_S: Final = 0.5
+USAGE_EVERY: Final = 4
+"""Of those rounds."""
+
+
+class Recorder:
+    """`run` answers `argosy record`, and does nothing else until a recording is on."""
+
+    def __init__(self, layout: Layout, units: Mapping[str, Unit], config: Callable[[], ClusterConfig]) -> None:
+        self._layout = layout
+        self._units = units
+        self._config = config
+        self._machine = Part(f"{layout.recording}/{MACHINE}", flush_s=0)
+        self._machine.state = self._state
+        self._logs = Part(f"{layout.recording}/{LOGS}", flush_s=0)
+        self._tails = LogTails()
+        self._sampling: asyncio.Task[None] | None = None
+        self._processes: dict[str, Line] = {}
+        """What was last said of each."""
+        self._faults: dict[str, Line] = {}
+        """Those in force."""
+        self._seen_units: dict[str, Unit] = {}
+        """With those that are being removed, whose end is still to come."""
+        self._inner_pids: dict[str, tuple[int, int]] = {}
+        """Of a node's processes: the node's pid, and theirs within it."""
+        self._cpu_s: dict[str, tuple[float, float]] = {}
+        """By node: when it was looked at, and what it had used by then."""
+
+    async def run(self) -> None:
+        """Until cancelled."""
+        self._look()
+        server = await switch.serve(self._layout.recording, MACHINE, self._called)
+        try:
+            await asyncio.Event().wait()
+        finally:
+            if server is not None:
+                server.close()
+            self._end()
+
+    async def _called(self, line: bytes) -> bool:
+        if line and self._machine.is_on:
+            self._fault(msgspec.json.decode(line))
+            return True
+        self._look()
+        return not self._machine.is_failing
+
+    def _look(self) -> None:
+        if self._machine.is_on:
+            self._read_logs()
+            self._read_services()
+        begins = self._machine.look()
+        self._logs.look()
+        if begins or not self._machine.is_on:
+            self._end()
+        if begins:
+            self._begin()
+
+    def _begin(self) -> None:
+        from argosy.deploy.chaos import fault, inject, recorded
+
+        with contextlib.suppress(fault.FaultError):
+            for item in inject.active(self._layout):
+                self._fault({**recorded.line(item, "begun"), "t": self._machine.clock.now()})
+        self.note_units()
+        self._sampling = asyncio.create_task(self._sample())
+
+    def _end(self) -> None:
+        if self._sampling is not None:
+            self._sampling.cancel()
+        self._tails.close()
+        for known in (self._processes, self._faults, self._seen_units, self._inner_pids, self._cpu_s):
+            known.clear()
+
+    def _state(self) -> Iterator[bytes]:
+        now_s = self._machine.clock.now()
+        return (encode({**line, "t": now_s}) for line in (*self._processes.values(), *self._faults.values()))
+
+    async def _sample(self) -> None:
+        found = cgroups.hierarchies()
+        for round_ in itertools.count():
+            self._read_logs()
+            if round_ % USAGE_EVERY == 0:
+                self._read_services()
+                self._read_usage(found)
+            await asyncio.sleep(LOGS_S)
+
+    # ---- processes and faults
+
+    def note_units(self) -> None:
+        """A process or a node has started or ended."""
+        if not self._machine.is_on:
+            return
+        nodes = {item.name: item for item in self._config().nodes}
+        for name, item in nodes.items():
+            if item.crashed != (f"crash-{name}" in self._faults):
+                crash = {"id": f"crash-{name}", "kind": "crash", "targets": [name], "text": f"{name} has no power"}
+                state = "begun" if item.crashed else "healed"
+                self._fault({"type": "fault", "t": self._machine.clock.now(), "state": state, **crash})
+        self._seen_units.update(self._units)
+        for name, unit in list(self._seen_units.items()):
+            is_node = name in nodes or self._processes.get(name, {}).get("node", False)
+            if unit.pid or unit.exit:
+                self._process(name, unit.pid, unit.exit, is_node=is_node)
+            if not unit.pid and is_node:
+                for inner in [inner for inner in self._processes if inner.startswith(f"{name}/")]:
+                    self._process(inner, 0, "with its node")
+            if not unit.pid and name not in self._units:
+                del self._seen_units[name]
+
+    def _read_services(self) -> None:
+        """What nodes' PID 1 keep; they tell nobody."""
+        for node, node_pid in self._running_nodes():
+            for service in services(f"/proc/{node_pid}/root"):
+                name = f"{node}/{service['name']}"
+                if self._inner_pids.get(name) == (node_pid, service["pid"]):
+                    continue
+                self._inner_pids[name] = node_pid, service["pid"]
+                if name in self._processes:
+                    self._process(name, 0, service["exit"])
+                if pid := host_pids(node_pid).get(service["pid"], 0):
+                    self._process(name, pid, "")
+
+    def _running_nodes(self) -> list[tuple[str, int]]:
+        units = (self._units.get(item.name) for item in self._config().nodes)
+        return [(unit.name, unit.pid) for unit in units if unit is not None and unit.pid]
+
+    def _process(self, name: str, pid: int, ended: str, *, is_node: bool = False) -> None:
+        """`pid` is 0 for one that has ended."""
+        known = self._processes.get(name, {})
+        if known and (known["pid"] if known["state"] == "running" else 0) == pid:
+            return
+        line = {"type": "process", "t": self._machine.clock.now(), "name": name, "node": is_node}
+        line |= (
+            {"state": "running", "pid": pid} if pid else {"state": "ended", "pid": known.get("pid"), "exit": ended}
+        )
+        self._processes[name] = line
+        self._machine.add(encode(line))
+
+    def _fault(self, line: Line) -> None:
+        if line["state"] == "begun":
+            self._faults[line["id"]] = line
+        else:
+            self._faults.pop(line["id"], None)
+        self._machine.add(encode(line))
+
+    # ---- nodes
+
+    def _read_logs(self) -> None:
+        folders = [f"{self._layout.node(item.name)}/var/log/pods" for item in self._config().nodes]
+        for line in self._tails.read(folders, self._logs.clock.now()):
+            self._logs.add(encode(line))
+
+    def _read_usage(self, found: list[cgroups.Hierarchy]) -> None:
+        before, self._cpu_s, nodes = self._cpu_s, {}, {}
+        for name, _ in self._running_nodes():
+            try:
+                cpu_s, memory_bytes = cgroups.usage(self._layout.node_cgroup(name), found)
+            except (OSError, ValueError, LookupError):
+                continue
+            now_s = self._machine.clock.monotonic()
+            self._cpu_s[name] = now_s, cpu_s
+            if name in before:
+                then_s, used_s = before[name]
+                nodes[name] = {"cpu": round(max(0.0, cpu_s - used_s) / (now_s - then_s), 4), "memory": memory_bytes}
+        if nodes:
+            self._machine.add(encode({"type": "usage", "t": self._machine.clock.now(), "nodes": nodes}))
