@@ -20,6 +20,18 @@ CHUNK_BYTES: Final = 256 << 10
 MAX_LINE_BYTES: Final = 64 << 20
 _GZIP_MAGIC: Final = b"\x1f\x8b"
 _GZIP: Final = 16 + zlib.MAX_WBITS
+_NEEDED: Final = {
+    "object": {"key", "rev", "object"},
+    "change": {"key", "rev", "op"},
+    "refusal": {"key", "verb", "code"},
+    "log": {"text"},
+    "process": {"name", "state"},
+    "fault": {"id", "state", "text"},
+    "usage": {"nodes"},
+    "step": {"id", "state", "name"},
+    "gap": {"what", "since", "text"},
+}
+"""Fields that readers count on."""
 
 Line = JsonObject
 Path = str | os.PathLike[str]
@@ -91,7 +103,7 @@ def _decode(text: bytes) -> Line | None:
     except (ValueError, RecursionError):
         return None
     is_line = isinstance(line, dict) and isinstance(line.get("type"), str) and isinstance(line.get("t"), int | float)
-    return line if is_line else None
+    return line if is_line and line.keys() >= _NEEDED.get(line["type"], set()) else None
 
 
 def _texts(name: str, file: BinaryIO) -> Iterator[bytes]:

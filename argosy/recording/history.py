@@ -7,10 +7,16 @@ from collections.abc import Iterable, Iterator
 from operator import itemgetter
 from typing import Final
 
+from argosy import kinds, places
+from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.recording import patches
 from argosy.recording.file import Line
+from argosy.why.snapshot import EVERY_KIND, LogKey, Snapshot, kind_name
 
+DEFINITIONS: Final = "customresourcedefinitions.apiextensions.k8s.io"
+LOG_LINES: Final = 100
+"""Of each log, for who explains."""
 _TIME: Final = itemgetter("t")
 
 
@@ -33,6 +39,8 @@ class History:
     def __init__(self, lines: Iterable[Line] = ()) -> None:
         self.lines: list[Line] = []
         self._by_key: dict[str, list[Line]] = {}
+        self._logs: dict[tuple[str, str, int], list[Line]] = {}
+        """By a pod's uid, container and restart."""
         for line in lines:
             self.add(line)
 
@@ -40,6 +48,8 @@ class History:
         self.lines.append(line)
         if line["type"] in ("object", "change"):
             self._by_key.setdefault(line["key"], []).append(line)
+        elif line["type"] == "log" and "pod" in line:
+            self._logs.setdefault((line["uid"], line["container"], line["restart"]), []).append(line)
 
     @property
     def start_s(self) -> float:
@@ -49,7 +59,7 @@ class History:
     def end_s(self) -> float:
         return float(self.lines[-1]["t"])
 
-    def keys(self) -> Iterable[str]:
+    def all_keys(self) -> Iterable[str]:
         """Of every object that there ever was."""
         return self._by_key.keys()
 
@@ -76,3 +86,36 @@ class History:
         prefix = resource and f"{resource}/"
         found = ((key, self.object(key, t)) for key in self._by_key if key.startswith(prefix))
         return {key: obj for key, obj in found if obj is not None}
+
+    def log(self, pod: JsonObject, container: str, t: float, *, previous: bool = False) -> list[Line]:
+        """Up to then, as `kubectl logs` would choose it: of the container's last start, or of the one before."""
+        status = meta.status(pod)
+        listed = [item for name in ("initContainerStatuses", "containerStatuses") for item in status.get(name) or ()]
+        found = next((item for item in listed if item.get("name") == container), {})
+        # Of one that waits to be started again, the last start is the previous one, too.
+        restart = found.get("restartCount", 0) - (previous and "waiting" not in found.get("state", {}))
+        lines = self._logs.get((meta.uid(pod), container, restart), [])
+        return lines[: bisect.bisect(lines, t, key=_TIME)]
+
+    def snapshot(self, t: float) -> Snapshot:
+        """What `argosy.why` needs to explain that moment."""
+        objects = self.objects(t)
+        logs = {
+            LogKey(meta.namespace(pod), meta.name(pod), container, previous): [
+                line["text"] for line in self.log(pod, container, t, previous=previous)[-LOG_LINES:]
+            ]
+            for key, pod in objects.items()
+            if key.startswith("pods/")
+            for container in containers(pod)
+            for previous in (False, True)
+        }
+        complete = [EVERY_KIND, *(kind_name(kind.api_version, kind.kind) for kind in kinds.ALL)]
+        for spec in map(meta.spec, self.objects(t, DEFINITIONS).values()):
+            complete.append(kind_name(f"{spec['group']}/", spec["names"]["kind"]))
+        cluster = self.lines[0].get("cluster") or places.DEFAULT_NAME
+        return Snapshot(objects.values(), now=t, logs=logs, complete=complete, cluster=cluster)
+
+
+def containers(pod: JsonObject) -> list[str]:
+    """Their names, in the order in which they start."""
+    return [item["name"] for name in ("initContainers", "containers") for item in meta.spec(pod).get(name) or ()]

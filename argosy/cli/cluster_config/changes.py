@@ -34,7 +34,7 @@ def applied(existing: ClusterConfig, layout: Layout, options: Options, wanted: F
     result = existing
     if options.publish:
         result = replace(result, port_mappings=tuple(map(port_mapping.parse, options.publish)))
-    result = _with_ingress(result, options)
+    result = _with_registry(_with_ingress(result, options), options)
     if result != existing:
         published_ports.check_change(existing, result)
     if options.registry:
@@ -60,6 +60,18 @@ def _with_ingress(existing: ClusterConfig, options: Options) -> ClusterConfig:
     )
 
 
+def _with_registry(existing: ClusterConfig, options: Options) -> ClusterConfig:
+    """The same for `argosy addons add registry`."""
+    from argosy.deploy.lifecycle import addons
+    from argosy.deploy.spec.addon_list import REGISTRY
+
+    asked = (options.local_registry, options.local_registry_port)
+    if any(asked):
+        addons.check(REGISTRY, existing)
+    port = flag_values.local_registry_port(*asked, existing.local_registry_port)
+    return replace(existing, local_registry_port=port)
+
+
 def _check_counts(existing: ClusterConfig, options: Options, wanted: FileSettings) -> None:
     if options.stores is not None and not existing.etcd_servers:
         flag_values.check_stores(options.stores, ())
@@ -80,7 +92,8 @@ def _check_counts(existing: ClusterConfig, options: Options, wanted: FileSetting
     }
     for key, value in asked.items():
         if value is not None and value != there[key]:
-            how = "`argosy node add|remove` changes it" if key == "nodes" else anew(existing.name)
+            change = f"`argosy node add|remove{which(existing.name)}` changes it"
+            how = change if key == "nodes" else anew(existing.name)
             raise ValueError(f"cluster {existing.name!r} is there with --{key} {there[key]}, not {value}; {how}")
 
 
@@ -137,9 +150,8 @@ def _with_nodes(config: ClusterConfig, options: Options, wanted: FileSettings) -
     for at, node in enumerate(wanted.nodes or ()):
         found = next((item for item in there if item.name == node.name), None) if node.name else there[at]
         if found is None:
-            raise ValueError(
-                f"cluster {config.name!r} has no node {node.name!r}: `argosy node add {node.name}` makes it"
-            )
+            how = f"`argosy node add {node.name}{which(config.name)}` makes it"
+            raise ValueError(f"cluster {config.name!r} has no node {node.name!r}: {how}")
         for what, is_same in _parts(found, node, options, len(there)).items():
             if not is_same:
                 hint = "`kubectl taint` changes them" if what == "taints" else anew(config.name)

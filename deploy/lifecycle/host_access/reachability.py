@@ -8,14 +8,17 @@ from argosy.deploy.network import machine_link, ranges
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import local_domain
+from argosy.places import which
 
 
 def tell(layout: Layout, config: ClusterConfig) -> None:
-    """Print, of a cluster that has started, what nobody can know: the ingress's port, and what does not work."""
+    """Print what nobody can know of a cluster that has started: its ports, and what does not work."""
     if config.ingress_port:
         print(
             f"Ingresses answer at http://HOST.{local_domain(config)}:{config.ingress_port} for each HOST of theirs."
         )
+    if config.local_registry_port:
+        print(f"Push images to localhost:{config.local_registry_port}/NAME:TAG; pods use them by the same name.")
     found = limits(layout, config)
     if found:
         print(f"Note: {found}.", file=sys.stderr)
@@ -30,6 +33,6 @@ def limits(layout: Layout, config: ClusterConfig) -> str:
     except ranges.TakenError as error:
         return (
             f"this machine does not reach the cluster's addresses: {error}. The cluster itself works; published ports"
-            " (-p) and `argosy service url` lead into it"
+            f" (-p) and `argosy service url{which(layout.name)}` lead into it"
         )
     return "this machine does not reach the cluster's addresses; the supervisor's log says why"

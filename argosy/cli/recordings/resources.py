@@ -1,0 +1,96 @@
+"""The resources of a recording at a moment, by the names that kubectl takes for them."""
+
+from __future__ import annotations
+
+import difflib
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from argosy import kinds
+from argosy.control_plane.apiserver.pipeline.crd import columns
+from argosy.kinds.kind import Kind
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+from argosy.recording.history import DEFINITIONS, History
+
+
+@dataclass(frozen=True)
+class Choice:
+    """Objects that a command line names."""
+
+    kind: Kind
+    names: tuple[str, ...] = ()
+    """None are all."""
+
+    @property
+    def resource(self) -> str:
+        return resource_of(self.kind)
+
+    def key(self, namespace: str, name: str) -> str:
+        return f"{self.resource}/{namespace}/{name}" if self.kind.namespaced else f"{self.resource}/{name}"
+
+    def has(self, key: str, namespace: str) -> bool:
+        """An empty namespace is all."""
+        resource, *space, name = key.split("/")
+        is_there = not namespace or space in ([], [namespace])
+        return resource == self.resource and is_there and (not self.names or name in self.names)
+
+
+def resource_of(kind: Kind) -> str:
+    return f"{kind.plural}.{kind.group}" if kind.group else kind.plural
+
+
+def known(history: History, t: float) -> list[Kind]:
+    """Built-in kinds, and those of every definition in the recording: as it was then, or else as it last was."""
+    found = [kind for kind in kinds.ALL if not kind.virtual]
+    for key in history.all_keys():
+        if key.startswith(f"{DEFINITIONS}/"):
+            moments = (t, *(line["t"] for line in reversed(history.lines_of(key))))
+            if definition := next(filter(None, (history.object(key, moment) for moment in moments)), None):
+                found.append(_custom(meta.spec(definition)))
+    return found
+
+
+def _custom(spec: JsonObject) -> Kind:
+    """In the version that is stored, which is the one that is recorded."""
+    version, names = next(item for item in spec["versions"] if item.get("storage")), spec["names"]
+    return Kind(
+        spec["group"],
+        version["name"],
+        names["kind"],
+        names["plural"],
+        names.get("singular") or names["kind"].lower(),
+        namespaced=spec["scope"] == "Namespaced",
+        short_names=tuple(names.get("shortNames") or ()),
+        categories=tuple(names.get("categories") or ()),
+        columns=columns.columns(version),
+        custom=True,
+    )
+
+
+def choose(words: Sequence[str], among: Sequence[Kind]) -> list[Choice]:
+    """`pods,svc`, `pods NAME…` or `pod/NAME…`. Raises ValueError."""
+    pairs = [word.partition("/") for word in words]
+    if not any(slash for _, slash, _ in pairs):
+        return [Choice(kind, tuple(words[1:])) for word in words[0].split(",") for kind in _named(word, among)]
+    if not all(name and "/" not in name for _, _, name in pairs):
+        raise ValueError(f"{' '.join(words)}: name objects either as `pods NAME NAME` or as `pod/NAME pod/NAME`")
+    names: dict[str, list[str]] = {}
+    for word, _, name in pairs:
+        for kind in _named(word, among):
+            names.setdefault(resource_of(kind), []).append(name)
+    by_resource = {resource_of(kind): kind for kind in among}
+    return [Choice(by_resource[resource], tuple(listed)) for resource, listed in names.items()]
+
+
+def _named(word: str, among: Sequence[Kind]) -> list[Kind]:
+    """One kind, or those of a category such as `all`. Raises ValueError."""
+    name, _, group = word.lower().partition(".")
+    for kind in among:
+        groups = ("", kind.group, f"{kind.version}.{kind.group}")
+        if name in (kind.plural, kind.singular, kind.kind.lower(), *kind.short_names) and group in groups:
+            return [kind]
+    if members := [kind for kind in among if word.lower() in kind.categories]:
+        return members
+    near = difflib.get_close_matches(name, [kind.plural for kind in among], n=1)
+    raise ValueError(f"the recording has no resource type {word!r}" + (f"; is {near[0]} meant?" if near else ""))
