@@ -39,6 +39,8 @@ COMMANDS: Final = {
     "image": "components",
     "logs": "diagnosis",
     "export": "diagnosis",
+    "record": "recordings",
+    "recording": "recordings",
     "backup": "clusters",
     "restore": "clusters",
     "setup": "machines",

@@ -1,0 +1,99 @@
+"""`argosy recording show FILE …`: ask a recording what there was at a moment, as kubectl asks a cluster."""
+
+from __future__ import annotations
+
+import re
+import sys
+from typing import TYPE_CHECKING, Annotated, Final
+
+import typer
+
+from argosy.cli.options import seconds
+
+if TYPE_CHECKING:
+    from argosy.recording.history import History
+
+_SPACES: Final = ("-n", "-A")
+VERBS: Final = {
+    "": ("summary", ()),
+    "get": ("get", ("--at", "-o", "-l", *_SPACES)),
+    "events": ("events", ("--at", "-o", *_SPACES)),
+    "logs": ("logs", ("--at", "-n", "-c", "-p")),
+    "why": ("explain", ("--at", *_SPACES)),
+    "changes": ("changes", ("--from", "--to", *_SPACES)),
+    "diff": ("diff", ("--from", "--to", *_SPACES)),
+}
+"""Each with its function in `views`, and the flags that it takes."""
+ROUNDING_S: Final = 0.0005
+"""Moments are shown in milliseconds, and one that is shown must find what happened at it."""
+
+
+def register(app: typer.Typer) -> None:
+    group = typer.Typer(help="Read a recording; no cluster is needed.", no_args_is_help=True)
+    group.command("show")(show)
+    app.add_typer(group, name="recording")
+
+
+def show(
+    file: Annotated[str, typer.Argument(help="Of `argosy record save`, a failed test or envtest.")],
+    words: Annotated[
+        list[str] | None,
+        typer.Argument(
+            metavar="[VERB [TYPE[/NAME]…]]",
+            help="get, events, logs, why, changes or diff; without one, steps, faults and gaps are shown.",
+        ),
+    ] = None,
+    at: Annotated[str, typer.Option(help="The moment, such as 12.5s after the start, or -2s: before the end.")] = "",
+    from_: Annotated[str, typer.Option("--from", help="Of changes and diff; the start by default.")] = "",
+    to: Annotated[str, typer.Option(help="Of changes and diff; the end by default.")] = "",
+    namespace: Annotated[str, typer.Option("-n", "--namespace", help="Only this one.")] = "",
+    all_namespaces: Annotated[bool, typer.Option("-A", "--all-namespaces", help="Not only default.")] = False,
+    output: Annotated[str, typer.Option("-o", "--output", help="wide, yaml, json or name.")] = "",
+    selector: Annotated[str, typer.Option("-l", "--selector", help="Only objects with these labels.")] = "",
+    container: Annotated[str, typer.Option("-c", "--container", help="Whose log; the first by default.")] = "",
+    previous: Annotated[bool, typer.Option("-p", "--previous", help="The log before the last restart.")] = False,
+) -> None:
+    """Show what there was at a moment, by default at the end, or what changed between two."""
+    from argosy.cli.recordings import views
+    from argosy.recording.file import read
+    from argosy.recording.history import History
+
+    verb, *rest = words or [""]
+    if verb not in VERBS:
+        raise ValueError(f"{verb}: a recording is asked with {', '.join(filter(None, VERBS))}")
+    view, takes = VERBS[verb]
+    given = {"--at": at, "--from": from_, "--to": to, "-n": namespace, "-A": all_namespaces}
+    for flag, value in {**given, "-o": output, "-l": selector, "-c": container, "-p": previous}.items():
+        if value and flag not in takes:
+            verbs = [name for name, (_, flags) in VERBS.items() if flag in flags]
+            raise ValueError(f"{flag} goes with {', '.join(verbs)}" + (f", not with {verb}" if verb else ""))
+    history = History(read(file))
+    at_s = _moment(history, at or to, "--at" if at else "--to") if at or to else history.end_s
+    from_s = _moment(history, from_, "--from") if from_ else history.start_s
+    if from_s > at_s + ROUNDING_S:
+        raise ValueError(f"--from {from_} is later than --to {to}")
+    space = "" if all_namespaces else namespace or None
+    asked = views.Question(history, rest, at_s, from_s, space, output, selector, container, previous)
+    if verb:
+        _warn_of_gaps(history, from_s if "--from" in takes else at_s, at_s, "logs" if verb == "logs" else "objects")
+    getattr(views, view)(asked)
+
+
+def _moment(history: History, text: str, flag: str) -> float:
+    """Raises ValueError."""
+    offset_s = float(text) if re.fullmatch(r"-?\d+(\.\d+)?", text) else seconds(text, flag)
+    length_s = history.end_s - history.start_s
+    if abs(offset_s) > length_s + ROUNDING_S:
+        raise ValueError(f"{flag} {text}: the recording lasts {length_s:.3f}s")
+    t = (history.end_s if offset_s < 0 else history.start_s) + offset_s
+    return t + ROUNDING_S if offset_s else t
+
+
+def _warn_of_gaps(history: History, from_s: float, to_s: float, what: str) -> None:
+    from argosy.why.explanation import plain
+
+    for line in history.lines:
+        is_gap = line["type"] == "gap" and line["what"] == what
+        if is_gap and line["since"] < to_s and (from_s <= line["t"] or what == "logs"):
+            since_s, until_s = (max(0.0, t - history.start_s) for t in (line["since"], line["t"]))
+            print(f"Gap from {since_s:.3f}s to {until_s:.3f}s: {plain(line['text'])}", file=sys.stderr)
