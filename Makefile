@@ -4,7 +4,7 @@ PYTHON ?= /usr/bin/python3
 VENV := .venv
 BIN := $(VENV)/bin
 
-.PHONY: up down test check lint types imports unit soak proto docs bench spike deps clean
+.PHONY: up down test check lint types imports unit soak proto docs page picture bench spike deps clean
 
 # What tests need; `up` and `down` need less.
 deps:
@@ -73,6 +73,14 @@ spike: deps
 docs: deps
 	$(BIN)/python deploy/tools/commands.py
 	$(BIN)/python -m argosy.deploy.config.reference docs/configuration.md
+
+# argosy/ui/built/, from argosy/ui/web/. This alone needs Node.js.
+page:
+	cd argosy/ui/web && npm ci --ignore-scripts --no-audit --no-fund && npm run build
+
+# docs/page.png, the picture in README, from a test that fails on a real cluster.
+picture: deps
+	$(BIN)/python -m tests.page.picture docs/page.png
 
 proto: deps
 	$(BIN)/python deploy/tools/protos.py

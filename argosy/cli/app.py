@@ -41,6 +41,7 @@ COMMANDS: Final = {
     "export": "diagnosis",
     "record": "recordings",
     "recording": "recordings",
+    "ui": "recordings",
     "backup": "clusters",
     "restore": "clusters",
     "setup": "machines",

@@ -20,9 +20,9 @@ LOG_LINES: Final = 100
 _TIME: Final = itemgetter("t")
 
 
-def resolved(lines: Iterable[Line]) -> Iterator[Line]:
-    """The same lines, with a whole `object` beside each `patch`."""
-    objects: dict[str, JsonObject] = {}
+def resolved(lines: Iterable[Line], objects: dict[str, JsonObject] | None = None) -> Iterator[Line]:
+    """The same lines, with a whole `object` beside each `patch`. `objects` carries the state from call to call."""
+    objects = {} if objects is None else objects
     for line in lines:
         if "patch" in line:
             line = {**line, "object": patches.apply(objects.get(line["key"]), line["patch"])}

@@ -47,6 +47,7 @@ NAMES: Final[dict[str, tuple[str, ...]]] = {
     "etcd": ("etcd-server",),
     "etcdctl": ("etcd-client",),
     "h2load": ("nghttp2-client",),
+    "chromium": ("chromium",),
 }
 """What is looked for, and its package by the order of FAMILIES; one name stands for all."""
 RUNTIMES: Final = ("crun", "runc")
@@ -60,7 +61,7 @@ OPTIONAL: Final = ("mkfs.ext4", "nginx")
 """For disks of their own (`--node-disk`) and for `--ingress`."""
 OPTIONAL_ON_DEBIAN: Final = ("docker-registry",)
 """For `--local-registry`; other distributions call the program otherwise."""
-TESTS: Final = ("runc", "docker-registry", "etcd", "etcdctl", "h2load")
+TESTS: Final = ("runc", "docker-registry", "etcd", "etcdctl", "h2load", "chromium")
 """For this project's own tests; Debian's names only."""
 SERVICES: Final = {
     "containerd": "containerd",

@@ -1,0 +1,119 @@
+"""`argosy ui [FILE]`: a running cluster, or a recording, in the browser."""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import os
+import signal
+import tempfile
+import threading
+from collections.abc import Iterator
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated
+
+import typer
+
+from argosy.cli.options import DEFAULT_NAME, NameOption
+
+if TYPE_CHECKING:
+    from argosy.ui.actions import Actions
+    from argosy.ui.feed import Feed
+    from argosy.ui.server import Server
+
+
+def register(app: typer.Typer) -> None:
+    app.command("ui")(ui)
+
+
+def ui(
+    recording: Annotated[str, typer.Argument(help="A recording; without one, the cluster.", metavar="[FILE]")] = "",
+    port: Annotated[int, typer.Option(min=0, max=65535, help="On 127.0.0.1; 0: any that is free.")] = 0,
+    browser: Annotated[bool, typer.Option(help="Open a browser, if there is a desktop and this is not root.")] = True,
+    html: Annotated[
+        str, typer.Option(metavar="PAGE", help="Write FILE's page to this file, and serve nothing.")
+    ] = "",
+    name: NameOption = DEFAULT_NAME,
+) -> None:
+    """Show a running cluster, or a recording, in the browser, until Ctrl-C."""
+    from argosy.recording import file
+    from argosy.ui import page
+    from argosy.ui.feed import Feed
+
+    if html:
+        if not recording:
+            raise ValueError("--html needs a recording: `argosy record save FILE` writes one")
+        if os.path.exists(html) and os.path.samefile(html, recording):
+            raise ValueError(f"--html {html} is the recording itself: name another file")
+        page.write(file.read(recording), html)
+        print(f"Wrote {html}.")
+        return
+    # Both end it in order, so that a recording that it started is stopped.
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, signal.default_int_handler)
+    with (
+        contextlib.nullcontext((Feed.of(file.read(recording)), None)) if recording else _live(name) as (
+            feed,
+            actions,
+        ),
+        _listen(port, feed, actions) as server,
+        tempfile.TemporaryDirectory(prefix="argosy-ui-") as folder,
+        contextlib.suppress(KeyboardInterrupt),
+    ):
+        print(f"{recording or f'Cluster {name}'} is at {server.url}\nCtrl-C ends it.", flush=True)
+        if browser:
+            _open_browser(server.url, Path(folder))
+        server.serve_forever()
+
+
+@contextlib.contextmanager
+def _live(name: str) -> Iterator[tuple[Feed, Actions]]:
+    """Follows the cluster's recording; one that is not on is on meanwhile."""
+    from argosy.cli.startup.processes import api_url
+    from argosy.deploy.lifecycle import recording
+    from argosy.deploy.lifecycle.credentials import kubeconfig
+    from argosy.deploy.spec import cluster
+    from argosy.deploy.spec.layout import Layout
+    from argosy.errors import UserError
+    from argosy.host import RealClock
+    from argosy.recording.follower import Follower
+    from argosy.ui.actions import Actions
+    from argosy.ui.feed import Feed
+
+    layout, feed, stop = Layout(name), Feed(), threading.Event()
+    config = cluster.current(layout)
+    is_ours = recording.start(layout)
+    try:
+        with tempfile.TemporaryDirectory(prefix="argosy-ui-") as folder:
+            kubeconfig.merge(f"{folder}/kubeconfig", kubeconfig.entry(name, api_url(config), layout))
+            read = Follower(layout.recording).read
+            threading.Thread(target=feed.follow, args=(read, RealClock(), stop), daemon=True).start()
+            yield feed, Actions(name, f"{folder}/kubeconfig", has_faults=not config.api_only)
+    finally:
+        stop.set()
+        if is_ours:
+            with contextlib.suppress(UserError):  # the cluster is gone
+                recording.stop(layout)
+
+
+def _listen(port: int, feed: Feed, actions: Actions | None) -> Server:
+    from argosy.ui.server import Server
+
+    try:
+        return Server(port, feed, actions)
+    except OSError as error:
+        if error.errno not in (errno.EADDRINUSE, errno.EACCES):
+            raise
+        raise ValueError(f"--port {port}: {error.strerror}; without --port a free one is taken") from None
+
+
+def _open_browser(url: str, folder: Path) -> None:
+    """By a private file that leads on to the address: every user of the machine can read a command line."""
+    import sys
+    import webbrowser
+
+    has_desktop = sys.platform != "linux" or os.environ.get("DISPLAY") or os.environ.get("WAYLAND_DISPLAY")
+    if has_desktop and os.geteuid() != 0:
+        signpost = folder / "open.html"
+        signpost.write_text(f'<!doctype html><meta http-equiv="refresh" content="0;url={url}">', encoding="utf-8")
+        threading.Thread(target=webbrowser.open, args=(signpost.as_uri(),), daemon=True).start()

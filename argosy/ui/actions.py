@@ -1,0 +1,157 @@
+"""What the page can do to a live cluster. Each action is a command line, which the page shows before it is run.
+
+The page sends an action's name and values, never words of a command: these come from the table here.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+import subprocess
+import sys
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+from argosy import places
+from argosy.errors import UserError
+from argosy.objects.types import JsonObject
+
+TIMEOUT_S: Final = 90.0
+_NAME: Final = r"[a-z0-9][a-z0-9./-]{0,252}"
+_DURATION: Final = r"([0-9]{1,6}(\.[0-9]{1,3})?(ms|s|m|h)){1,3}"
+
+
+class Value(NamedTuple):
+    """No pattern lets a value be taken for a flag."""
+
+    pattern: str
+    expected: str
+    label: str = ""
+    """Empty for what the page knows without asking."""
+    preset: str = ""
+
+
+VALUES: Final = {
+    "kind": Value("deployment|statefulset|daemonset|replicaset", "a kind of workload"),
+    "namespace": Value(_NAME, "a namespace"),
+    "name": Value(_NAME, "a name"),
+    "component": Value(_NAME, "a component, as `argosy status` names it", "Component"),
+    "replicas": Value("[0-9]{1,6}", "a whole number", "Replicas"),
+    "percent": Value(r"[0-9]{1,3}(\.[0-9]{1,3})?", "a number up to 100", "Percent", "50"),
+    "by": Value(_DURATION, "a duration such as 200ms", "By", "200ms"),
+    "skew": Value(f"-?{_DURATION}", "a duration such as 5m or -90s", "By", "5m"),
+    "rate": Value("[0-9]{1,9}[kmg]?bit", "a rate such as 512kbit", "To", "1mbit"),
+    "duration": Value(_DURATION, "a duration such as 30s", "For", "30s"),
+}
+
+
+class Action(NamedTuple):
+    button: str
+    """Actions with the same share a dialog."""
+    title: str
+    about: tuple[str, ...]
+    """Kinds, or `cluster`."""
+    line: str
+
+
+_SETS: Final = ("Deployment", "StatefulSet")
+
+
+def _fault(title: str, words: str, *, lasts: bool = True) -> Action:
+    kind, _, flags = words.partition(" ")
+    line = f"argosy chaos {kind} {{component}} {flags}{' --for={duration}' if lasts else ''}"
+    return Action("Faults", title, ("cluster", "Node"), line)
+
+
+ACTIONS: Final = {
+    "scale": Action(
+        "Scale", "Scale", (*_SETS, "ReplicaSet"), "kubectl scale {kind}/{name} --replicas={replicas} -n {namespace}"
+    ),
+    "restart": Action(
+        "Restart", "Restart", (*_SETS, "DaemonSet"), "kubectl rollout restart {kind}/{name} -n {namespace}"
+    ),
+    "cordon": Action("Cordon", "Cordon", ("Node",), "kubectl cordon {name}"),
+    "uncordon": Action("Uncordon", "Uncordon", ("Node",), "kubectl uncordon {name}"),
+    "kill": _fault("Kill, or cut the power", "kill"),
+    "pause": _fault("Pause", "pause"),
+    "restart-process": _fault("Restart in order", "restart", lasts=False),
+    "partition": _fault("Cut off from all others", "partition"),
+    "loss": _fault("Lose packets", "loss --percent={percent}"),
+    "delay": _fault("Delay packets", "delay --by={by}"),
+    "rate": _fault("Narrow the link", "rate --to={rate}"),
+    "fill-disk": _fault("Fill the disk", "fill-disk --percent={percent}"),
+    "slow-disk": _fault("Slow the disk", "slow-disk --by={by}"),
+    "skew-clock": _fault("Skew the clock", "skew-clock --by={skew}"),
+    "heal": Action("Faults", "Heal all faults", ("cluster", "Node"), "argosy chaos heal"),
+}
+
+
+class ActionError(UserError):
+    """There is no such action, or a value does not fit."""
+
+
+@dataclass(frozen=True)
+class Actions:
+    """Those of one cluster. `kubeconfig` has its context; an API only has no processes to harm."""
+
+    cluster: str
+    kubeconfig: str
+    has_faults: bool
+
+    def offered(self) -> list[JsonObject]:
+        return [
+            {
+                "name": name,
+                "button": action.button,
+                "title": action.title,
+                "about": action.about,
+                "fields": _fields(action),
+            }
+            for name, action in ACTIONS.items()
+            if self._offers(action)
+        ]
+
+    def words(self, name: str, values: Mapping[str, object]) -> list[str]:
+        """Raises ActionError."""
+        action = ACTIONS.get(name)
+        if action is None or not self._offers(action):
+            raise ActionError(f"this cluster has no action {name!r}")
+        for needed in _needed(action):
+            given, value = values.get(needed), VALUES[needed]
+            if not isinstance(given, str) or not re.fullmatch(value.pattern, given.strip()):
+                raise ActionError(f"{value.label or needed}: {value.expected} is needed")
+        words = [
+            word.format_map({each: str(values[each]).strip() for each in _needed(action)})
+            for word in action.line.split()
+        ]
+        if words[0] == "kubectl":
+            return [*words, "--context", places.context_name(self.cluster)]
+        return words + places.which(self.cluster).split()
+
+    def run(self, words: list[str]) -> JsonObject:
+        """What it printed, and whether it failed."""
+        line = words if words[0] == "kubectl" else [sys.executable, "-m", "argosy.cli", *words[1:]]
+        environment = {**os.environ, **places.SAFE, "KUBECONFIG": self.kubeconfig, "ARGOSY_CLUSTER": self.cluster}
+        try:
+            done = subprocess.run(
+                line, env=environment, input="", capture_output=True, errors="replace", timeout=TIMEOUT_S, check=False
+            )
+        except FileNotFoundError:
+            return {"output": "There is no kubectl on this machine: `argosy setup` installs one.", "failed": True}
+        except subprocess.TimeoutExpired:
+            return {"output": f"{shlex.join(words)} was not done after {TIMEOUT_S:g} s.", "failed": True}
+        return {"output": (done.stdout + done.stderr).strip(), "failed": done.returncode != 0}
+
+    def _offers(self, action: Action) -> bool:
+        return self.has_faults or action.line.startswith("kubectl")
+
+
+def _needed(action: Action) -> list[str]:
+    return re.findall(r"\{(\w+)\}", action.line)
+
+
+def _fields(action: Action) -> list[JsonObject]:
+    asked = ((name, VALUES[name]) for name in _needed(action))
+    return [{"name": name, "label": value.label, "preset": value.preset} for name, value in asked if value.label]

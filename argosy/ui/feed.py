@@ -1,0 +1,111 @@
+"""The parts of a story that the server hands out: all at once from a file, or as a live cluster makes them."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterable
+from typing import Final
+
+import msgspec
+
+from argosy.errors import UserError
+from argosy.host import Clock
+from argosy.objects.types import JsonObject
+from argosy.recording import file
+from argosy.recording.file import Line
+from argosy.recording.follower import SETTLE_S
+from argosy.recording.history import resolved
+from argosy.ui.story.story import Story
+
+PAUSE_S: Final = 0.25
+REST_FACTOR: Final = 3
+"""A large cluster is read less often: the pause is at least so many times the work."""
+MAX_BYTES: Final = 16 << 20
+"""Of parts after the first. Then the story begins anew from the present state, and pages load it again."""
+
+
+class Feed:
+    """Any thread may ask it."""
+
+    def __init__(self) -> None:
+        self._news = threading.Condition()
+        self._parts: list[bytes] = []
+        self._first = 0
+        """The number of the first part that is kept."""
+        self._trouble = ""
+
+    @classmethod
+    def of(cls, lines: Iterable[Line]) -> Feed:
+        """Raises RecordingError, OSError."""
+        feed = cls()
+        feed._add(Story().tell(resolved(lines)))
+        return feed
+
+    def parts(self, start: int, timeout_s: float) -> JsonObject:
+        """Those from number `start` on; waits for one. `anew` tells a page that its story is no longer this one."""
+        with self._news:
+            self._news.wait_for(lambda: self._trouble or self._first + len(self._parts) > start, timeout_s)
+            anew = 0 < start <= self._first
+            parts = [] if anew else [msgspec.Raw(part) for part in self._parts[max(0, start - self._first) :]]
+            return {"parts": parts, "next": self._first + len(self._parts), "anew": anew, "trouble": self._trouble}
+
+    def follow(self, read: Callable[[], list[Line]], clock: Clock, stop: threading.Event) -> str:
+        """Until `stop` is set or the recording ends; gives why it ended. `read` gives the lines that are new."""
+        story, size, pause_s = Story(is_live=True), 0, 0.0
+        standing: dict[tuple[str, object], Line] = {}
+        objects: dict[str, JsonObject] = {}
+        while not stop.wait(pause_s):
+            began_s = clock.monotonic()
+            try:
+                lines = list(resolved(read(), objects))
+            except (OSError, UserError) as error:
+                return self._end(f"The cluster's recording cannot be read: {error}")
+            _keep_standing(standing, lines)
+            is_full = size > MAX_BYTES
+            if is_full:
+                story, size = Story(is_live=True), 0
+                now_s = clock.now() - SETTLE_S
+                told = [{**line, "t": now_s} for line in standing.values()]
+            if standing:
+                size += self._add(story.tell(told if is_full else lines, clock.now() - SETTLE_S), is_first=is_full)
+            if any(line["type"] == "end" for line in lines):
+                return self._end(
+                    "The cluster, or its recording, was stopped. What happened until then is still here."
+                )
+            pause_s = max(PAUSE_S, REST_FACTOR * (clock.monotonic() - began_s))
+        return ""
+
+    def _add(self, part: JsonObject, *, is_first: bool = False) -> int:
+        """How many bytes it counts for."""
+        encoded = file.encode(part)
+        with self._news:
+            if is_first:
+                self._first, self._parts = self._first + len(self._parts), []
+            self._parts.append(encoded)
+            self._news.notify_all()
+            return len(encoded) if len(self._parts) > 1 else 0
+
+    def _end(self, trouble: str) -> str:
+        with self._news:
+            self._trouble = trouble
+            self._news.notify_all()
+        return trouble
+
+
+def _keep_standing(standing: dict[tuple[str, object], Line], lines: Iterable[Line]) -> None:
+    """The lines with which a recording would begin now."""
+    for line in lines:
+        match line["type"]:
+            case "recording":
+                standing["recording", ""] = line
+            case "object" | "change" if "object" in line:
+                kept = {name: line[name] for name in ("key", "rev", "object")}
+                standing["object", line["key"]] = {"type": "object", **kept}
+            case "change":
+                standing.pop(("object", line["key"]), None)
+            case "process":
+                standing["process", line["name"]] = line
+            case "fault" if line["state"] == "begun":
+                standing["fault", line["id"]] = line
+            case "fault":
+                standing.pop(("fault", line["id"]), None)

@@ -1,0 +1,73 @@
+"""The page as one HTML file: `recording.html` with its recording inside, or the empty one that `argosy ui` serves.
+
+Its content policy allows its own script and style, by their hashes, and nothing else. So a recording's page can ask
+no server for anything, and no text in a recording can become code.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import os
+from collections.abc import Iterable
+from importlib import resources
+
+from argosy.recording.file import Line, Path
+from argosy.recording.history import resolved
+from argosy.ui.story.packs import packed
+from argosy.ui.story.story import Story
+
+
+def write(lines: Iterable[Line], path: Path) -> None:
+    """The page of a recording, for its owner only as the recording is. Raises RecordingError, OSError."""
+    story = packed(Story().tell(resolved(lines)))
+    text = _html(policy(), f'<script id="story" type="text/plain">{story}</script>')
+    with open(
+        path, "w", encoding="utf-8", newline="", opener=lambda name, flags: os.open(name, flags, 0o600)
+    ) as file:
+        file.write(text)
+
+
+def served() -> str:
+    """The page without a recording, which asks the server that it came from."""
+    return _html(policy(is_served=True), "")
+
+
+def policy(*, is_served: bool = False) -> str:
+    rules = [
+        "default-src 'none'",
+        f"script-src '{_digest('page.js')}'",
+        f"style-src '{_digest('page.css')}'",
+        "img-src data:",
+        "base-uri 'none'",
+        "form-action 'none'",
+    ]
+    return "; ".join([*rules, "connect-src 'self'"] if is_served else rules)
+
+
+def _built(name: str) -> str:
+    return resources.files("argosy.ui").joinpath("built", name).read_text(encoding="utf-8")
+
+
+def _digest(name: str) -> str:
+    return "sha256-" + base64.b64encode(hashlib.sha256(_built(name).encode()).digest()).decode()
+
+
+def _html(rules: str, story: str) -> str:
+    return f"""<!doctype html>
+<html lang="en">
+<head>
+<meta charset="utf-8">
+<meta http-equiv="Content-Security-Policy" content="{rules}">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<link rel="icon" href="data:,">
+<title>Argosy</title>
+<style>{_built("page.css")}</style>
+</head>
+<body>
+<div id="page"><p class="padded" role="status">Opening the recording… This page needs JavaScript.</p></div>
+{story}
+<script>{_built("page.js")}</script>
+</body>
+</html>
+"""

@@ -1,0 +1,167 @@
+"""The server of `argosy ui`, on loopback: the page, its story, and a live cluster's actions.
+
+Whoever has the token is the cluster's administrator, and every other site in the same browser can send requests here.
+So all but the empty page needs the token, in a header, which no other site can add; a request that names another host
+(DNS rebinding) or comes from another origin is refused; and no other site may frame the page.
+
+It is the standard library's server, so that a recording opens without the `cluster` extra.
+"""
+
+from __future__ import annotations
+
+import hmac
+import shlex
+import socket
+import sys
+import threading
+from http import HTTPStatus
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import Any, Final
+from urllib.parse import parse_qs, urlsplit
+
+import msgspec
+
+from argosy.host import RealRng
+from argosy.ui import page
+from argosy.ui.actions import ActionError, Actions
+from argosy.ui.feed import Feed
+
+ADDRESS: Final = "127.0.0.1"
+WAIT_S: Final = 20.0
+MAX_BODY_BYTES: Final = 16 << 10
+MAX_CONNECTIONS: Final = 64
+_HEADERS: Final = {
+    "Cache-Control": "no-store",
+    "Cross-Origin-Opener-Policy": "same-origin",
+    "Cross-Origin-Resource-Policy": "same-origin",
+    "Referrer-Policy": "same-origin",
+    "X-Content-Type-Options": "nosniff",
+}
+
+
+class Request(msgspec.Struct):
+    action: str
+    values: dict[str, Any]
+
+
+class Refused(Exception):
+    def __init__(self, status: HTTPStatus, message: str) -> None:
+        super().__init__(message)
+        self.status = status
+
+
+class Server(ThreadingHTTPServer):
+    """Listens at once; `serve_forever` answers. Without `actions` nothing can be changed. Raises OSError."""
+
+    def __init__(self, port: int, feed: Feed, actions: Actions | None = None) -> None:
+        super().__init__((ADDRESS, port), _Handler)
+        self.feed, self.actions = feed, actions
+        self.token = RealRng().token(24).hex()
+        self.page = page.served().encode()
+        self.policy = f"{page.policy(is_served=True)}; frame-ancestors 'none'"
+        self._seats = threading.BoundedSemaphore(MAX_CONNECTIONS)
+
+    @property
+    def url(self) -> str:
+        """Browsers send no fragment, so the token is in no request line."""
+        return f"http://{ADDRESS}:{self.server_port}/#token={self.token}"
+
+    def process_request(self, request: Any, client_address: Any) -> None:
+        if self._seats.acquire(blocking=False):
+            super().process_request(request, client_address)
+        else:
+            self.shutdown_request(request)
+
+    def process_request_thread(self, request: Any, client_address: Any) -> None:
+        try:
+            super().process_request_thread(request, client_address)
+        finally:
+            self._seats.release()
+
+    def handle_error(self, request: Any, client_address: Any) -> None:
+        """A tab that is closed while it waits is no error."""
+        if not isinstance(sys.exception(), ConnectionError | socket.timeout):
+            super().handle_error(request, client_address)
+
+
+class _Handler(BaseHTTPRequestHandler):
+    server: Server
+    timeout = 30
+
+    def do_GET(self) -> None:
+        try:
+            self._check_site()
+            content_type, body = self._answer()
+        except Refused as refusal:
+            self._send(refusal.status, "text/plain; charset=utf-8", str(refusal).encode())
+        else:
+            self._send(HTTPStatus.OK, content_type, body)
+
+    do_POST = do_GET
+
+    def _answer(self) -> tuple[str, bytes]:
+        url = urlsplit(self.path)
+        if (self.command, url.path) == ("GET", "/"):
+            return "text/html; charset=utf-8", self.server.page
+        self._check_token()
+        match self.command, url.path:
+            case "GET", "/story":
+                start = _number(parse_qs(url.query).get("from", ["0"])[0], "from")
+                actions = self.server.actions.offered() if self.server.actions else []
+                answer = {**self.server.feed.parts(start, WAIT_S), "actions": actions}
+            case "POST", "/command" | "/run":
+                answer = self._act(runs=url.path == "/run")
+            case _:
+                raise Refused(HTTPStatus.NOT_FOUND, "There is no such page.")
+        return "application/json", msgspec.json.encode(answer)
+
+    def _check_site(self) -> None:
+        """Any port will do, as the browser may be at the other end of `ssh -L`."""
+        host = self.headers.get("Host", "")
+        if host.lower().partition(":")[0] not in (ADDRESS, "localhost"):
+            raise Refused(HTTPStatus.MISDIRECTED_REQUEST, f"This server answers as {ADDRESS} and localhost only.")
+        if self.headers.get("Origin", f"http://{host}") != f"http://{host}":
+            raise Refused(HTTPStatus.FORBIDDEN, "Requests from other sites are refused.")
+
+    def _check_token(self) -> None:
+        given = self.headers.get("Authorization", "")
+        if not hmac.compare_digest(given.encode(), f"Bearer {self.server.token}".encode()):
+            raise Refused(HTTPStatus.UNAUTHORIZED, "Open the address that `argosy ui` printed, with its token.")
+
+    def _act(self, *, runs: bool) -> dict[str, Any]:
+        length = _number(self.headers.get("Content-Length", ""), "Content-Length")
+        if length > MAX_BODY_BYTES:
+            raise Refused(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, f"A request has {MAX_BODY_BYTES} bytes at most.")
+        body, actions = self.rfile.read(length), self.server.actions
+        if actions is None:
+            raise Refused(HTTPStatus.FORBIDDEN, "This is a recording: nothing can be changed.")
+        try:
+            request = msgspec.json.decode(body, type=Request)
+            words = actions.words(request.action, request.values)
+        except ActionError as error:
+            if runs:
+                raise Refused(HTTPStatus.BAD_REQUEST, str(error)) from None
+            return {"output": str(error), "failed": True}  # somebody is still typing
+        except ValueError as error:
+            raise Refused(HTTPStatus.BAD_REQUEST, str(error)) from None
+        if not runs:
+            return {"command": shlex.join(words)}
+        print(f"$ {shlex.join(words)}", flush=True)
+        return {"command": shlex.join(words), **actions.run(words)}
+
+    def _send(self, status: HTTPStatus, content_type: str, body: bytes) -> None:
+        self.send_response(status)
+        own = {"Content-Security-Policy": self.server.policy, "Content-Type": content_type}
+        for name, value in {**_HEADERS, **own, "Content-Length": str(len(body))}.items():
+            self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(body)
+
+    def log_message(self, format: str, *args: Any) -> None:  # noqa: A002
+        """The terminal shows the commands that were run, and nothing else."""
+
+
+def _number(text: str, name: str) -> int:
+    if not text.isdecimal() or len(text) > 12:
+        raise Refused(HTTPStatus.BAD_REQUEST, f"{name} must be a number.")
+    return int(text)

@@ -1,0 +1,1 @@
+"""Turns the lines of a recording into what the page draws."""

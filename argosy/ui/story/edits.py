@@ -1,0 +1,79 @@
+"""The difference between two versions of an object, field by field, and in words."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator, Sequence
+from typing import Any, Final, NamedTuple
+
+ABSENT: Final = object()
+MAX_VALUE_CHARS: Final = 60
+MAX_TOLD: Final = 2
+_BOOKKEEPING: Final = re.compile(
+    r"metadata\.(resourceVersion|generation|annotations.*last-applied-configuration)$"
+    r"|status\..*(observedGeneration|last(Transition|Update|Heartbeat|Probe)Time)$"
+)
+
+Path = tuple[str | int, ...]
+
+
+class Edit(NamedTuple):
+    """`old` is ABSENT for a field that was added, `new` for one that was removed."""
+
+    path: Path
+    field: str
+    """For readers, with the items of lists by name: `spec.containers[web].image`."""
+    old: Any
+    new: Any
+
+    @property
+    def is_bookkeeping(self) -> bool:
+        """It comes with other changes, and says nothing by itself."""
+        return _BOOKKEEPING.match(self.field) is not None
+
+    def __str__(self) -> str:
+        if self.new is ABSENT:
+            return f"{self.field} removed"
+        if _is_nested(self.new):
+            return f"{self.field} {'added' if self.old is ABSENT else 'changed'}"
+        before = "" if self.old is ABSENT else f"{quoted(self.old)} → "
+        return f"{self.field}: {before}{quoted(self.new)}"
+
+
+def between(old: Any, new: Any, path: Path = (), field: str = "") -> Iterator[Edit]:
+    """A list whose length has changed is one edit."""
+    if old is new:
+        return
+    if isinstance(old, dict) and isinstance(new, dict):
+        for key in {**old, **new}:
+            before, after = old.get(key, ABSENT), new.get(key, ABSENT)
+            if before is not after:
+                yield from between(before, after, (*path, key), f"{field}.{key}" if field else key)
+    elif isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
+        for at, (before, after) in enumerate(zip(old, new, strict=True)):
+            name = isinstance(after, dict) and (after.get("name") or after.get("type"))
+            yield from between(before, after, (*path, at), f"{field}[{name or at}]")
+    elif old != new or type(old) is not type(new):  # Python takes true for 1
+        yield Edit(path, field, old, new)
+
+
+def summary(edits: Sequence[Edit]) -> str:
+    """A line an edit, such as `spec.replicas: 2 → 5`; what was asked for before what was observed."""
+    told = [edit for edit in edits if not edit.is_bookkeeping]
+    told = told or [edit for edit in edits if edit.field != "metadata.resourceVersion"]
+    told.sort(key=lambda edit: edit.path[0] != "spec")
+    more = f" (+{len(told) - MAX_TOLD} more)" if len(told) > MAX_TOLD else ""
+    return "\n".join(map(str, told[:MAX_TOLD])) + more
+
+
+def quoted(value: Any) -> str:
+    if value is ABSENT:
+        return "nothing"
+    is_word = isinstance(value, str) and value.isprintable() and value and " " not in value
+    text: str = value if is_word else json.dumps(value, ensure_ascii=False)
+    return text if len(text) <= MAX_VALUE_CHARS else f"{text[:MAX_VALUE_CHARS]}…"
+
+
+def _is_nested(value: Any) -> bool:
+    return isinstance(value, dict | list) and len(str(value)) > MAX_VALUE_CHARS

@@ -1,0 +1,92 @@
+"""What lasts a while: a test's steps, faults, the lives of processes, and gaps in the recording.
+
+A span has an `id`, its beginning `t`, its end `until` (None while it lasts), a `text` and a `tone`. One that ends is
+sent to the page again, and takes the place of the one with its id.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from argosy.objects.types import JsonObject
+from argosy.recording.file import Line
+
+GROUPS: Final = ("steps", "faults", "processes", "gaps")
+
+Span = JsonObject
+
+
+class Spans:
+    def __init__(self) -> None:
+        self.all: dict[str, list[Span]] = {group: [] for group in GROUPS}
+        self._news: dict[str, dict[int, Span]] = {group: {} for group in GROUPS}
+        self._latest: dict[tuple[str, object], Span] = {}
+        """By group, and the id or name that the recording has for it."""
+        self._failures: dict[int, Line] = {}
+
+    def take_news(self) -> dict[str, list[Span]]:
+        news, self._news = self._news, {group: {} for group in GROUPS}
+        return {group: list(spans.values()) for group, spans in news.items()}
+
+    def step(self, t: float, line: Line) -> None:
+        if line["state"] == "begun" or ("steps", line["id"]) not in self._latest:
+            parent = self._latest.get(("steps", line.get("parent")))
+            place = {"parent": parent["id"], "depth": parent["depth"] + 1} if parent else {"depth": 0}
+            self._begin("steps", line["id"], t, text=line.get("name", ""), tone="busy", **place)
+        if line["state"] != "begun":
+            self._end("steps", line["id"], t, tone="bad" if line["state"] == "failed" else "ok")
+        if line["state"] == "failed":
+            self._failures[self._latest["steps", line["id"]]["id"]] = line
+
+    def fault(self, t: float, line: Line) -> None:
+        if line["state"] != "healed":
+            self._begin("faults", line.get("id"), t, text=line.get("text", ""), tone="fault", targets=line["targets"])
+        if line["state"] != "begun":
+            self._end("faults", line.get("id"), t)
+
+    def process(self, t: float, line: Line) -> Span | None:
+        """Its life before, if this line is a restart."""
+        name = line["name"]
+        before = self._latest.get(("processes", name))
+        if line["state"] == "running":
+            self._end("processes", name, t)
+        if line["state"] == "running" or before is None:
+            self._begin("processes", name, t, name=name, node=line.get("node", False), text="ended")
+        if line["state"] == "running":
+            return before
+        self._end("processes", name, t, text=f"ended: {line['exit']}" if line.get("exit") else "ended")
+        return None
+
+    def gap(self, since: float, t: float, line: Line) -> None:
+        self._begin("gaps", None, since, text=line.get("text", ""), tone="idle")
+        self._end("gaps", None, t)
+
+    def failure(self) -> JsonObject | None:
+        """Of the first test that failed. A step that failed within a test that passed was expected to."""
+        steps = self.all["steps"]
+        test = next((step for step in steps if step["depth"] == 0 and step["tone"] == "bad"), None)
+        if test is None:
+            return None
+        path = [test]
+        while (last := self._last_within(path[-1])) and last["tone"] == "bad":
+            path.append(last)
+        lines = [self._failures[step["id"]] for step in path]
+        told = {name: next(filter(None, (line.get(name) for line in lines)), "") for name in _TOLD}
+        return {"t": path[-1]["until"], "since": test["t"], **told}
+
+    def _last_within(self, parent: Span) -> Span | None:
+        return next((step for step in reversed(self.all["steps"]) if step.get("parent") == parent["id"]), None)
+
+    def _begin(self, group: str, key: object, t: float, /, **fields: Any) -> None:
+        span: Span = {"id": len(self.all[group]), "t": t, "until": None, **fields}
+        self.all[group].append(span)
+        self._latest[group, key] = self._news[group][span["id"]] = span
+
+    def _end(self, group: str, key: object, t: float, **fields: Any) -> None:
+        span = self._latest.get((group, key))
+        if span is not None and span["until"] is None:
+            span.update(fields, until=t)
+            self._news[group][span["id"]] = span
+
+
+_TOLD: Final = ("message", "place", "details")

@@ -1,0 +1,249 @@
+"""Faults that only a history shows: writers that fight, loops, refused writes, changes that nobody followed.
+
+`argosy.why` judges one moment. Each rule here reads what happened before that moment, and gives its suspects with
+the strongest first.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+from typing import Any, Final, NamedTuple, TypeVar
+
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+from argosy.ui.story.edits import Edit, quoted, summary
+from argosy.ui.story.tracks import Change, Track, Tracks
+
+T = TypeVar("T")
+Undoing = tuple[tuple[Change, Edit], tuple[Change, Edit]]
+"""An edit, and another writer's that took it back."""
+
+REPEATED: Final = 3
+"""From so many times on, something is a pattern."""
+LOOP_WRITES: Final = 20
+LOOP_PER_S: Final = 2.0
+PATIENCE_S: Final = 1.0
+"""What a controller gets to follow a change."""
+RECENT_S: Final = 30.0
+MAX_EVIDENCE: Final = 4
+_ERROR: Final = re.compile(r"(error|exception)\b|\b(panic|fatal|forbidden|failed)\b|^E\d{4} ", re.IGNORECASE)
+_BUILT_IN: Final = (
+    "system:kube-",
+    "system:node:",
+    "system:serviceaccount:kube-system:",
+    "system:apiserver",
+    "system:argosy",
+)
+
+
+class Clue(NamedTuple):
+    t: float
+    text: str
+    object: int | None = None
+
+
+@dataclass(frozen=True)
+class Suspect:
+    title: str
+    text: str
+    object: int | None
+    evidence: Sequence[Clue] = ()
+    tab: str = "history"
+    """Where the page shows most about it."""
+
+    def as_json(self) -> JsonObject:
+        return {**vars(self), "evidence": [clue._asdict() for clue in self.evidence[-MAX_EVIDENCE:]]}
+
+
+@dataclass(frozen=True)
+class Past:
+    """What happened in the time that is asked about, which ends at `t`. All but changes are as the page gets them."""
+
+    t: float
+    tracks: Tracks
+    changes: Sequence[Change]
+    refusals: Sequence[JsonObject]
+    logs: Sequence[JsonObject]
+    faults: Sequence[JsonObject]
+
+
+def refusals(past: Past, least: int = 1) -> Iterator[Suspect]:
+    """Controllers meet conflicts and missing objects every day, so these count only if they go on and on."""
+    written = {(change.writer, change.track.key): change.t for change in past.changes}
+    for same in _grouped(past.refusals, lambda each: (each["writer"], each["what"], each["code"])):
+        last = same[-1]
+        is_overcome = written.get((last["writer"], last["key"]), -1.0) > last["t"]
+        is_usual = len(same) < (2 * REPEATED if last["code"] in (404, 409) else least)
+        if not is_overcome and not is_usual and not last["user"].startswith(_BUILT_IN):
+            title = f"The API refuses to let {last['writer']} {last['what']}"
+            text = f"It was refused {_times(len(same))}, and never succeeded afterwards."
+            yield Suspect(title, text, last["object"], [Clue(last["t"], last["summary"], last["object"])])
+
+
+def fights(past: Past) -> Iterator[Suspect]:
+    for undone in _undoings(past):
+        if len(undone) >= REPEATED:
+            (first, _), (second, edit) = undone[-1]
+            title = f"{first.writer} and {second.writer} fight over {edit.field}"
+            text = f"One undid the other's change {_times(len(undone))} in {second.t - undone[0][0][0].t:.1f} s."
+            writes = {change.t: _clue(change, edit) for pair in undone[-REPEATED:] for change, edit in pair}
+            yield Suspect(title, text, second.track.id, list(writes.values()))
+
+
+def reverts(past: Past) -> Iterator[Suspect]:
+    for undone in _undoings(past):
+        (first, _), (second, edit) = undone[-1]
+        if len(undone) < REPEATED and not first.user.startswith(_BUILT_IN):
+            title = f"{second.writer} undid what {first.writer} wrote to {edit.field}"
+            text = f"It was put back after {second.t - first.t:.2f} s."
+            yield Suspect(title, text, second.track.id, [_clue(*each) for each in undone[-1]])
+
+
+def _undoings(past: Past) -> list[list[Undoing]]:
+    """Of the most contested field of each object."""
+    writes = ((change, edit) for change in past.changes for edit in change.edits if _is_asked_for(change, edit))
+    found: dict[Track, list[Undoing]] = {}
+    for same in _grouped(writes, lambda write: (write[0].track, write[1].path)):
+        undone = [
+            (one, other)
+            for one, other in pairwise(same)
+            if one[0].writer != other[0].writer and other[1].new == one[1].old
+            if not (other[0].user.startswith(_BUILT_IN) and other[1].path[0] == "metadata")
+        ]
+        if undone:
+            found.setdefault(same[0][0].track, undone)
+    return list(found.values())
+
+
+def _is_asked_for(change: Change, edit: Edit) -> bool:
+    """Built-in kinds' status has several writers by design."""
+    return not edit.is_bookkeeping and (change.track.is_custom or edit.path[0] != "status")
+
+
+def churn(past: Past) -> Iterator[Suspect]:
+    """The same name, or the same generated one, comes and goes."""
+    lives = (change for change in past.changes if change.op in ("created", "deleted"))
+    for same in _grouped(lives, lambda change: (change.track.kind, change.track.namespace, _stem(change))):
+        again = [(gone, made) for gone, made in pairwise(same) if (gone.op, made.op) == ("deleted", "created")]
+        if len(again) >= REPEATED:
+            gone, made = again[-1]
+            title = f"{made.track.kind} {_stem(made)} is deleted and created again and again"
+            text = f"{len(again)} times in {made.t - again[0][0].t:.1f} s."
+            clues = [Clue(each.t, f"{each.op} by {each.writer or 'nobody known'}", each.track.id) for each in same]
+            yield Suspect(title, text, gone.track.id, clues)
+        elif len(same) >= LOOP_WRITES and not again and same[-1].op == "created" and not _is_built_in(same[-1]):
+            last = same[-1]
+            title = f"{last.writer} keeps creating {last.track.kind} {_stem(last)}"
+            clues = [Clue(each.t, f"created {each.track.name}", each.track.id) for each in same]
+            yield Suspect(title, f"{len(same)} of them in {last.t - same[0].t:.1f} s.", last.track.id, clues)
+
+
+def _stem(change: Change) -> str:
+    prefix = meta.metadata(change.body).get("generateName")
+    is_ordinal = change.track.name.removeprefix(prefix or "").isdigit()
+    return f"{prefix}*" if prefix and not is_ordinal else change.track.name
+
+
+def hot_loops(past: Past) -> Iterator[Suspect]:
+    updates = (change for change in past.changes if change.op == "changed" and not _is_built_in(change))
+    for same in _grouped(updates, lambda change: (change.track, change.writer)):
+        last, lasted_s = same[-1], same[-1].t - same[0].t
+        if len(same) >= LOOP_WRITES and len(same) >= LOOP_PER_S * lasted_s:
+            fields = Counter(edit.field for change in same for edit in change.edits)
+            del fields["metadata.resourceVersion"], fields["metadata.generation"]
+            field = next((field for field, _ in fields.most_common(1)), "the object")
+            title = f"{last.writer} rewrites {field} in a loop"
+            text = f"{len(same)} writes in {lasted_s:.1f} s."
+            yield Suspect(title, text, last.track.id, [Clue(each.t, summary(each.edits)) for each in same[-2:]])
+
+
+def unfollowed(past: Past) -> Iterator[Suspect]:
+    """A custom resource's spec changed, and what it owns still has the old value; or nobody reacted at all."""
+    asked = {change.track: change for change in past.changes if change.track.is_custom and _sets_spec(change)}
+    for track, change in reversed(asked.items()):
+        if past.t - change.t < PATIENCE_S:
+            continue
+        family = [each for each in past.changes if track in (each.track, past.tracks.owner_of(each.body))]
+        latest = {each.track: each for each in family}
+        stale = (
+            (edit, other, field)
+            for edit in change.edits
+            for other in latest.values()
+            if edit.path[0] == "spec" and other.track is not track and other.op != "deleted"
+            for field in _holders(other.body, edit)
+        )
+        if found := next(stale, None):
+            edit, other, field = found
+            title = f"{other.track.kind} {other.track.name} did not follow a change of {track.kind} {track.name}"
+            text = f"Its {field} is still {quoted(edit.old)}, {past.t - change.t:.1f} s after the change."
+            last = Clue(other.t, f"{other.track.kind} last {other.op} by {other.writer}", other.track.id)
+            first = Clue(change.t, f"{change.writer} changed the {track.kind}: {edit}", track.id)
+            yield Suspect(title, text, other.track.id, sorted([first, last]), "yaml")
+        elif family[-1] is change:
+            title = f"Nothing reacted when {track.kind} {track.name} was {change.op}"
+            text = f"Neither it nor anything that it owns was written in the {past.t - change.t:.1f} s afterwards."
+            yield Suspect(
+                title, text, track.id, [Clue(change.t, f"{change.writer}: {summary(change.edits) or change.op}")]
+            )
+
+
+def _sets_spec(change: Change) -> bool:
+    return change.op == "created" or any(edit.path[0] == "spec" for edit in change.edits)
+
+
+def _holders(value: Any, edit: Edit, field: str = "") -> Iterator[str]:
+    """Fields that have the edit's old value. A number or a flag counts only under the same name."""
+    if isinstance(value, dict):
+        for key, item in value.items():
+            if field or key not in ("metadata", "status", "kind", "apiVersion"):
+                yield from _holders(item, edit, f"{field}.{key}" if field else key)
+    elif isinstance(value, list):
+        for at, item in enumerate(value):
+            yield from _holders(item, edit, f"{field}[{at}]")
+    elif value == edit.old and ((isinstance(value, str) and value) or field.endswith(f".{edit.path[-1]}")):
+        yield field
+
+
+def faults(past: Past) -> Iterator[Suspect]:
+    for fault in reversed(past.faults):
+        is_in_force = fault["until"] is None or fault["until"] >= past.t
+        if is_in_force or past.t - fault["until"] <= RECENT_S:
+            node = next(filter(None, (past.tracks.named("Node", "", name) for name in fault["targets"])), None)
+            text = "It was still in force." if is_in_force else f"It ended {past.t - fault['until']:.1f} s before."
+            clue = Clue(fault["t"], "the fault was injected")
+            yield Suspect(f"Injected fault: {fault['text']}", text, node.id if node else None, [clue])
+
+
+def logged_errors(past: Past) -> Iterator[Suspect]:
+    """The error that each source logged most often; of equals the last, as a traceback ends with what matters."""
+    errors = (line for line in past.logs if _ERROR.search(line["text"]) and not line["text"].startswith(" "))
+    for lines in _grouped(errors, lambda line: (line["object"], line["source"])):
+        counts = Counter(re.sub(r"\d+", "", line["text"]) for line in lines)
+        last = max(reversed(lines), key=lambda line: counts[re.sub(r"\d+", "", line["text"])])
+        source = last["source"] if last["object"] is None else past.tracks.all[last["object"]].name
+        title = f"{source} logged an error {_times(max(counts.values()))}"
+        yield Suspect(title, "", last["object"], [Clue(last["t"], last["text"][:400])], "logs")
+
+
+def _grouped(items: Iterable[T], key: Callable[[T], Hashable]) -> list[list[T]]:
+    """The largest group first."""
+    groups: dict[Hashable, list[T]] = defaultdict(list)
+    for item in items:
+        groups[key(item)].append(item)
+    return sorted(groups.values(), key=len, reverse=True)
+
+
+def _is_built_in(change: Change) -> bool:
+    return change.user.startswith(_BUILT_IN)
+
+
+def _clue(change: Change, edit: Edit) -> Clue:
+    return Clue(change.t, f"{change.writer}: {quoted(edit.old)} → {quoted(edit.new)}", change.track.id)
+
+
+def _times(count: int) -> str:
+    return {1: "once", 2: "twice"}.get(count, f"{count} times")

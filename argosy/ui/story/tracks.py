@@ -1,0 +1,114 @@
+"""Every object of a recording with its changes. The page knows an object by the number of its track."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Final, Literal
+
+from argosy.kinds import KINDS
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+from argosy.recording.file import Line
+from argosy.ui.story import edits
+from argosy.ui.story.edits import Edit
+
+Op = Literal["found", "created", "changed", "deleted"]
+_OPS: Final[dict[str, Op]] = {"create": "created", "update": "changed", "delete": "deleted"}
+
+
+@dataclass(eq=False, slots=True)
+class Track:
+    """One name: an object that is deleted and created again stays on its track."""
+
+    id: int
+    key: str
+    kind: str
+    namespace: str
+    name: str
+    is_custom: bool
+    body: JsonObject | None = None
+    """As it is now."""
+
+    @property
+    def is_routine(self) -> bool:
+        """It is written all the time, and that means nothing."""
+        return self.kind == "Lease" and not self.is_custom
+
+    def as_json(self) -> JsonObject:
+        flags = {
+            "custom": self.is_custom,
+            "routine": self.is_routine,
+            "system": self.namespace == "kube-system" or self.key == "services/default/kubernetes",
+        }
+        names = {"key": self.key, "kind": self.kind, "namespace": self.namespace, "name": self.name}
+        return names | {name: True for name, is_set in flags.items() if is_set}
+
+
+@dataclass(slots=True)
+class Change:
+    t: float
+    track: Track
+    op: Op
+    revision: int
+    writer: str
+    user: str
+    body: JsonObject
+    """Afterwards; for a deletion, the last that it was."""
+    edits: list[Edit] = field(default_factory=list)
+    """Of `changed` only."""
+
+
+def writer_of(line: Line) -> str:
+    """The field manager, which tells programs of one user apart, or else the user."""
+    manager: str = line.get("manager", "")
+    return manager if manager not in ("", "unknown") else line.get("user", "")
+
+
+class Tracks:
+    def __init__(self) -> None:
+        self.all: list[Track] = []
+        self.by_key: dict[str, Track] = {}
+        self._by_name: dict[tuple[str, str, str], Track] = {}
+        self._by_uid: dict[str, Track] = {}
+
+    def introduce(self, key: str, obj: JsonObject) -> None:
+        """Give it a track, so that others can refer to it even if its own line comes after theirs."""
+        track = self.by_key.get(key)
+        if track is None:
+            kind, group = str(obj.get("kind", "")), str(obj.get("apiVersion", "")).rpartition("/")[0]
+            is_custom = KINDS.kind(group, kind) is None
+            track = Track(len(self.all), key, kind, meta.namespace(obj), meta.name(obj), is_custom)
+            self.all.append(track)
+            self.by_key[key] = track
+            self._by_name.setdefault((kind, track.namespace, track.name), track)
+        self._by_uid[meta.uid(obj)] = track
+
+    def change(self, t: float, line: Line) -> Change | None:
+        """Take an `object` or `change` line with its whole object. None for the deletion of what was never seen."""
+        track = self.by_key.get(line["key"])
+        if track is None:
+            return None
+        old, new = track.body, line.get("object")
+        if (body := new or old) is None:
+            return None
+        track.body = new
+        op = _OPS.get(line.get("op", ""), "found")
+        if new is not None and old is not None:
+            op = "changed"
+        elif op == "changed":
+            op = "found"
+        found = list(edits.between(old, new)) if op == "changed" else []
+        return Change(t, track, op, line.get("rev", 0), writer_of(line), line.get("user", ""), body, found)
+
+    def named(self, kind: str, namespace: str, name: str) -> Track | None:
+        return self._by_name.get((kind, namespace, name)) or self._by_name.get((kind, "", name))
+
+    def referred_to(self, reference: JsonObject) -> Track | None:
+        """By an Event or an endpoint."""
+        kind, namespace, name = (reference.get(each, "") for each in ("kind", "namespace", "name"))
+        return self._by_uid.get(reference.get("uid") or "none") or self.named(kind, namespace, name)
+
+    def owner_of(self, obj: JsonObject) -> Track | None:
+        """Its controller, or else its first owner."""
+        owner = meta.controller_of(obj) or next(iter(meta.owner_references(obj)), None)
+        return None if owner is None else self._by_uid.get(owner.get("uid") or "none")

@@ -1,0 +1,60 @@
+"""What waits and why, at chosen moments: `argosy.why` is asked about the cluster as it was then."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from argosy import why
+from argosy.objects.types import JsonObject
+from argosy.ui.story.tracks import Track, Tracks
+from argosy.why.rules.phrases import subject
+
+MAX_ITEMS: Final = 40
+MAX_MOMENTS: Final = 400
+BUDGET: Final = 50_000
+"""Objects looked at in all moments together: a larger cluster gets fewer moments."""
+
+
+@dataclass(frozen=True)
+class Wait:
+    track: Track
+    culprit: Track
+    """What its first finding is about: itself, or something that it needs."""
+    finding: why.Finding
+
+    @property
+    def text(self) -> str:
+        where = "" if self.culprit is self.track else f"{self.finding.subject}: "
+        cause = self.finding.cause.removesuffix(" (see above)")
+        return f"{where}{cause}" if where else cause[:1].upper() + cause[1:]
+
+    def as_json(self) -> JsonObject:
+        advice = "\n".join(self.finding.evidence)
+        return {"object": self.track.id, "culprit": self.culprit.id, "text": self.text, "advice": advice}
+
+
+def moments(times: Sequence[float], objects: int) -> set[float]:
+    """Which of the times of changes to look at: the last of each equal stretch, and all if there are few."""
+    most = max(4, min(MAX_MOMENTS, BUDGET // max(objects, 1)))
+    if len(times) <= most:
+        return set(times)
+    stretch = (times[-1] - times[0]) / most or 1.0
+    return set({math.floor(t / stretch): t for t in times}.values())
+
+
+def waiting(snapshot: why.Snapshot, tracks: Tracks) -> list[Wait]:
+    """The likely cause first. The tracks have to be at the snapshot's moment."""
+    unwell = why.unwell(snapshot)
+    if not unwell:
+        return []
+    named = {(track.namespace, subject(track.body)): track for track in tracks.all if track.body is not None}
+    found = []
+    for each in unwell:
+        if track := named.get((each.namespace, each.subject)):
+            first = each.findings[0]
+            culprit = named.get((each.namespace, first.subject)) or named.get(("", first.subject))
+            found.append(Wait(track, culprit or track, first))
+    return found

@@ -1,0 +1,55 @@
+// The frame: header, the cause on the left, a view in the middle, the chosen object on the right, the timeline below.
+
+import { useEffect, useMemo, useState } from "preact/hooks";
+import { Cause } from "./cause.jsx";
+import { Header } from "./header.jsx";
+import { Inspector } from "./inspector/inspector.jsx";
+import { Changes, Events, Logs } from "./lists/journals.jsx";
+import { Objects } from "./lists/objects.jsx";
+import { Moment, filterOf } from "./model/moment.js";
+import { Page, usePlace } from "./model/place.js";
+import { countUntil } from "./model/story.js";
+import { Overview } from "./overview/overview.jsx";
+import { useMedia } from "./parts/measure.js";
+import { Tabs } from "./parts/tabs.jsx";
+import { Timeline } from "./timeline/timeline.jsx";
+
+export function App({ story, server }) {
+  const [place, go] = usePlace(story);
+  const [, redraw] = useState();
+  useEffect(() => {
+    if (server) server.onNews = () => redraw({});
+  }, [server]);
+  const isNarrow = useMedia("(width < 900px)");
+
+  const t = Math.max(0, Math.min(place.t ?? story.end, story.end));
+  const moment = useMemo(() => new Moment(story, t), [countUntil(story.changes, t), story.objects.length]);
+  const passes = useMemo(() => filterOf(place), [place.namespace, place.search]);
+  const chosen = story.byKey.get(place.object);
+  const views = [
+    ...(isNarrow ? [{ id: "cause", name: story.failure ? "Cause" : "Waiting", body: <Cause /> }] : []),
+    { id: "overview", name: "Overview", body: <Overview /> },
+    { id: "objects", name: "Objects", body: <Objects /> },
+    { id: "changes", name: "Changes", body: <Changes /> },
+    { id: "events", name: "Events", body: <Events /> },
+    { id: "logs", name: "Logs", body: <Logs /> },
+  ];
+
+  return (
+    <Page.Provider value={{ story, server, moment, t, place, go, passes, chosen }}>
+      <Header />
+      <div class={chosen ? "panes inspecting" : "panes"}>
+        {!isNarrow && (
+          <aside class="side" aria-label="What happened">
+            <Cause />
+          </aside>
+        )}
+        <main>
+          <Tabs name="Views" tabs={views} chosen={place.view} onChoose={(view) => go({ view })} />
+        </main>
+        {chosen && <Inspector object={chosen} />}
+      </div>
+      <Timeline />
+    </Page.Provider>
+  );
+}

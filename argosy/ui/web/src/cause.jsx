@@ -1,0 +1,164 @@
+// The left pane: the likely cause, the failed assertion, what waits at this moment, and the test's steps.
+
+import { useEffect, useMemo, useRef } from "preact/hooks";
+import { Journal } from "./lists/journal.jsx";
+import { usePage } from "./model/place.js";
+import { lastUntil } from "./model/story.js";
+import { clock, duration } from "./model/words.js";
+import { Icon } from "./parts/icon.jsx";
+import { ObjectLink, TimeLink } from "./parts/links.jsx";
+import { Section, Some } from "./parts/section.jsx";
+
+export function Cause() {
+  const { story } = usePage();
+  const { failure, findings } = story;
+  const others = failure ? findings.slice(1) : findings;
+  return (
+    <>
+      <div class="scroll cause" tabIndex={0} role="group" aria-label="Findings">
+        {failure && (
+          <Section title="Likely cause">
+            {findings.length ? (
+              <Finding finding={findings[0]} isFirst />
+            ) : (
+              <p class="empty">
+                Nothing in the cluster stands out. Changes and Logs show what led up to the failure.
+              </p>
+            )}
+          </Section>
+        )}
+        {failure && <Failure failure={failure} />}
+        {others.length > 0 && (
+          <Section title={failure ? "Also noticed" : "Noticed"}>
+            {others.map((finding) => (
+              <Finding finding={finding} />
+            ))}
+          </Section>
+        )}
+        <Waiting />
+      </div>
+      {story.spans.steps.length ? <Steps /> : <Highlights />}
+    </>
+  );
+}
+
+function Finding({ finding, isFirst }) {
+  const { story } = usePage();
+  const object = story.objects[finding.object];
+  return (
+    <article class={isFirst ? "finding first" : "finding"}>
+      <h3>{finding.title}</h3>
+      {object && <ObjectLink object={object} tab={finding.tab} />}
+      {finding.text && <p>{finding.text}</p>}
+      {finding.evidence.length > 0 && (
+        <ul class="evidence">
+          {finding.evidence.slice(isFirst ? 0 : -1).map((item) => (
+            <li>
+              <TimeLink t={item.t} object={story.objects[item.object]} />
+              <span>{item.text}</span>
+            </li>
+          ))}
+        </ul>
+      )}
+    </article>
+  );
+}
+
+function Failure({ failure }) {
+  return (
+    <Section title="The test failed" aside={<TimeLink t={failure.t} />}>
+      <div class="failure">
+        <pre tabIndex={0}>{failure.message}</pre>
+        {failure.details ? (
+          <details>
+            <summary>{failure.place || "Details"}</summary>
+            <pre tabIndex={0}>{failure.details}</pre>
+          </details>
+        ) : (
+          <p class="faint">{failure.place}</p>
+        )}
+      </div>
+    </Section>
+  );
+}
+
+/** What waits at this moment, and why. That is worked out for some moments only; the last of them counts. */
+export function useWaits() {
+  const { story, moment, t } = usePage();
+  const sample = lastUntil(story.waits, t) ?? { t: 0, items: [], more: 0 };
+  return { ...sample, items: sample.items.filter((item) => moment.look(story.objects[item.object])) };
+}
+
+function Waiting() {
+  const { story, passes } = usePage();
+  const waits = useWaits();
+  const items = waits.items.filter((item) => passes(story.objects[item.object], item.text));
+  return (
+    <Section title="Waiting" aside={items.length > 0 && `since ${clock(waits.t)}`}>
+      {!items.length && <p class="empty">Nothing is waiting at this moment.</p>}
+      <Some items={items} limit={6}>
+        {(item) => (
+          <article class="finding" key={item.object}>
+            <ObjectLink object={story.objects[item.object]} />
+            <p>{item.text}</p>
+          </article>
+        )}
+      </Some>
+      {waits.more > 0 && <p class="empty">And {waits.more} more; Objects lists them first.</p>}
+    </Section>
+  );
+}
+
+function Steps() {
+  const { story, t, go } = usePage();
+  const { steps } = story.spans;
+  const current = lastUntil(steps, t);
+  const row = useRef();
+  useEffect(() => row.current?.scrollIntoView({ block: "nearest" }), [current]);
+  return (
+    <Section title="Test steps" class="steps">
+      <ol class="scroll">
+        {steps.map((step) => (
+          <li key={step.id} class={step.t > t ? "later" : ""} style={{ "--depth": step.depth }}>
+            <button
+              ref={step === current ? row : null}
+              aria-current={step === current}
+              title={step.text}
+              onClick={() => go({ t: step.until ?? step.t })}
+            >
+              <Icon name={step.tone} label={{ ok: "passed", bad: "failed", busy: "unfinished" }[step.tone]} />
+              <span class="clip">{step.text}</span>
+              <span class="faint">{step.until !== null && duration(step.until - step.t)}</span>
+            </button>
+          </li>
+        ))}
+      </ol>
+    </Section>
+  );
+}
+
+/** Without a test's steps, what people did to the cluster and what broke leads through the run. */
+function Highlights() {
+  const { story } = usePage();
+  const entries = useMemo(() => {
+    const isByPerson = ({ user, object }) => user && !user.startsWith("system:") && !object.routine;
+    const writes = story.changes
+      .filter(isByPerson)
+      .map((change) => ({ ...change, text: change.summary || change.op }));
+    const faults = story.spans.faults.map((fault) => ({ ...fault, icon: "fault" }));
+    const restarts = story.restarts.map((restart) => ({ ...restart, icon: "restart" }));
+    return [...writes, ...faults, ...restarts].sort((a, b) => a.t - b.t);
+  }, [story.edition]);
+  return (
+    <Section title="Highlights" class="steps highlights">
+      <Journal entries={entries} name="Highlights" empty="No writes by users, faults or restarts so far." class="">
+        {({ icon, object, text }) => (
+          <span class="what">
+            {icon && <Icon name={icon} />}
+            {object && <ObjectLink object={object} />} {text}
+          </span>
+        )}
+      </Journal>
+    </Section>
+  );
+}

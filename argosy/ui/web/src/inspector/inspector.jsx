@@ -1,0 +1,119 @@
+// The right pane: one object at this moment, why it waits, what it belongs to, and its history.
+
+import { useLayoutEffect, useRef } from "preact/hooks";
+import { Actions } from "../actions.jsx";
+import { useWaits } from "../cause.jsx";
+import { Changes, Events, Logs } from "../lists/journals.jsx";
+import { usePage } from "../model/place.js";
+import { lastUntil } from "../model/story.js";
+import { Targets } from "../overview/services.jsx";
+import { Pods } from "../overview/workloads.jsx";
+import { IconButton } from "../parts/icon.jsx";
+import { useKeys } from "../parts/keys.js";
+import { ObjectLink, Status, TimeLink } from "../parts/links.jsx";
+import { Tabs } from "../parts/tabs.jsx";
+import { Version } from "./version.jsx";
+
+export function Inspector({ object }) {
+  const { story, moment, place, go } = usePage();
+  const look = moment.look(object);
+  const pane = useFocusHandover(object);
+  const close = () => go({ object: "" });
+  useKeys({ Escape: close });
+  const history = (
+    <>
+      <Version object={object} isBrief />
+      <Changes key={object.id} object={object} />
+    </>
+  );
+  const tabs = [
+    { id: "history", name: "History", count: object.changes.length, body: history },
+    { id: "yaml", name: "YAML", body: <Version object={object} /> },
+    { id: "events", name: "Events", count: object.events.length, body: <Events key={object.id} object={object} /> },
+  ];
+  if (object.kind === "Pod") {
+    tabs.push({
+      id: "logs",
+      name: "Logs",
+      count: object.logs.length,
+      body: <Logs key={object.id} object={object} />,
+    });
+  }
+  return (
+    <aside ref={pane} class="inspector" aria-label="Object" tabIndex={-1}>
+      <div class="title">
+        <h2 aria-live="polite">
+          <span class="kind">{object.kind}</span> {object.name}
+        </h2>
+        <IconButton icon="close" label="Close the object" onClick={close} />
+      </div>
+      <div class="facts">
+        {look ? <Facts object={object} look={look} /> : <Absence object={object} />}
+        {look && story.about.live && (
+          <div class="chips">
+            <Actions key={object.id} about={object.kind} object={object} />
+          </div>
+        )}
+      </div>
+      <Tabs name="About the object" tabs={tabs} chosen={place.tab} onChoose={(tab) => go({ tab })} />
+    </aside>
+  );
+}
+
+/** The focus follows a button that opens an object, and returns to it when the pane closes. */
+function useFocusHandover(object) {
+  const pane = useRef();
+  const opener = useRef();
+  useLayoutEffect(() => {
+    const active = document.activeElement;
+    if (active.tagName !== "BUTTON") return;
+    if (!pane.current.contains(active)) opener.current = active;
+    pane.current.focus();
+  }, [object]);
+  // Afterwards, because on a narrow page the button is hidden until the pane is gone.
+  useLayoutEffect(() => () => queueMicrotask(() => opener.current?.focus()), []);
+  return pane;
+}
+
+function Facts({ object, look }) {
+  const { story, moment } = usePage();
+  const [owner, node] = [story.objects[look.owner], story.objects[look.node]];
+  const wait = useWaits().items.find((item) => item.object === object.id);
+  return (
+    <>
+      <p class="line">
+        <Status look={look} />
+        {object.namespace && <span class="faint">in {object.namespace}</span>}
+        {node && (
+          <span>
+            <span class="faint">on</span> <ObjectLink object={node} isBare />
+          </span>
+        )}
+        {owner && (
+          <span>
+            <span class="faint">owned by</span> <ObjectLink object={owner} />
+          </span>
+        )}
+      </p>
+      {wait && <p class="why">{[wait.text, wait.advice].filter(Boolean).join("\n")}</p>}
+      {["Service", "Ingress"].includes(object.kind) && <Targets object={object} />}
+      {object.kind === "Node" && <Pods pods={moment.podsOn(object)} />}
+    </>
+  );
+}
+
+function Absence({ object }) {
+  const { t } = usePage();
+  const last = lastUntil(object.changes, t);
+  const next = object.changes.find((change) => change.t > t);
+  return (
+    <p class="line">
+      <Status look={{ tone: "idle", word: last ? "Deleted" : "Does not exist" }} />
+      {next && (
+        <span>
+          <span class="faint">created at</span> <TimeLink t={next.t} />
+        </span>
+      )}
+    </p>
+  );
+}

@@ -1,0 +1,80 @@
+// An object as YAML at this moment, with what its last change did and who made it.
+
+import { useEffect, useMemo, useState } from "preact/hooks";
+import { usePage } from "../model/place.js";
+import { countUntil } from "../model/story.js";
+import { compare } from "../model/yaml.js";
+import { IconButton } from "../parts/icon.jsx";
+import { TimeLink } from "../parts/links.jsx";
+import { Some } from "../parts/section.jsx";
+
+const VERBS = { found: "Already there", created: "Created", changed: "Changed", deleted: "Deleted" };
+const MARKS = { "+": "ins", "-": "del", " ": "span" };
+
+/** With `isBrief`, only the fields that the change touched. */
+export function Version({ object, isBrief }) {
+  const { story, t, go } = usePage();
+  const [loaded, setLoaded] = useState({});
+  useEffect(() => {
+    let isLatest = true;
+    story.versions(object).then((versions) => isLatest && setLoaded({ object, versions }));
+    return () => (isLatest = false);
+  }, [object, object.changes.length]);
+
+  const at = countUntil(object.changes, t) - 1;
+  const [previous, change, next] = [-1, 0, 1].map((by) => object.changes[at + by]);
+  const lines = useMemo(() => {
+    if (loaded.object !== object || !change) return [];
+    // On a live cluster the newest version may still be loading.
+    const known = Math.min(at, loaded.versions.length - 1);
+    const [before, after] = [known - 1, known].map((each) => shown(loaded.versions[each], isBrief));
+    return before ? compare(before, after, isBrief) : compare(after, after, false);
+  }, [loaded, object, at, isBrief]);
+
+  if (!change) return null;
+  return (
+    <div class={isBrief ? "version brief" : "version"}>
+      <div class="byline">
+        <p>
+          {VERBS[change.op]} at <TimeLink t={change.t} />
+          {change.writer && (
+            <>
+              {" by "}
+              <b>{change.writer}</b>
+            </>
+          )}
+          <span class="faint">
+            {change.user && !change.user.endsWith(change.writer) && ` as ${change.user}`} · revision {change.revision}
+          </span>
+        </p>
+        <IconButton
+          icon="previous"
+          label="Its previous change"
+          disabled={!previous}
+          onClick={() => go({ t: previous.t })}
+        />
+        <IconButton icon="next" label="Its next change" disabled={!next} onClick={() => go({ t: next.t })} />
+      </div>
+      <div class="scroll yaml" tabIndex={0} role="group" aria-label={isBrief ? "Difference" : "YAML"}>
+        <Some items={lines} limit={500}>
+          {({ mark, indent, key, value }) => {
+            const Line = MARKS[mark];
+            return (
+              <Line class="code" style={{ "--indent": indent.length }}>
+                {indent}
+                <span class="key">{key}</span>
+                {key && value ? ` ${value}` : value}
+              </Line>
+            );
+          }}
+        </Some>
+      </div>
+    </div>
+  );
+}
+
+/** The revision differs every time, and the line above has it. */
+function shown(version, isBrief) {
+  if (!version) return undefined;
+  return isBrief ? { ...version, metadata: { ...version.metadata, resourceVersion: undefined } } : version;
+}

@@ -1,0 +1,54 @@
+// Entries in the order of time, scrolled to the present moment; what is still to come is set apart.
+// Only a window around that moment is drawn, so the length of the list does not matter.
+
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { usePage } from "../model/place.js";
+import { countUntil } from "../model/story.js";
+import { number } from "../model/words.js";
+import { TimeLink } from "../parts/links.jsx";
+
+const REACH = 60;
+
+export function Journal({ entries, name, empty, class: kind, children: draw }) {
+  const { t } = usePage();
+  const now = countUntil(entries, t);
+  const [, redraw] = useState();
+  const drawn = useRef({ from: 0, to: 0 }).current;
+  if (now <= drawn.from || now >= drawn.to) Object.assign(drawn, { from: now - REACH, to: now + REACH });
+  const [from, to] = [Math.max(drawn.from, 0), Math.min(drawn.to, entries.length)];
+  const widen = (more) => redraw({ ...Object.assign(drawn, more) });
+
+  const pane = useRef();
+  useLayoutEffect(() => {
+    const row = pane.current?.querySelector("[aria-current=true].entry");
+    if (!row) return;
+    const { scrollTop, clientHeight } = pane.current;
+    const bottom = row.offsetTop + row.offsetHeight;
+    if (row.offsetTop < scrollTop || bottom > scrollTop + clientHeight)
+      pane.current.scrollTop = bottom - clientHeight * 0.8;
+  }, [entries[now - 1]]);
+
+  if (!entries.length) return <p class="empty padded">{empty}</p>;
+  return (
+    <div ref={pane} class={`scroll journal ${kind}`} role="group" aria-label={name}>
+      {from > 0 && (
+        <button class="link more" onClick={() => widen({ from: from - 8 * REACH })}>
+          {number(from)} earlier
+        </button>
+      )}
+      <ol>
+        {entries.slice(from, to).map((entry, at) => (
+          <li key={from + at} class={from + at < now ? "entry" : "entry later"} aria-current={from + at === now - 1}>
+            <TimeLink t={entry.t} />
+            {draw(entry)}
+          </li>
+        ))}
+      </ol>
+      {to < entries.length && (
+        <button class="link more" onClick={() => widen({ to: to + 8 * REACH })}>
+          {number(entries.length - to)} later
+        </button>
+      )}
+    </div>
+  );
+}

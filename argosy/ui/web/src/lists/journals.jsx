@@ -1,0 +1,92 @@
+// Changes, events and logs: of one object, or of the whole cluster.
+
+import { useMemo } from "preact/hooks";
+import { usePage } from "../model/place.js";
+import { Icon } from "../parts/icon.jsx";
+import { ObjectLink } from "../parts/links.jsx";
+import { Journal } from "./journal.jsx";
+
+/** The entries of `object`, or else all that pass the filters. `all` is asked again when the story grows. */
+function useEntries(object, all, textOf) {
+  const { story, passes } = usePage();
+  return useMemo(
+    () => all().filter((entry) => (object ? entry.object === object : passes(entry.object, textOf(entry)))),
+    [object, passes, story.edition],
+  );
+}
+
+/** Writes, with those that the API refused. What was there at the start and heartbeats are left to their objects. */
+export function Changes({ object }) {
+  const { story } = usePage();
+  const all = () => {
+    const changes = object?.changes ?? story.changes.filter((each) => each.op !== "found" && !each.object.routine);
+    return [...changes, ...story.refusals].sort((a, b) => a.t - b.t);
+  };
+  const entries = useEntries(object, all, (entry) => `${entry.writer} ${entry.summary}`);
+  return (
+    <Journal entries={entries} name="Changes" empty="No changes." class="changes">
+      {(entry) => (
+        <>
+          <span class="who clip" title={entry.user}>
+            {entry.writer}
+          </span>
+          {!object && <span class="about clip">{entry.object && <ObjectLink object={entry.object} />}</span>}
+          <span class={entry.op === "refused" ? "what bad" : "what"}>
+            {entry.op === "refused" && <Icon name="bad" />}
+            {entry.op !== "changed" && <b>{entry.op === "found" ? "already there" : entry.op} </b>}
+            {entry.summary}
+          </span>
+        </>
+      )}
+    </Journal>
+  );
+}
+
+export function Events({ object }) {
+  const { story } = usePage();
+  const entries = useEntries(
+    object,
+    () => (object ?? story).events,
+    (entry) => `${entry.reason} ${entry.text}`,
+  );
+  return (
+    <Journal entries={entries} name="Events" empty="No events." class="events">
+      {(entry) => (
+        <>
+          <span class={entry.warning ? "who clip bad" : "who clip"} title={`${entry.reason}, from ${entry.source}`}>
+            {entry.warning && <Icon name="bad" label="Warning" />}
+            {entry.reason}
+          </span>
+          {!object && (
+            <span class="about clip">{entry.object && <ObjectLink object={entry.object} tab="events" />}</span>
+          )}
+          <span class="what">
+            {entry.text}
+            {entry.count > 1 && <span class="faint"> ×{entry.count}</span>}
+          </span>
+        </>
+      )}
+    </Journal>
+  );
+}
+
+export function Logs({ object }) {
+  const { story } = usePage();
+  const entries = useEntries(
+    object,
+    () => (object ?? story).logs,
+    (entry) => `${entry.source} ${entry.text}`,
+  );
+  return (
+    <Journal entries={entries} name="Logs" empty="No log lines were recorded." class="logs">
+      {(entry) => (
+        <>
+          <span class="who clip" title={entry.source}>
+            {!object && entry.object ? <ObjectLink object={entry.object} tab="logs" isBare /> : entry.source}
+          </span>
+          <span class="what">{entry.text}</span>
+        </>
+      )}
+    </Journal>
+  );
+}

@@ -1,0 +1,32 @@
+// Every object of this moment, by kind. Kinds that changed during the run come first.
+
+import { useMemo } from "preact/hooks";
+import { usePage } from "../model/place.js";
+import { number, status } from "../model/words.js";
+import { Row } from "../overview/workloads.jsx";
+import { Section, Some } from "../parts/section.jsx";
+
+export function Objects() {
+  const { story, moment, passes } = usePage();
+  const changed = useMemo(() => {
+    const written = story.changes.filter((change) => change.op !== "found" && !change.object.routine);
+    return new Set(written.map((change) => change.object.kind));
+  }, [story.edition]);
+  const kinds = useMemo(() => {
+    const shown = moment.objects.filter((object) => passes(object, status(moment.look(object))));
+    const groups = [...Map.groupBy(shown, (object) => object.kind)];
+    return groups.sort(([a], [b]) => changed.has(b) - changed.has(a) || a.localeCompare(b));
+  }, [moment, passes]);
+  return (
+    <div class="scroll objects">
+      {!kinds.length && <p class="empty padded">No object matches at this moment.</p>}
+      {kinds.map(([kind, objects]) => (
+        <Section key={kind} title={kind} aside={number(objects.length)}>
+          <Some items={objects} limit={changed.has(kind) ? 12 : 3} toneOf={(object) => moment.look(object).tone}>
+            {(object) => <Row key={object.id} object={object} showsNamespace isBare />}
+          </Some>
+        </Section>
+      ))}
+    </div>
+  );
+}

@@ -1,0 +1,122 @@
+// All that is known of a run, put together from the parts that argosy/ui/story.py makes.
+// Times are seconds since the beginning. Objects refer to each other by their index in `objects`.
+
+import { keepIntegers, unpack } from "./packed.js";
+
+export class Story {
+  about = {};
+  end = 0;
+  /** Counts the parts, for whoever caches what follows from them. */
+  edition = 0;
+  objects = [];
+  byKey = new Map();
+  /** The objects by namespace and name, with numbers in their natural order. */
+  sorted = [];
+  changes = [];
+  events = [];
+  logs = [];
+  refusals = [];
+  restarts = [];
+  usage = [];
+  waits = [];
+  spans = { steps: [], faults: [], processes: [], gaps: [] };
+  findings = [];
+  failure = null;
+  #looks = [];
+  #texts = [];
+  #packs = [];
+
+  add(part) {
+    for (const object of part.objects) {
+      const order = `${object.namespace} ${object.name}`.replace(/\d+/g, (digits) => digits.padStart(8, "0"));
+      Object.assign(object, { id: this.objects.length, order, changes: [], events: [], logs: [] });
+      this.objects.push(object);
+      this.byKey.set(object.key, object);
+    }
+    if (part.objects.length) this.sorted = this.objects.toSorted((a, b) => (a.order < b.order ? -1 : 1));
+    append(this.#looks, part.looks);
+    append(this.#texts, part.texts);
+    append(this.#packs, part.packs);
+    for (const row of part.changes) this.#addChange(row);
+    for (const name of ["events", "logs", "refusals", "restarts"]) {
+      for (const entry of part[name]) {
+        entry.object = this.objects[entry.object];
+        entry.object?.[name]?.push(entry);
+        this[name].push(entry);
+      }
+    }
+    append(this.usage, part.usage);
+    append(this.waits, part.waits);
+    for (const [name, spans] of Object.entries(part.spans)) {
+      for (const span of spans) this.spans[name][span.id] = span;
+    }
+    this.about = part.about;
+    this.end = part.end;
+    this.findings = part.findings;
+    this.failure = part.failure;
+    this.edition++;
+  }
+
+  #addChange([t, id, op, revision, writer, user, summary, look, pack]) {
+    const object = this.objects[id];
+    const texts = this.#texts;
+    const change = {
+      t,
+      object,
+      op,
+      revision,
+      writer: texts[writer],
+      user: texts[user],
+      summary: texts[summary],
+      look: this.#looks[look],
+      pack,
+    };
+    object.changes.push(change);
+    this.changes.push(change);
+  }
+
+  /** The object after each of its changes; null where it was deleted. Only its own packs are opened. */
+  async versions(object) {
+    const versions = [];
+    for (const number of new Set(object.changes.map((change) => change.pack))) {
+      if (typeof this.#packs[number] === "string") this.#packs[number] = unpack(this.#packs[number], keepIntegers);
+      for (const edits of (await this.#packs[number])[object.id]) {
+        versions.push(edits.reduce((body, [path, ...value]) => edited(body, path, value), versions.at(-1) ?? null));
+      }
+    }
+    return versions;
+  }
+}
+
+/** A copy with the field at `path` set to the only element of `value`, or removed if that is empty. */
+function edited(body, [step, ...rest], value) {
+  if (step === undefined) return value[0];
+  if (Array.isArray(body)) return body.with(step, edited(body[step], rest, value));
+  const copy = { ...body, [step]: edited(body[step], rest, value) };
+  if (!rest.length && !value.length) delete copy[step];
+  return copy;
+}
+
+/** `push(...more)` overflows the stack with a large recording. */
+function append(list, more) {
+  for (const item of more) list.push(item);
+}
+
+/** How many entries of a list in the order of time have happened at `t`. */
+export function countUntil(entries, t) {
+  let [low, high] = [0, entries.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (entries[middle].t <= t) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+export function lastUntil(entries, t) {
+  return entries[countUntil(entries, t) - 1];
+}
+
+export function isDuring(span, t) {
+  return span.t <= t && (span.until === null || t < span.until);
+}

@@ -1,0 +1,30 @@
+// Times, counts and sizes as the page writes them.
+
+export function clock(t, digits = 2) {
+  const rounded = Number(t.toFixed(digits));
+  if (rounded < 60) return `${rounded.toFixed(digits)} s`;
+  const seconds = (rounded % 60).toFixed(digits).padStart(digits ? digits + 3 : 2, "0");
+  const minutes = Math.floor(rounded / 60);
+  if (minutes < 60) return `${minutes}:${seconds}`;
+  return `${Math.floor(minutes / 60)}:${String(minutes % 60).padStart(2, "0")}:${seconds}`;
+}
+
+export function duration(seconds) {
+  return seconds < 1 ? `${Math.round(seconds * 1000)} ms` : clock(seconds, 1);
+}
+
+const NUMBERS = new Intl.NumberFormat("en");
+
+export const number = (value) => NUMBERS.format(value);
+
+export function count(value, noun) {
+  return `${number(value)} ${noun}${value === 1 ? "" : "s"}`;
+}
+
+export function size(bytes) {
+  return bytes < 2 ** 30 ? `${Math.round(bytes / 2 ** 20)} MiB` : `${(bytes / 2 ** 30).toFixed(1)} GiB`;
+}
+
+export function status(look) {
+  return [look.count, look.word].filter(Boolean).join(" ");
+}

@@ -1,0 +1,108 @@
+// Nodes with their pods: a card for each, or a map where there are many.
+
+import { usePage } from "../model/place.js";
+import { isDuring, lastUntil } from "../model/story.js";
+import { count, number, size } from "../model/words.js";
+import { ObjectLink, Status } from "../parts/links.jsx";
+import { Section } from "../parts/section.jsx";
+import { NodeMap } from "./node_map.jsx";
+import { Pods } from "./workloads.jsx";
+
+const MAX_CARDS = 12;
+const OFF = { tone: "bad", word: "Powered off" };
+
+export function Nodes() {
+  const { moment, passes, place } = usePage();
+  const isFiltered = place.search || place.namespace;
+  const shown = (pods) => (isFiltered ? pods.filter((pod) => passes(pod)) : pods);
+  const tiles = moment
+    .all("Node")
+    .map((node) => ({ node, pods: place.search && passes(node) ? moment.podsOn(node) : shown(moment.podsOn(node)) }))
+    .filter(({ node, pods }) => pods.length || passes(node));
+  const unplaced = shown(moment.all("Pod").filter((pod) => moment.look(pod).node === undefined));
+  const pods = tiles.reduce((sum, tile) => sum + tile.pods.length, 0);
+  return (
+    <Section title="Nodes" aside={`${count(pods, "pod")} on ${count(tiles.length, "node")}`}>
+      {tiles.length > MAX_CARDS ? (
+        <>
+          <Tally tiles={tiles} />
+          <NodeMap tiles={tiles} />
+        </>
+      ) : (
+        <div class="nodes">
+          {tiles.map((tile) => (
+            <NodeCard key={tile.node.id} {...tile} />
+          ))}
+        </div>
+      )}
+      {unplaced.length > 0 && (
+        <div class="card unplaced">
+          <div class="row kind">Not on a node yet</div>
+          <Pods pods={unplaced} />
+        </div>
+      )}
+    </Section>
+  );
+}
+
+function NodeCard({ node, pods }) {
+  const { story, moment, t } = usePage();
+  const look = moment.look(node);
+  // The API learns of a crash only when the node's lease has run out; the supervisor knows at once.
+  const life = story.spans.processes.findLast((span) => span.name === node.name && span.t <= t);
+  const isOff = life && !isDuring(life, t);
+  const used = !isOff && lastUntil(story.usage, t)?.nodes[node.name];
+  return (
+    <div class={`card node ${isOff ? "bad" : look.tone}`} role="group" aria-label={`Node ${node.name}`}>
+      <div class="row">
+        <ObjectLink object={node} isBare />
+        <span class="note" />
+        <Status look={look} />
+      </div>
+      {isOff && <Status look={OFF} />}
+      {used && (
+        <div class="usage">
+          <Meter name="CPU" text={used.cpu.toFixed(2)} share={used.cpu / look.cpu} />
+          <Meter name="Memory" text={size(used.memory)} share={used.memory / look.memory} />
+        </div>
+      )}
+      <Pods pods={pods} />
+      {!pods.length && <p class="empty">No pods</p>}
+    </div>
+  );
+}
+
+function Meter({ name, text, share }) {
+  return (
+    <span class="meter" style={{ "--share": Math.min(share || 0, 1) }}>
+      {name} {text}
+    </span>
+  );
+}
+
+/** How many nodes and pods are in which state; its shapes are those of the map. */
+function Tally({ tiles }) {
+  const { moment } = usePage();
+  const [nodes, pods] = [new Map(), new Map()];
+  const add = (tally, look) => {
+    if (tally.has(look.word)) tally.get(look.word).total++;
+    else tally.set(look.word, { tone: look.tone, total: 1 });
+  };
+  for (const tile of tiles) {
+    add(nodes, moment.look(tile.node));
+    for (const pod of tile.pods) add(pods, moment.look(pod));
+  }
+  const line = (tally, noun) =>
+    [...tally].sort().map(([word, { tone, total }]) => (
+      <span class={`swatch ${noun} ${tone}`}>
+        {number(total)} {noun}
+        {total === 1 ? "" : "s"} {word}
+      </span>
+    ));
+  return (
+    <p class="tally">
+      {line(nodes, "node")}
+      {line(pods, "pod")}
+    </p>
+  );
+}

@@ -1,0 +1,59 @@
+// The cluster at a glance: faults in force, workloads, Services, nodes and processes.
+
+import { usePage } from "../model/place.js";
+import { isDuring } from "../model/story.js";
+import { clock } from "../model/words.js";
+import { Icon } from "../parts/icon.jsx";
+import { Section, Some } from "../parts/section.jsx";
+import { Nodes } from "./nodes.jsx";
+import { Services } from "./services.jsx";
+import { Workloads } from "./workloads.jsx";
+
+export function Overview() {
+  const { story, t } = usePage();
+  const notices = [...story.spans.faults, ...story.spans.gaps].filter((span) => isDuring(span, t));
+  return (
+    <div class="scroll overview">
+      {notices.map((span) => (
+        <p class="notice">
+          <Icon name="fault" />
+          {span.text} <span class="faint">since {clock(span.t)}</span>
+        </p>
+      ))}
+      <div class="columns">
+        <div>
+          <Workloads />
+          <Services />
+        </div>
+        <div>
+          <Nodes />
+          <Processes />
+        </div>
+      </div>
+    </div>
+  );
+}
+
+/** The control plane; a node's processes are told by its card. */
+function Processes() {
+  const { story, t } = usePage();
+  const lives = story.spans.processes.filter((span) => span.t <= t && !span.node && !span.name.includes("/"));
+  const latest = [...new Map(lives.map((span) => [span.name, span])).values()];
+  if (!latest.length) return null;
+  const toneOf = (span) => (isDuring(span, t) ? "ok" : "bad");
+  return (
+    <Section title="Processes">
+      <div class="chips">
+        <Some items={latest} limit={24} toneOf={toneOf}>
+          {(span) => (
+            <span key={span.name} class={`chip ${toneOf(span)}`}>
+              <Icon name={toneOf(span)} label={isDuring(span, t) ? "running" : undefined} />
+              {span.name}
+              {!isDuring(span, t) && <span class="word">{span.text}</span>}
+            </span>
+          )}
+        </Some>
+      </div>
+    </Section>
+  );
+}

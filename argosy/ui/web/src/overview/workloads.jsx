@@ -1,0 +1,91 @@
+// Workloads and custom resources, each with the tree of what it owns.
+
+import { usePage } from "../model/place.js";
+import { Chip, ObjectLink, Status } from "../parts/links.jsx";
+import { Section, Some } from "../parts/section.jsx";
+
+const ROOTS = [
+  "custom",
+  "Deployment",
+  "StatefulSet",
+  "DaemonSet",
+  "CronJob",
+  "Job",
+  "ReplicaSet",
+  "ReplicationController",
+];
+const BOOKKEEPING = ["EndpointSlice", "Endpoints", "ControllerRevision"];
+/** Owner references can form a circle. */
+const MAX_DEPTH = 6;
+
+export function Workloads() {
+  const { moment, passes } = usePage();
+  const isRoot = (object) => !moment.owner(object);
+  const holdsMatch = (object, depth = 0) =>
+    passes(object) || (depth < MAX_DEPTH && moment.owned(object).some((child) => holdsMatch(child, depth + 1)));
+  const roots = ROOTS.flatMap((kind) => moment.all(kind)).filter((object) => isRoot(object) && holdsMatch(object));
+  const loose = moment.all("Pod").filter((pod) => isRoot(pod) && passes(pod));
+  return (
+    <Section title="Workloads">
+      {!roots.length && !loose.length && <p class="empty">No workloads at this moment.</p>}
+      <Some items={roots} limit={8} toneOf={(object) => moment.look(object).tone}>
+        {(object) => (
+          <div class="card" key={object.id}>
+            <Branch object={object} depth={0} />
+          </div>
+        )}
+      </Some>
+      {loose.length > 0 && (
+        <div class="card">
+          <div class="row kind">Pods without an owner</div>
+          <Pods pods={loose} />
+        </div>
+      )}
+    </Section>
+  );
+}
+
+function Branch({ object, depth }) {
+  const { moment } = usePage();
+  const owned = depth < MAX_DEPTH ? moment.owned(object) : [];
+  const pods = owned.filter((child) => child.kind === "Pod");
+  const others = owned.filter((child) => child.kind !== "Pod" && !BOOKKEEPING.includes(child.kind));
+  return (
+    <>
+      <Row object={object} showsNamespace={depth === 0} />
+      {owned.length > 0 && (
+        <div class="owned">
+          <Some items={others} limit={8} toneOf={(child) => moment.look(child).tone}>
+            {(child) => <Branch key={child.id} object={child} depth={depth + 1} />}
+          </Some>
+          <Pods pods={pods} prefix={`${object.name}-`} />
+        </div>
+      )}
+    </>
+  );
+}
+
+export function Row({ object, showsNamespace, isBare }) {
+  const look = usePage().moment.look(object);
+  return (
+    <div class="row">
+      <ObjectLink object={object} isBare={isBare} />
+      <span class="faint clip note" title={look.note}>
+        {[showsNamespace && object.namespace, look.note].filter(Boolean).join(" · ")}
+      </span>
+      <Status look={look} />
+    </div>
+  );
+}
+
+export function Pods({ pods, prefix, limit = 12 }) {
+  const { moment } = usePage();
+  if (!pods.length) return null;
+  return (
+    <div class="chips">
+      <Some items={pods} limit={limit} toneOf={(pod) => moment.look(pod).tone}>
+        {(pod) => <Chip key={pod.id} object={pod} prefix={prefix} />}
+      </Some>
+    </div>
+  );
+}

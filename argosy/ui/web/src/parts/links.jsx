@@ -1,0 +1,66 @@
+// The ways an object or a moment is named on the page; each leads to it.
+
+import { usePage } from "../model/place.js";
+import { clock, status } from "../model/words.js";
+import { Icon } from "./icon.jsx";
+
+export function ObjectLink({ object, tab, isBare }) {
+  const { go, chosen } = usePage();
+  return (
+    <button
+      class="link"
+      aria-current={object === chosen}
+      title={object.key}
+      onClick={() => go({ object: object.key, ...(tab && { tab }) })}
+    >
+      {!isBare && <span class="kind">{object.kind} </span>}
+      {object.name}
+    </button>
+  );
+}
+
+export function TimeLink({ t, object }) {
+  const { go } = usePage();
+  return (
+    <button class="link time" onClick={() => go({ t, ...(object && { object: object.key }) })}>
+      {clock(t)}
+    </button>
+  );
+}
+
+export function Status({ look }) {
+  if (!status(look)) return null;
+  return (
+    <span class={`status ${look.tone}`}>
+      <Icon name={look.tone} />
+      {status(look)}
+    </span>
+  );
+}
+
+/** A pod, or any small object: its name without `prefix`, and its state in words unless it is well. */
+export function Chip({ object, prefix = "", instead }) {
+  const { moment, go, chosen } = usePage();
+  const look = { ...(moment.look(object) ?? { tone: "bad", word: "missing" }), ...instead };
+  const label = `${object.kind} ${object.name}, ${status(look)}`;
+  const name = prefix && object.name.startsWith(prefix) ? object.name.slice(prefix.length) : object.name;
+  return (
+    <button
+      class={`chip ${look.tone}`}
+      aria-current={object === chosen}
+      aria-label={label}
+      title={label}
+      onClick={() => go({ object: object.key })}
+    >
+      <Icon name={look.tone} />
+      <span class="clip">{name.length < 4 ? object.name : name}</span>
+      {look.tone !== "ok" && <span class="word">{look.word}</span>}
+      {look.restarts > 0 && (
+        <span class="word">
+          <Icon name="restart" />
+          {look.restarts}
+        </span>
+      )}
+    </button>
+  );
+}
