@@ -91,7 +91,7 @@ class History:
         """Up to then, as `kubectl logs` would choose it: of the container's last start, or of the one before."""
         status = meta.status(pod)
         listed = [item for name in ("initContainerStatuses", "containerStatuses") for item in status.get(name) or ()]
-        found = next((item for item in listed if item.get("name") == container), {})
+        found: JsonObject = next((item for item in listed if item.get("name") == container), {})
         # Of one that waits to be started again, the last start is the previous one, too.
         restart = found.get("restartCount", 0) - (previous and "waiting" not in found.get("state", {}))
         lines = self._logs.get((meta.uid(pod), container, restart), [])

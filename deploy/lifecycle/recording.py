@@ -32,10 +32,9 @@ def start(layout: Layout, limit_bytes: int = DEFAULT_LIMIT_BYTES) -> bool:
     if is_on(layout):
         return False
     if not _api_servers(switch.call_all(layout.recording)):
-        again = f"`argosy start{which(layout.name)}` starts it"
         raise RecordingError(
-            f"no API server of cluster {layout.name!r} answers: {again}, after `argosy stop` if it runs since an "
-            "earlier release"
+            f"no API server of cluster {layout.name!r} answers: `argosy start{which(layout.name)}` starts it; one "
+            f"that runs since an earlier release needs `argosy stop{which(layout.name)}` first"
         )
     settings = Settings(layout.name, RealClock().now(), limit_bytes, config.apiservers)
     folder.begin(layout.recording, settings)

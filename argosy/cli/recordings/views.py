@@ -157,7 +157,7 @@ def _not_there(asked: Question, choice: Choice, name: str) -> str:
     return f"{said}; it is there from {asked.since_start(lines[0]['t'])}{until}: choose a moment with --at"
 
 
-def _rows(asked: Question, kind: Kind, objects: Sequence[JsonObject], prefix: str) -> Iterator[list[object]]:
+def _rows(asked: Question, kind: Kind, objects: Sequence[JsonObject], prefix: str) -> Iterator[Sequence[object]]:
     columns = [column for column in kind.table if asked.output == "wide" or not column.priority]
     has_namespace = kind.namespaced and not asked.one_namespace
     yield ["NAMESPACE"] * has_namespace + [column.name.upper() for column in columns]
@@ -221,8 +221,8 @@ def diff(asked: Question) -> None:
         what = "changed" if old and new else "created" if new else "deleted" if old else "created and deleted"
         _say([f"{key}: {what}, with writes by {', '.join(names)}"])
         if old and new:
-            sides = (f"{key} at {asked.since_start(t)}" for t in (asked.from_s, asked.at_s))
-            _say(difflib.unified_diff(_yaml(old), _yaml(new), *sides, lineterm=""))
+            before, after = (f"{key} at {asked.since_start(t)}" for t in (asked.from_s, asked.at_s))
+            _say(difflib.unified_diff(_yaml(old), _yaml(new), before, after, lineterm=""))
     if not authors:
         print("Nothing changed.", file=sys.stderr)
 
