@@ -30,7 +30,7 @@ SESSIONS = {
     "e2e": ("tests/e2e", "-m", "not apart"),
     "apart": ("tests/e2e", "-m", "apart"),
     "core": (*CORE, "tests/conformance"),
-    "rest": ("tests/unit", *(f"--ignore={folder}" for folder in CORE), "tests/sim"),
+    "rest": ("tests/unit", *(f"--ignore={folder}" for folder in CORE), "tests/sim", "tests/page"),
 }
 PATIENT = ("core", "rest")
 """Sessions that find room beside the others."""

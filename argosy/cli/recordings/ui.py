@@ -48,14 +48,12 @@ def ui(
         page.write(file.read(recording), html)
         print(f"Wrote {html}.")
         return
-    # Both end it in order, so that a recording that it started is stopped.
+    # Each ends it in order, so that a recording that it started is stopped.
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.default_int_handler)
+    source = contextlib.nullcontext((Feed.of(file.read(recording)), None)) if recording else _live(name)
     with (
-        contextlib.nullcontext((Feed.of(file.read(recording)), None)) if recording else _live(name) as (
-            feed,
-            actions,
-        ),
+        source as (feed, actions),
         _listen(port, feed, actions) as server,
         tempfile.TemporaryDirectory(prefix="argosy-ui-") as folder,
         contextlib.suppress(KeyboardInterrupt),

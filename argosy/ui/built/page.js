@@ -1,4 +1,4 @@
-/* Made by `make page`; do not edit. Sources: 2f665cf4614ddc5c4269d91ce126586bebb6c23f268308c234dce613e7248ec3 */
+/* Made by `make page`; do not edit. Sources: 694d1ae68d1eee4a67722136f4819a1f33066f49ccbbad1b0e3969642671367a */
 /* Includes Preact.
 
 The MIT License (MIT)
@@ -50,7 +50,7 @@ n?e.addEventListener(t,a,i):e.removeEventListener(t,a,i));else{if(r=="http://www
 "width"&&t!="height"&&t!="href"&&t!="list"&&t!="form"&&t!="tabIndex"&&t!="download"&&t!="rowSpan"&&t!="colSpan"&&t!="role"&&t!="popover"&&t in e)try{return void(e[t]=
 n??"")}catch{}if(typeof n=="function")return;n==null||n===!1&&t[4]!="-"?e.removeAttribute(t):e.setAttribute(t,t=="popover"&&n==1?"":n)}}function On(e){return function(t){
 var n=this.__e;if(n){if(n=n[e],t[ye]==null)t[ye]=tt++;else if(t[ye]<this.__a[e])return;return n(S.event?S.event(t):t)}}}function nt(e,t,n,o,r,i,a,c,l,p){var f,d,
-m,u,_,g,h,y,k,x,w,I,B,V,v,E,R,K,J=t.type;if(t.constructor!==fe)return null;128&n.__u&&(l=32&n.__u,f=n.__c.__z)&&(t.__u|=l,d=i=[],f.nodeType==8?c=xe(f,i):i.push(
+m,u,_,g,h,y,k,x,w,I,B,V,v,E,R,z,J=t.type;if(t.constructor!==fe)return null;128&n.__u&&(l=32&n.__u,f=n.__c.__z)&&(t.__u|=l,d=i=[],f.nodeType==8?c=xe(f,i):i.push(
 f),c=i[0]||c),(f=S.__b)&&f(t);e:if(typeof J=="function"){m=a.length;try{if(y=t.props,k=(f=J.prototype)&&f.render,x=(f=J.contextType)&&o[f.__c],w=f?x?x.props.value:
 f.__:o,(u=n.__c)?(t.__c=u,2&u.__g&&(u.__g|=1)):(k?t.__c=u=new J(y,w):(t.__c=u=new we(y,w),u.constructor=J,u.render=Nn),x&&x.sub(u),u.state||(u.state={}),u.__n=o,
 u.__g|=8,u.__h=[],u.__k=[]),k&&(u.__s||(u.__s=u.state),J.getDerivedStateFromProps&&(u.__s==u.state&&(u.__s=ne({},u.__s)),ne(u.__s,J.getDerivedStateFromProps(y,u.
@@ -62,8 +62,8 @@ k&&u.componentDidMount&&u.__h.push(u.componentDidMount);u.context=w,u.props=y,u.
 u.__s,u.context);while(8&u.__g&&--B);k&&(Ce.push.apply(u.__h,u.__k),u.__k=[]),u.state=u.__s,u.getChildContext&&(o=ne({},o,u.getChildContext())),k&&n.__c&&u.getSnapshotBeforeUpdate&&
 (h=u.getSnapshotBeforeUpdate(_,g)),V=f&&f.type===M&&f.key==null?f.props.children:f,y.__P&&(f=c,r=(e=y.__P).namespaceURI,l=i=null,n.props&&n.props.__P!=e&&(n.__k.
 some(function(W){W&&st(W,W)}),n.__k=null),c=n.__k&&oe(n,0)),c=Ot(e,V,t,n,o,r,i,a,c,l,p),y.__P&&(t.__e=null,c=f),t.__u&=-161,d&&d.some(te),u.__h.length&&a.push(u),
-1&u.__g&&(u.__g&=-4)}catch(W){if(a.length=m,t.__v=null,l||i)if(W&&W.then){if(t.__u|=128|l,i){for(~(R=i.indexOf(c||void 0))||(R=i.length);(K=i[R-1])&&K.nodeType==
-8;)R--;for(;R<i.length;R++)if(K=i[R])if(i[R]=null,v){if(K==E)break}else{if(K.nodeType!=8)break;K.data.startsWith("$s")&&(E=xe(v=K))}}if(!v){for(;c&&c.nodeType==
+1&u.__g&&(u.__g&=-4)}catch(W){if(a.length=m,t.__v=null,l||i)if(W&&W.then){if(t.__u|=128|l,i){for(~(R=i.indexOf(c||void 0))||(R=i.length);(z=i[R-1])&&z.nodeType==
+8;)R--;for(;R<i.length;R++)if(z=i[R])if(i[R]=null,v){if(z==E)break}else{if(z.nodeType!=8)break;z.data.startsWith("$s")&&(E=xe(v=z))}}if(!v){for(;c&&c.nodeType==
 8&&c.nextSibling;)c=c.nextSibling;v=c}(f=xe(v=t.__c.__z||(t.__c.__z=v)))?(t.__e=v,c=f):t.__e=c,c=c&&c.nextSibling}else i&&i.some(te);else t.__e=n.__e;t.__k||(t.
 __k=n.__k||[]),t.__k.some(function(kt){kt&&(kt.__=t)}),W&&W.then||Nt(t),(f=n.__c)&&f.__v!=t&&((t.__c=f).__v=t),S.__e(W,t,n)}}else c=t.__e=An(n.__e,t,n,o,r,i,a,l,
 p,e);return(f=S.diffed)&&f(t),c}function xe(e,t){if(e&&e.nodeType==8&&e.data.startsWith("$s"))for(var n=1;e=e.nextSibling;){if(e.nodeType==8){if(e.data.startsWith(
@@ -89,17 +89,17 @@ function(){o.delete(i),a&&a.call(i)}}),n.children}return t.__c="__cC"+Ct++,t.__=
 i.getDerivedStateFromError(e)),r.componentDidCatch&&(r.componentDidCatch(e,o||{}),a=1),a&&8&r.__g)return void(r.__g|=2)}catch(c){e=c}}throw Se=0,e}},xt=0,Cn=function(e){
 return e!=null&&e.constructor===fe},we.prototype.setState=function(e,t){var n=this.__s;n&&n!=this.state||(n=this.__s=ne({},this.state)),typeof e=="function"&&(e=
 e(ne({},n),this.props)),e&&(ne(n,e),this.__v&&(t&&this.__k.push(t),et(this)))},we.prototype.forceUpdate=function(e){this.__v&&(this.__g|=4,e&&this.__h.push(e),et(
-this))},we.prototype.render=M,ee=[],Se=0,St=function(e,t){return e.__v.__b-t.__v.__b},ye=Symbol(),Mt=/(PointerCapture)$|Capture$/i,tt=0,Qe={},Ct=0;var Wt,L,Rt,rt=Object.is,me=0,zt=[],$e=[],O=S,Dt=O.__r,jt=O.diffed,Ft=O.__c,Bt=O.unmount;function ie(e){var t=Wt++;O.__h&&O.__h(L,t,me||e),me=0;var n=L.__H||(L.
+this))},we.prototype.render=M,ee=[],Se=0,St=function(e,t){return e.__v.__b-t.__v.__b},ye=Symbol(),Mt=/(PointerCapture)$|Capture$/i,tt=0,Qe={},Ct=0;var Wt,L,Rt,rt=Object.is,me=0,Kt=[],$e=[],O=S,Dt=O.__r,jt=O.diffed,Ft=O.__c,Bt=O.unmount;function ie(e){var t=Wt++;O.__h&&O.__h(L,t,me||e),me=0;var n=L.__H||(L.
 __H={__:[],__h:[]});return n.__[t]||(n.__[t]={})}function C(e){return me=1,Tn(Yt,e)}function Tn(e,t,n){var o,r=ie(2);return r.t=e,r.__c||(r.__=[n?n(t):Yt(void 0,
 t),function(i){var a=(r.__N||r.__)[0],c=r.t(a,i);rt(a,c)||(r.__N=[c,r.__[1]],r.__c.setState({}))}],r.__c=L,L.__f||(L.__f=!0,L.shouldComponentUpdate=(o=L.shouldComponentUpdate,
 function(i,a,c){var l=this.__H;if(!l)return!0;var p=!1,f=this.props!=i;if(l.__.some(function(m){m.__N&&(p=!0,rt(m.__[0],m.__N[0])||(f=!0))}),o){var d=o.call(this,
 i,a,c);return p?d||f:d}return!p||f}))),r.__}function H(e,t){var n=ie(3);!O.__s&&at(n.__H,t)&&(n.__P=!0,n.__=e,n.u=t,L.__H.__h.push(n))}function D(e,t){var n=ie(
-4);!O.__s&&at(n.__H,t)&&(n.__P=!1,n.__=e,n.u=t,L.__h.push(n))}function P(e){return me=5,A(function(){return{current:e}},[])}function A(e,t){var n=ie(7);return at(n.__H,t)&&(n.__=e(),n.__H=t),n.__}function Kt(e,t){return me=8,A(function(){return e},t)}function Vt(e){var t=L.context[e.
+4);!O.__s&&at(n.__H,t)&&(n.__P=!1,n.__=e,n.u=t,L.__h.push(n))}function P(e){return me=5,A(function(){return{current:e}},[])}function A(e,t){var n=ie(7);return at(n.__H,t)&&(n.__=e(),n.__H=t),n.__}function zt(e,t){return me=8,A(function(){return e},t)}function Vt(e){var t=L.context[e.
 __c],n=ie(9);return n.c=e,t?(n.__==null&&(n.__=!0,t.sub(L)),t.props.value):e.__}function Xt(){for(var e=ie(11),t=L.__v;!e.__;){var n=t.__c||t,o=n.__m||!t.__&&(n.__m=["P0",0]);o&&(e.__=o[0]+"-"+o[1]++),t=t.__}return e.__}function qt(e){for(var t,
 n=[],o=function(){try{pe(t)}catch(r){e?O.__e(r,{__:(t=t.__P)&&t.__v}):(t.__c=function(){throw r},n.push(t))}};t=$e.shift();)o();$e=n}function Ln(){var e;do for(qt(
-1);e=zt.shift();){var t=e.__H;if(e.__P&&t)try{t.__h.some(pe),t.__h.some(it),t.__h=[]}catch(n){t.__h=[],O.__e(n,e.__v)}}while($e.length)}O.__k=qt,O.__r=function(e){
+1);e=Kt.shift();){var t=e.__H;if(e.__P&&t)try{t.__h.some(pe),t.__h.some(it),t.__h=[]}catch(n){t.__h=[],O.__e(n,e.__v)}}while($e.length)}O.__k=qt,O.__r=function(e){
 Dt&&Dt(e);var t=e.__c,n=t.__H;n&&(L==t?t.__h=[]:(n.__h.some(pe),n.__h.some(it)),n.__h=[],n.__.some(function(o){o.__N&&(o.__=o.__N),o.u=o.__N=void 0})),L=t,Wt=0},
-O.diffed=function(e){jt&&jt(e);var t=e.__c;t&&t.__H&&(t.__H.__h.length&&Ut(zt.push(t)),t.__H.__.some(function(n){n.u&&(n.__H=n.u)})),L=null},O.__c=function(e,t){
+O.diffed=function(e){jt&&jt(e);var t=e.__c;t&&t.__H&&(t.__H.__h.length&&Ut(Kt.push(t)),t.__H.__.some(function(n){n.u&&(n.__H=n.u)})),L=null},O.__c=function(e,t){
 t.some(function(n){try{n.__h.some(pe),n.__h=n.__h.filter(function(o){return!o.__||it(o)})}catch(o){n.__h=[function(){throw o}]}}),Ft&&Ft(e,t)},O.unmount=function(e){
 Bt&&Bt(e);var t,n,o=e.__c;o&&o.__H&&(o.__H.__.some(function(r){try{if(r.__P&&r.__c){if(n===void 0){for(n=e.__;n&&(!n.__c||!n.__c.__P);)n=n.__;n=n&&n.__c}r.__P=n,
 Ut($e.push(r))}else pe(r)}catch(i){t=i}}),o.__H=void 0,t&&O.__e(t,o.__v))};var Ht=typeof requestAnimationFrame=="function";function In(e){var t=function(){clearTimeout(
@@ -110,7 +110,7 @@ n=e.objects[t?.object]?.key??"",o=matchMedia("(width < 900px)").matches;return{.
 let t=new URLSearchParams(location.hash.slice(1));if(!t.size)return Dn(e);let n=Object.fromEntries(Object.entries(de).map(([r,i])=>[r,t.get(r)??i])),o=parseFloat(
 n.t);return{...n,t:Number.isFinite(o)?o:null}}function _e(e){let t=Object.entries(e).filter(([n,o])=>n==="view"||o!==de[n]);return`#${new URLSearchParams(t).toString().
 replaceAll("%2F","/")}`}function Gt(e){let[t,n]=C(()=>Jt(e)),o=P(t),r=P();H(()=>{let a=()=>{clearTimeout(r.current),n(o.current=Jt(e))};return addEventListener(
-"popstate",a),()=>removeEventListener("popstate",a)},[e]);let i=Kt(a=>{let[c,l]=[o.current,{...o.current,...a}];n(o.current=l),clearTimeout(r.current),l.object!==
+"popstate",a),()=>removeEventListener("popstate",a)},[e]);let i=zt(a=>{let[c,l]=[o.current,{...o.current,...a}];n(o.current=l),clearTimeout(r.current),l.object!==
 c.object||l.view!==c.view?(history.replaceState(null,"",_e(c)),history.pushState(null,"",_e(l))):r.current=setTimeout(()=>history.replaceState(null,"",_e(l)),Rn)},
 []);return[t,i]}async function Pe(e,t){let n=atob(e),o=new Uint8Array(n.length);for(let i=0;i<n.length;i++)o[i]=n.charCodeAt(i);let r=new Blob([o]).stream().pipeThrough(new DecompressionStream(
 "gzip"));return JSON.parse(await new Response(r).text(),t)}function Zt(e,t,n){return Number.isInteger(t)&&!Number.isSafeInteger(t)&&/^-?\d+$/.test(n?.source)?BigInt(
@@ -124,7 +124,7 @@ this.edition++}#o([t,n,o,r,i,a,c,l,p]){let f=this.objects[n],d=this.#n,m={t,obje
 f.changes.push(m),this.changes.push(m)}async versions(t){let n=[];for(let o of new Set(t.changes.map(r=>r.pack))){typeof this.#t[o]=="string"&&(this.#t[o]=Pe(this.#t[o],
 Zt));for(let r of(await this.#t[o])[t.id])n.push(r.reduce((i,[a,...c])=>lt(i,a,c),n.at(-1)??null))}return n}};function lt(e,[t,...n],o){if(t===void 0)return o[0];
 if(Array.isArray(e))return e.with(t,lt(e[t],n,o));let r={...e,[t]:lt(e[t],n,o)};return!n.length&&!o.length&&delete r[t],r}function he(e,t){for(let n of t)e.push(
-n)}function z(e,t){let[n,o]=[0,e.length];for(;n<o;){let r=n+o>>1;e[r].t<=t?n=r+1:o=r}return n}function G(e,t){return e[z(e,t)-1]}function Z(e,t){return e.t<=t&&
+n)}function K(e,t){let[n,o]=[0,e.length];for(;n<o;){let r=n+o>>1;e[r].t<=t?n=r+1:o=r}return n}function G(e,t){return e[K(e,t)-1]}function Z(e,t){return e.t<=t&&
 (e.until===null||t<e.until)}function U(e,t=2){let n=Number(e.toFixed(t));if(n<60)return`${n.toFixed(t)} s`;let o=(n%60).toFixed(t).padStart(t?t+3:2,"0"),r=Math.floor(n/60);return r<60?`${r}\
 :${o}`:`${Math.floor(r/60)}:${String(r%60).padStart(2,"0")}:${o}`}function Qt(e){return e<1?`${Math.round(e*1e3)} ms`:U(e,1)}var jn=new Intl.NumberFormat("en"),
 X=e=>jn.format(e);function se(e,t){return`${X(e)} ${t}${e===1?"":"s"}`}function en(e){return e<2**30?`${Math.round(e/2**20)} MiB`:`${(e/2**30).toFixed(1)} GiB`}
@@ -142,7 +142,7 @@ class:"filled"})]})}function N({icon:e,label:t,...n}){return s("button",{class:"
 object:e,prefix:t="",instead:n}){let{moment:o,go:r,chosen:i}=b(),a={...o.look(e)??{tone:"bad",word:"missing"},...n},c=`${e.kind} ${e.name}, ${q(a)}`,l=t&&e.name.
 startsWith(t)?e.name.slice(t.length):e.name;return s("button",{class:`chip ${a.tone}`,"aria-current":e===i,"aria-label":c,title:c,onClick:()=>r({object:e.key}),
 children:[s($,{name:a.tone}),s("span",{class:"clip",children:l.length<4?e.name:l}),a.tone!=="ok"&&s("span",{class:"word",children:a.word}),a.restarts>0&&s("span",
-{class:"word",children:[s($,{name:"restart"}),a.restarts]})]})}var Ne=60;function ae({entries:e,name:t,empty:n,class:o,children:r}){let{t:i}=b(),a=z(e,i),[,c]=C(),l=P({from:0,to:0}).current;(a<=l.from||a>=l.to)&&Object.assign(
+{class:"word",children:[s($,{name:"restart"}),a.restarts]})]})}var Ne=60;function ae({entries:e,name:t,empty:n,class:o,children:r}){let{t:i}=b(),a=K(e,i),[,c]=C(),l=P({from:0,to:0}).current;(a<=l.from||a>=l.to)&&Object.assign(
 l,{from:a-Ne,to:a+Ne});let[p,f]=[Math.max(l.from,0),Math.min(l.to,e.length)],d=u=>c({...Object.assign(l,u)}),m=P();return D(()=>{let u=m.current?.querySelector(
 "[aria-current=true].entry");if(!u)return;let{scrollTop:_,clientHeight:g}=m.current,h=u.offsetTop+u.offsetHeight;(u.offsetTop<_||h>_+g)&&(m.current.scrollTop=h-
 g*.8)},[e[a-1]]),e.length?s("div",{ref:m,class:`scroll journal ${o}`,role:"group","aria-label":t,children:[p>0&&s("button",{class:"link more",onClick:()=>d({from:p-
@@ -153,15 +153,15 @@ t&&s("span",{children:t})]}),n]})}function F({items:e,limit:t,toneOf:n,children:
 t(o))).push(o);return n[0].concat(n[1],n[2])}function ft(){let{story:e}=b(),{failure:t,findings:n}=e,o=t?n.slice(1):n;return s(M,{children:[s("div",{class:"scroll cause",tabIndex:0,role:"group","aria-label":"\
 Findings",children:[t&&s(T,{title:"Likely cause",children:n.length?s(tn,{finding:n[0],isFirst:!0}):s("p",{class:"empty",children:"Nothing in the cluster stands \
 out. Changes and Logs show what led up to the failure."})}),t&&s(Wn,{failure:t}),o.length>0&&s(T,{title:t?"Also noticed":"Noticed",children:o.map(r=>s(tn,{finding:r}))}),
-s(zn,{})]}),e.spans.steps.length?s(Kn,{}):s(Vn,{})]})}function tn({finding:e,isFirst:t}){let{story:n}=b(),o=n.objects[e.object];return s("article",{class:t?"fin\
+s(Kn,{})]}),e.spans.steps.length?s(zn,{}):s(Vn,{})]})}function tn({finding:e,isFirst:t}){let{story:n}=b(),o=n.objects[e.object];return s("article",{class:t?"fin\
 ding first":"finding",children:[s("h3",{children:e.title}),o&&s(j,{object:o,tab:e.tab}),e.text&&s("p",{children:e.text}),e.evidence.length>0&&s("ul",{class:"evi\
 dence",children:e.evidence.slice(t?0:-1).map(r=>s("li",{children:[s(Q,{t:r.t,object:n.objects[r.object]}),s("span",{children:r.text})]}))})]})}function Wn({failure:e}){
 return s(T,{title:"The test failed",aside:s(Q,{t:e.t}),children:s("div",{class:"failure",children:[s("pre",{tabIndex:0,children:e.message}),e.details?s("details",
 {children:[s("summary",{children:e.place||"Details"}),s("pre",{tabIndex:0,children:e.details})]}):s("p",{class:"faint",children:e.place})]})})}function pt(){let{
-story:e,moment:t,t:n}=b(),o=G(e.waits,n)??{t:0,items:[],more:0};return{...o,items:o.items.filter(r=>t.look(e.objects[r.object]))}}function zn(){let{story:e,passes:t}=b(),
+story:e,moment:t,t:n}=b(),o=G(e.waits,n)??{t:0,items:[],more:0};return{...o,items:o.items.filter(r=>t.look(e.objects[r.object]))}}function Kn(){let{story:e,passes:t}=b(),
 n=pt(),o=n.items.filter(r=>t(e.objects[r.object],r.text));return s(T,{title:"Waiting",aside:o.length>0&&`since ${U(n.t)}`,children:[!o.length&&s("p",{class:"emp\
 ty",children:"Nothing is waiting at this moment."}),s(F,{items:o,limit:6,children:r=>s("article",{class:"finding",children:[s(j,{object:e.objects[r.object]}),s(
-"p",{children:r.text})]},r.object)}),n.more>0&&s("p",{class:"empty",children:["And ",n.more," more; Objects lists them first."]})]})}function Kn(){let{story:e,t,
+"p",{children:r.text})]},r.object)}),n.more>0&&s("p",{class:"empty",children:["And ",n.more," more; Objects lists them first."]})]})}function zn(){let{story:e,t,
 go:n}=b(),{steps:o}=e.spans,r=G(o,t),i=P();return H(()=>i.current?.scrollIntoView({block:"nearest"}),[r]),s(T,{title:"Test steps",class:"steps",children:s("ol",
 {class:"scroll",children:o.map(a=>s("li",{class:a.t>t?"later":"",style:{"--depth":a.depth},children:s("button",{ref:a===r?i:null,"aria-current":a===r,title:a.text,
 onClick:()=>n({t:a.until??a.t}),children:[s($,{name:a.tone,label:{ok:"passed",bad:"failed",busy:"unfinished"}[a.tone]}),s("span",{class:"clip",children:a.text}),
@@ -225,38 +225,38 @@ c," ",!l&&s("span",{class:"word",children:an.word})]},c)})]})}function je({name:
 -label":e,onKeyDown:c=>{let l={ArrowLeft:-1,ArrowRight:1}[c.key];if(!l)return;c.preventDefault();let p=(t.indexOf(i)+l+t.length)%t.length;o(t[p].id),c.currentTarget.
 children[p].focus()},children:t.map(c=>s("button",{id:`${r}-${c.id}`,role:"tab","aria-selected":c===i,"aria-controls":r,tabIndex:c===i?0:-1,onClick:()=>o(c.id),
 children:[c.name,c.count>0&&s("span",{class:"faint",children:[" ",c.count]})]},c.id))}),s("div",{id:r,role:"tabpanel","aria-labelledby":`${r}-${i.id}`,children:i.
-body},i.id)]})}var to=/^[A-Za-z_/][\w./@-]*(?:[ :=][\w./@=-]+)*$/,no=/^(?:true|false|null|yes|no|on|off|y|n)$/i,oo=["name","type"],so=["apiVersion","kind","metadata"],_t=e=>typeof e==
-"object"&&e!==null&&!Array.isArray(e),ve=e=>typeof e=="object"&&e!==null&&Object.keys(e).length>0,Fe=(e,t)=>e&&Object.hasOwn(e,t)?e[t]:void 0;function ht(e,t,n){
-return ln(e,t,"",n).map(r=>({key:"",value:"",...r}))}function Be(e){return typeof e=="string"?to.test(e)&&!no.test(e)?e:JSON.stringify(e):e===null||typeof e!="o\
-bject"?String(e):Array.isArray(e)?"[]":"{}"}function ro(e,t){return e===void 0?"+":t===void 0?"-":" "}function ln(e,t,n,o,r){let i=new Set([...Object.keys(t??{}),
-...Object.keys(e??{})]),a=(n?[r]:so).filter(c=>i.has(c));return[...new Set([...a,...i])].flatMap(c=>{if(Fe(e,c)===void 0&&Fe(t,c)===void 0)return[];let l=He(`${Be(
-c)}:`,Fe(e,c),Fe(t,c),n,o);return o&&c!==r&&l.every(p=>p.mark===" ")?[]:l})}function io(e=[],t=[],n,o){let r=l=>p=>new Set(p.map(f=>f?.[l]).filter(Boolean)).size===
-p.length,i=oo.find(l=>[e,t].every(r(l))),[a,c]=[e,t].map(l=>new Map(l.map((p,f)=>[i?p[i]:f,p])));return[...new Set([...c.keys(),...a.keys()])].flatMap(l=>{let p=He(
-"-",a.get(l),c.get(l),n,o,i);return o&&p.every(f=>f.mark===" ")?[]:p})}function He(e,t,n,o,r,i){let a=ro(t,n),c=n===void 0?t:n,l=ve(t)?ve(n)&&_t(t)===_t(n):!ve(
-n);if(a===" "&&(!l||!ve(c)&&Be(t)!==Be(n)))return[...He(e,t,void 0,o),...He(e,void 0,n,o)];if(typeof c=="string"&&c.trimEnd().includes(`
-`)){let f=c.replace(/\n$/,"").split(`
+body},i.id)]})}var to=/^[A-Za-z_/][\w./@-]*(?:[ :=][\w./@=-]+)*$/,no=/^(?:true|false|null|yes|no|on|off|y|n)$/i,oo=/^\S.*\n(?:.*\n)*.+\n?$/,so=["name","type"],ro=["apiVersion",
+"kind","metadata"],_t=e=>typeof e=="object"&&e!==null&&!Array.isArray(e),ve=e=>typeof e=="object"&&e!==null&&Object.keys(e).length>0,Fe=(e,t)=>e&&Object.hasOwn(
+e,t)?e[t]:void 0;function ht(e,t,n){return ln(e,t,"",n).map(r=>({key:"",value:"",...r}))}function Be(e){return typeof e=="string"?to.test(e)&&!no.test(e)?e:JSON.
+stringify(e):e===null||typeof e!="object"?String(e):Array.isArray(e)?"[]":"{}"}function io(e,t){return e===void 0?"+":t===void 0?"-":" "}function ln(e,t,n,o,r){
+let i=new Set([...Object.keys(t??{}),...Object.keys(e??{})]),a=(n?[r]:ro).filter(c=>i.has(c));return[...new Set([...a,...i])].flatMap(c=>{if(Fe(e,c)===void 0&&Fe(
+t,c)===void 0)return[];let l=He(`${Be(c)}:`,Fe(e,c),Fe(t,c),n,o);return o&&c!==r&&l.every(p=>p.mark===" ")?[]:l})}function ao(e=[],t=[],n,o){let r=l=>p=>new Set(
+p.map(f=>f?.[l]).filter(Boolean)).size===p.length,i=so.find(l=>[e,t].every(r(l))),[a,c]=[e,t].map(l=>new Map(l.map((p,f)=>[i?p[i]:f,p])));return[...new Set([...c.
+keys(),...a.keys()])].flatMap(l=>{let p=He("-",a.get(l),c.get(l),n,o,i);return o&&p.every(f=>f.mark===" ")?[]:p})}function He(e,t,n,o,r,i){let a=io(t,n),c=n===void 0?
+t:n,l=ve(t)?ve(n)&&_t(t)===_t(n):!ve(n);if(a===" "&&(!l||!ve(c)&&Be(t)!==Be(n)))return[...He(e,t,void 0,o),...He(e,void 0,n,o)];if(typeof c=="string"&&oo.test(c)){
+let f=c.replace(/\n$/,"").split(`
 `);return[{mark:a,indent:o,key:e,value:c.endsWith(`
-`)?"|":"|-"},...f.map(m=>({mark:a,indent:`${o}  `,value:m}))]}if(!ve(c))return[{mark:a,indent:o,key:e,value:Be(c)}];if(!_t(c))return[{mark:a,indent:o,key:e},...io(
-t,n,e==="-"?`${o}  `:o,r)];let p=ln(t,n,`${o}  `,r,i);return e!=="-"||!p.length?[{mark:a,indent:o,key:e},...p]:p.with(0,{...p[0],indent:`${o}- `})}var ao={found:"Already there",created:"Created",changed:"Changed",deleted:"Deleted"},co={"+":"ins","-":"del"," ":"span"};function gt({object:e,isBrief:t}){let{story:n,
-t:o,go:r}=b(),[i,a]=C({});H(()=>{let m=!0;return n.versions(e).then(u=>m&&a({object:e,versions:u})),()=>m=!1},[e,e.changes.length]);let c=z(e.changes,o)-1,[l,p,
-f]=[-1,0,1].map(m=>e.changes[c+m]),d=A(()=>{if(i.object!==e||!p)return[];let m=Math.min(c,i.versions.length-1),[u,_]=[m-1,m].map(g=>lo(i.versions[g],t));return u?
-ht(u,_,t):ht(_,_,!1)},[i,e,c,t]);return p?s("div",{class:t?"version brief":"version",children:[s("div",{class:"byline",children:[s("p",{children:[ao[p.op]," at ",
+`)?"|":"|-"},...f.map(m=>({mark:a,indent:`${o}  `,value:m}))]}if(!ve(c))return[{mark:a,indent:o,key:e,value:Be(c)}];if(!_t(c))return[{mark:a,indent:o,key:e},...ao(
+t,n,e==="-"?`${o}  `:o,r)];let p=ln(t,n,`${o}  `,r,i);return e!=="-"||!p.length?[{mark:a,indent:o,key:e},...p]:p.with(0,{...p[0],indent:`${o}- `})}var co={found:"Already there",created:"Created",changed:"Changed",deleted:"Deleted"},lo={"+":"ins","-":"del"," ":"span"};function gt({object:e,isBrief:t}){let{story:n,
+t:o,go:r}=b(),[i,a]=C({});H(()=>{let m=!0;return n.versions(e).then(u=>m&&a({object:e,versions:u})),()=>m=!1},[e,e.changes.length]);let c=K(e.changes,o)-1,[l,p,
+f]=[-1,0,1].map(m=>e.changes[c+m]),d=A(()=>{if(i.object!==e||!p)return[];let m=Math.min(c,i.versions.length-1),[u,_]=[m-1,m].map(g=>uo(i.versions[g],t));return u?
+ht(u,_,t):ht(_,_,!1)},[i,e,c,t]);return p?s("div",{class:t?"version brief":"version",children:[s("div",{class:"byline",children:[s("p",{children:[co[p.op]," at ",
 s(Q,{t:p.t}),p.writer&&s(M,{children:[" by ",s("b",{children:p.writer})]}),s("span",{class:"faint",children:[p.user&&!p.user.endsWith(p.writer)&&` as ${p.user}`,
 " \xB7 revision ",p.revision]})]}),s(N,{icon:"previous",label:"Its previous change",disabled:!l,onClick:()=>r({t:l.t})}),s(N,{icon:"next",label:"Its next change",
 disabled:!f,onClick:()=>r({t:f.t})})]}),s("div",{class:"scroll yaml",tabIndex:0,role:"group","aria-label":t?"Difference":"YAML",children:s(F,{items:d,limit:500,
-children:({mark:m,indent:u,key:_,value:g})=>{let h=co[m];return s(h,{class:"code",style:{"--indent":u.length},children:[u,s("span",{class:"key",children:_}),_&&
-g?` ${g}`:g]})}})})]}):null}function lo(e,t){if(e)return t?{...e,metadata:{...e.metadata,resourceVersion:void 0}}:e}function un({object:e}){let{story:t,moment:n,place:o,go:r}=b(),i=n.look(e),a=uo(e),c=()=>r({object:""});ce({Escape:c});let l=s(M,{children:[s(gt,{object:e,isBrief:!0}),
+children:({mark:m,indent:u,key:_,value:g})=>{let h=lo[m];return s(h,{class:"code",style:{"--indent":u.length},children:[u,s("span",{class:"key",children:_}),_&&
+g?` ${g}`:g]})}})})]}):null}function uo(e,t){if(e)return t?{...e,metadata:{...e.metadata,resourceVersion:void 0}}:e}function un({object:e}){let{story:t,moment:n,place:o,go:r}=b(),i=n.look(e),a=fo(e),c=()=>r({object:""});ce({Escape:c});let l=s(M,{children:[s(gt,{object:e,isBrief:!0}),
 s(Ie,{object:e},e.id)]}),p=[{id:"history",name:"History",count:e.changes.length,body:l},{id:"yaml",name:"YAML",body:s(gt,{object:e})},{id:"events",name:"Events",
 count:e.events.length,body:s(Re,{object:e},e.id)}];return e.kind==="Pod"&&p.push({id:"logs",name:"Logs",count:e.logs.length,body:s(De,{object:e},e.id)}),s("asid\
 e",{ref:a,class:"inspector","aria-label":"Object",tabIndex:-1,children:[s("div",{class:"title",children:[s("h2",{"aria-live":"polite",children:[s("span",{class:"\
-kind",children:e.kind})," ",e.name]}),s(N,{icon:"close",label:"Close the object",onClick:c})]}),s("div",{class:"facts",children:[i?s(fo,{object:e,look:i}):s(po,
+kind",children:e.kind})," ",e.name]}),s(N,{icon:"close",label:"Close the object",onClick:c})]}),s("div",{class:"facts",children:[i?s(po,{object:e,look:i}):s(mo,
 {object:e}),i&&t.about.live&&s("div",{class:"chips",children:s(Le,{about:e.kind,object:e},e.id)})]}),s(je,{name:"About the object",tabs:p,chosen:o.tab,onChoose:f=>r(
-{tab:f})})]})}function uo(e){let t=P(),n=P();return D(()=>{let o=document.activeElement;o.tagName==="BUTTON"&&(t.current.contains(o)||(n.current=o),t.current.focus())},
-[e]),D(()=>()=>queueMicrotask(()=>n.current?.focus()),[]),t}function fo({object:e,look:t}){let{story:n,moment:o}=b(),[r,i]=[n.objects[t.owner],n.objects[t.node]],
+{tab:f})})]})}function fo(e){let t=P(),n=P();return D(()=>{let o=document.activeElement;o.tagName==="BUTTON"&&(t.current.contains(o)||(n.current=o),t.current.focus())},
+[e]),D(()=>()=>queueMicrotask(()=>n.current?.focus()),[]),t}function po({object:e,look:t}){let{story:n,moment:o}=b(),[r,i]=[n.objects[t.owner],n.objects[t.node]],
 a=pt().items.find(c=>c.object===e.id);return s(M,{children:[s("p",{class:"line",children:[s(Y,{look:t}),e.namespace&&s("span",{class:"faint",children:["in ",e.namespace]}),
 i&&s("span",{children:[s("span",{class:"faint",children:"on"})," ",s(j,{object:i,isBare:!0})]}),r&&s("span",{children:[s("span",{class:"faint",children:"owned b\
 y"})," ",s(j,{object:r})]})]}),a&&s("p",{class:"why",children:[a.text,a.advice].filter(Boolean).join(`
-`)}),["Service","Ingress"].includes(e.kind)&&s(dt,{object:e}),e.kind==="Node"&&s(re,{pods:o.podsOn(e)})]})}function po({object:e}){let{t}=b(),n=G(e.changes,t),o=e.
+`)}),["Service","Ingress"].includes(e.kind)&&s(dt,{object:e}),e.kind==="Node"&&s(re,{pods:o.podsOn(e)})]})}function mo({object:e}){let{t}=b(),n=G(e.changes,t),o=e.
 changes.find(r=>r.t>t);return s("p",{class:"line",children:[s(Y,{look:{tone:"idle",word:n?"Deleted":"Does not exist"}}),o&&s("span",{children:[s("span",{class:"\
 faint",children:"created at"})," ",s(Q,{t:o.t})]})]})}function fn(){let{story:e,moment:t,passes:n}=b(),o=A(()=>{let i=e.changes.filter(a=>a.op!=="found"&&!a.object.routine);return new Set(i.map(a=>a.object.kind))},
 [e.edition]),r=A(()=>{let i=t.objects.filter(c=>n(c,q(t.look(c))));return[...Map.groupBy(i,c=>c.kind)].sort(([c],[l])=>o.has(l)-o.has(c)||c.localeCompare(l))},[
@@ -267,79 +267,79 @@ vt(this.#t,r.node,o)}}look(t){return this.#e[t.id]}all(t){return this.#o.get(t)?
 n:void 0}owned(t){return this.#n.get(t.id)??Ue}podsOn(t){return this.#t.get(t.id)??Ue}targets(t){let n=new Map;for(let o of[t,...this.owned(t)])for(let[r,i]of this.
 look(o)?.targets??Ue){let a=typeof r=="number";n.set(r,a?{object:this.story.objects[r],ready:i}:{address:r,ready:i})}return[...n.values()]}};function vt(e,t,n){
 let o=e.get(t);o?o.push(n):e.set(t,[n])}function pn({namespace:e,search:t}){let n=t.toLowerCase().split(/\s+/).filter(Boolean);return(o,r="")=>{if(e&&o?.namespace&&
-o.namespace!==e)return!1;if(!n.length)return!0;let i=`${o?`${o.kind}/${o.name} ${o.namespace}`:""} ${r}`.toLowerCase();return n.every(a=>i.includes(a))}}function ze(e){let[t,n]=C(()=>matchMedia(e).matches);return D(()=>{let o=matchMedia(e);return o.onchange=()=>n(o.matches),()=>o.onchange=null},[e]),t}function Ke(){
+o.namespace!==e)return!1;if(!n.length)return!0;let i=`${o?`${o.kind}/${o.name} ${o.namespace}`:""} ${r}`.toLowerCase();return n.every(a=>i.includes(a))}}function Ke(e){let[t,n]=C(()=>matchMedia(e).matches);return D(()=>{let o=matchMedia(e);return o.onchange=()=>n(o.matches),()=>o.onchange=null},[e]),t}function ze(){
 let e=P(),[t,n]=C(0);return D(()=>{let o=()=>e.current&&n(e.current.clientWidth),r=new ResizeObserver(()=>requestAnimationFrame(o));return r.observe(e.current),
-o(),()=>r.disconnect()},[]),[e,t]}var Ve=2,Xe=2,mn=11;function _n({tiles:e}){let{moment:t,go:n,chosen:o}=b(),[r,i]=Ke(),[a,c]=C(null),[l,p]=C(),f=ze("(prefers-color-scheme: dark)"),d=mo(e,i,t.story);
-D(()=>(addEventListener("themechange",p),()=>removeEventListener("themechange",p)),[]);let{place:m}=b();D(()=>_o(r.current,d,e,t,o),[t,m.search,m.namespace,i,o,
+o(),()=>r.disconnect()},[]),[e,t]}var Ve=2,Xe=2,mn=11;function _n({tiles:e}){let{moment:t,go:n,chosen:o}=b(),[r,i]=ze(),[a,c]=C(null),[l,p]=C(),f=Ke("(prefers-color-scheme: dark)"),d=_o(e,i,t.story);
+D(()=>(addEventListener("themechange",p),()=>removeEventListener("themechange",p)),[]);let{place:m}=b();D(()=>ho(r.current,d,e,t,o),[t,m.search,m.namespace,i,o,
 l,f]);let u=({offsetX:h,offsetY:y})=>{let k=Math.floor(h/d.stepX),x=k<d.columns&&e[Math.floor(y/d.stepY)*d.columns+k];if(!x)return null;let[w,I]=[h%d.stepX,y%d.
 stepY].map(V=>Math.floor((V-Ve)/d.cell));return w>=0&&w<d.side&&I>=0&&hn(x,d,t)[I*d.side+w]||x.node},_=h=>{let y={ArrowLeft:-1,ArrowRight:1,ArrowUp:-d.columns,ArrowDown:d.
 columns}[h.key];if(!y)return;h.preventDefault();let k=e.findIndex(w=>w.node===o),x=e[k<0?0:k+y];x&&n({object:x.node.key})},g=a&&t.look(a);return s("canvas",{ref:r,
 class:"map",style:{height:`${d.height}px`},tabIndex:0,role:"application","aria-label":`Map of ${se(e.length,"node")}. The arrow keys open one after the other.`,
-title:g?`${a.kind} ${a.name}, ${q(g)}`:"",onPointerMove:h=>c(u(h)),onClick:h=>u(h)&&n({object:u(h).key}),onKeyDown:_})}function mo(e,t,n){let o=Math.max(4,n.about.
+title:g?`${a.kind} ${a.name}, ${q(g)}`:"",onPointerMove:h=>c(u(h)),onClick:h=>u(h)&&n({object:u(h).key}),onKeyDown:_})}function _o(e,t,n){let o=Math.max(4,n.about.
 most_pods),r=Math.min(Math.ceil(Math.sqrt(o)),mn),i=Math.min(Math.ceil(o/r),mn),a=e.length*o>3e3?5:10,[c,l]=[r,i].map(f=>f*a-1+2*Ve+Xe),p=Math.max(1,Math.floor(
 (t+Xe)/c));return{side:r,rows:i,cell:a,stepX:c,stepY:l,columns:p,width:t,height:Math.ceil(e.length/p)*l}}function hn({pods:e},{side:t,rows:n},o){return e.length<=
-t*n?e:ut(e,r=>o.look(r).tone).slice(0,t*n)}function _o(e,t,n,o,r){let i=Math.min(Math.ceil(devicePixelRatio),2);[e.width,e.height]=[t.width*i,t.height*i];let a=e.
+t*n?e:ut(e,r=>o.look(r).tone).slice(0,t*n)}function ho(e,t,n,o,r){let i=Math.min(Math.ceil(devicePixelRatio),2);[e.width,e.height]=[t.width*i,t.height*i];let a=e.
 getContext("2d");a.scale(i,i);let c=getComputedStyle(e),[l,p,...f]=["sunken","accent","mark","busy","bad","faint"].map(y=>c.getPropertyValue(`--${y}`)),d={ok:f[0],
 busy:f[1],bad:f[2],idle:f[3]},[m,u,_]=[t.stepX-Xe,t.stepY-Xe,t.cell-1],g=y=>[y%t.columns*t.stepX,Math.floor(y/t.columns)*t.stepY],h=(y,k,x,w,I)=>{a.strokeStyle=
 y,a.strokeRect(k+.5,x+.5,w-1,I-1)};a.fillStyle=l,n.forEach((y,k)=>a.fillRect(...g(k),m,u)),a.fillStyle=d.ok,n.forEach((y,k)=>{let[x,w]=g(k);hn(y,t,o).forEach((B,V)=>{
 let v=x+Ve+V%t.side*t.cell,E=w+Ve+Math.floor(V/t.side)*t.cell,{tone:R}=o.look(B);R==="ok"?a.fillRect(v,E,_,_):R==="busy"?h(d.busy,v,E,_,_):R==="bad"?dn(a,d.bad,
 v,E,_,_):h(d.idle,v,E+_/2-1,_,2),B===r&&h(p,v-2,E-2,_+4,_+4)});let{tone:I}=o.look(y.node);if(I!=="ok"&&h(d[I],x,w,m,u),I==="bad"&&dn(a,d.bad,x,w,m,u),y.node===r)
 for(let B of[0,1])h(p,x-B,w-B,m+2*B,u+2*B)})}function dn(e,t,n,o,r,i){e.strokeStyle=t,e.lineWidth=1.5,e.stroke(new Path2D(`M${n} ${o}l${r} ${i}M${n+r} ${o}l${-r}\
- ${i}`)),e.lineWidth=1}var ho=12,go={tone:"bad",word:"Powered off"};function vn(){let{moment:e,passes:t,place:n}=b(),o=n.search||n.namespace,r=l=>o?l.filter(p=>t(p)):l,i=e.all("Node").
+ ${i}`)),e.lineWidth=1}var go=12,vo={tone:"bad",word:"Powered off"};function vn(){let{moment:e,passes:t,place:n}=b(),o=n.search||n.namespace,r=l=>o?l.filter(p=>t(p)):l,i=e.all("Node").
 map(l=>({node:l,pods:n.search&&t(l)?e.podsOn(l):r(e.podsOn(l))})).filter(({node:l,pods:p})=>p.length||t(l)),a=r(e.all("Pod").filter(l=>e.look(l).node===void 0)),
-c=i.reduce((l,p)=>l+p.pods.length,0);return s(T,{title:"Nodes",aside:`${se(c,"pod")} on ${se(i.length,"node")}`,children:[i.length>ho?s(M,{children:[s(bo,{tiles:i}),
-s(_n,{tiles:i})]}):s("div",{class:"nodes",children:i.map(l=>s(vo,{...l},l.node.id))}),a.length>0&&s("div",{class:"card unplaced",children:[s("div",{class:"row k\
-ind",children:"Not on a node yet"}),s(re,{pods:a})]})]})}function vo({node:e,pods:t}){let{story:n,moment:o,t:r}=b(),i=o.look(e),a=n.spans.processes.findLast(p=>p.
+c=i.reduce((l,p)=>l+p.pods.length,0);return s(T,{title:"Nodes",aside:`${se(c,"pod")} on ${se(i.length,"node")}`,children:[i.length>go?s(M,{children:[s(yo,{tiles:i}),
+s(_n,{tiles:i})]}):s("div",{class:"nodes",children:i.map(l=>s(bo,{...l},l.node.id))}),a.length>0&&s("div",{class:"card unplaced",children:[s("div",{class:"row k\
+ind",children:"Not on a node yet"}),s(re,{pods:a})]})]})}function bo({node:e,pods:t}){let{story:n,moment:o,t:r}=b(),i=o.look(e),a=n.spans.processes.findLast(p=>p.
 name===e.name&&p.t<=r),c=a&&!Z(a,r),l=!c&&G(n.usage,r)?.nodes[e.name];return s("div",{class:`card node ${c?"bad":i.tone}`,role:"group","aria-label":`Node ${e.name}`,
-children:[s("div",{class:"row",children:[s(j,{object:e,isBare:!0}),s("span",{class:"note"}),s(Y,{look:i})]}),c&&s(Y,{look:go}),l&&s("div",{class:"usage",children:[
+children:[s("div",{class:"row",children:[s(j,{object:e,isBare:!0}),s("span",{class:"note"}),s(Y,{look:i})]}),c&&s(Y,{look:vo}),l&&s("div",{class:"usage",children:[
 s(gn,{name:"CPU",text:l.cpu.toFixed(2),share:l.cpu/i.cpu}),s(gn,{name:"Memory",text:en(l.memory),share:l.memory/i.memory})]}),s(re,{pods:t}),!t.length&&s("p",{class:"\
-empty",children:"No pods"})]})}function gn({name:e,text:t,share:n}){return s("span",{class:"meter",style:{"--share":Math.min(n||0,1)},children:[e," ",t]})}function bo({
+empty",children:"No pods"})]})}function gn({name:e,text:t,share:n}){return s("span",{class:"meter",style:{"--share":Math.min(n||0,1)},children:[e," ",t]})}function yo({
 tiles:e}){let{moment:t}=b(),[n,o]=[new Map,new Map],r=(a,c)=>{a.has(c.word)?a.get(c.word).total++:a.set(c.word,{tone:c.tone,total:1})};for(let a of e){r(n,t.look(
 a.node));for(let c of a.pods)r(o,t.look(c))}let i=(a,c)=>[...a].sort().map(([l,{tone:p,total:f}])=>s("span",{class:`swatch ${c} ${p}`,children:[X(f)," ",c,f===1?
 "":"s"," ",l]}));return s("p",{class:"tally",children:[i(n,"node"),i(o,"pod")]})}function bn(){let{story:e,t}=b(),n=[...e.spans.faults,...e.spans.gaps].filter(o=>Z(o,t));return s("div",{class:"scroll overview",children:[n.map(o=>s("p",{class:"\
 notice",children:[s($,{name:"fault"}),o.text," ",s("span",{class:"faint",children:["since ",U(o.t)]})]})),s("div",{class:"columns",children:[s("div",{children:[
-s(sn,{}),s(cn,{})]}),s("div",{children:[s(vn,{}),s(yo,{})]})]})]})}function yo(){let{story:e,t}=b(),n=e.spans.processes.filter(i=>i.t<=t&&!i.node&&!i.name.includes(
+s(sn,{}),s(cn,{})]}),s("div",{children:[s(vn,{}),s(ko,{})]})]})]})}function ko(){let{story:e,t}=b(),n=e.spans.processes.filter(i=>i.t<=t&&!i.node&&!i.name.includes(
 "/")),o=[...new Map(n.map(i=>[i.name,i])).values()];if(!o.length)return null;let r=i=>Z(i,t)?"ok":"bad";return s(T,{title:"Processes",children:s("div",{class:"c\
 hips",children:s(F,{items:o,limit:24,toneOf:r,children:i=>s("span",{class:`chip ${r(i)}`,children:[s($,{name:r(i),label:Z(i,t)?"running":void 0}),i.name,!Z(i,t)&&
-s("span",{class:"word",children:i.text})]},i.name)})})})}var ko=[.01,.02,.05,.1,.2,.5,1,2,5,10,15,30,60,120,300,600,1800,3600,21600,86400],yn=70,Je=14,bt=4;function kn(e,t,n){let{steps:o,faults:r,gaps:i}=e.spans,a=new Set(
+s("span",{class:"word",children:i.text})]},i.name)})})})}var wo=[.01,.02,.05,.1,.2,.5,1,2,5,10,15,30,60,120,300,600,1800,3600,21600,86400],yn=70,Je=14,bt=4;function kn(e,t,n){let{steps:o,faults:r,gaps:i}=e.spans,a=new Set(
 o.map(m=>m.parent)),c=o.filter(m=>!a.has(m.id)),l=e.events.filter(m=>m.warning),p=e.changes.filter(m=>m.op!=="found"&&!m.object.routine),f=m=>[m.object?.name,m.
-text??m.summary].filter(Boolean).join(": ");return[["axis","",!0,()=>wo(n)],["steps","Test",o.length,()=>qe(c,n,e.end)],["faults","Faults",r.length,()=>qe(r,n,e.
+text??m.summary].filter(Boolean).join(": ");return[["axis","",!0,()=>xo(n)],["steps","Test",o.length,()=>qe(c,n,e.end)],["faults","Faults",r.length,()=>qe(r,n,e.
 end,"fault")],["gaps","Not recorded",i.length,()=>qe(i,n,e.end)],["restarts","Restarts",e.restarts.length,()=>Ye(e.restarts,n,"restart",f)],["refusals","Refused",
-e.refusals.length,()=>Ye(e.refusals,n,"bad",f)],["events","Events",!0,()=>[Ye(e.events,n,"none",f),Ye(l,n,"bad",f)]],["changes","Changes",!0,()=>xo(p,n)],["chos\
-en",t?.name,!0,()=>t&&[qe(Mo(t),n,e.end),So(t,n)]]].filter(([,,m])=>m).map(([m,u,,_])=>({id:m,name:u,body:s("div",{class:`lane ${m}-lane`,children:n.width>0&&_()},
-m)}))}var le=(e,{from:t,span:n,width:o})=>(e-t)/n*o;function wo(e){let{from:t,span:n,width:o}=e,r=ko.find(c=>c/n*o>=yn)??n,i=Math.max(0,-Math.floor(Math.log10(r))),
+e.refusals.length,()=>Ye(e.refusals,n,"bad",f)],["events","Events",!0,()=>[Ye(e.events,n,"none",f),Ye(l,n,"bad",f)]],["changes","Changes",!0,()=>So(p,n)],["chos\
+en",t?.name,!0,()=>t&&[qe(Co(t),n,e.end),Mo(t,n)]]].filter(([,,m])=>m).map(([m,u,,_])=>({id:m,name:u,body:s("div",{class:`lane ${m}-lane`,children:n.width>0&&_()},
+m)}))}var le=(e,{from:t,span:n,width:o})=>(e-t)/n*o;function xo(e){let{from:t,span:n,width:o}=e,r=wo.find(c=>c/n*o>=yn)??n,i=Math.max(0,-Math.floor(Math.log10(r))),
 a=[];for(let c=Math.ceil(t/r);le(c*r,e)<o-yn/2;c++)a.push(s("span",{class:"tick",style:{left:`${le(c*r,e)}px`},children:U(c*r,i)}));return a}function qe(e,t,n,o){
 let r=-1/0;return e.map(i=>{let a=Math.max(le(i.t,t),0),c=Math.min(le(i.until??n,t),t.width);if(c<0||a>t.width||c<r+1&&i.tone!=="bad"&&!o)return null;r=c;let l=Math.
 max(c-a-1,o?Je+4:2);return s("span",{class:`bar ${i.tone}`,title:i.text,style:{left:`${a}px`,width:`${l}px`},children:[l>Je&&s($,{name:o??i.tone}),l>3*Je&&s("sp\
-an",{class:"clip",children:i.text})]})})}function yt(e,{from:t,span:n,width:o},r){let i=[],a=z(e,t-1e-9);for(let c=0;c<o;c+=r){let l=z(e,t+(c+r)/o*n);l>a&&i.push(
+an",{class:"clip",children:i.text})]})})}function yt(e,{from:t,span:n,width:o},r){let i=[],a=K(e,t-1e-9);for(let c=0;c<o;c+=r){let l=K(e,t+(c+r)/o*n);l>a&&i.push(
 {x:c,first:e[a],total:l-a}),a=l}return i}function Ye(e,t,n,o){return yt(e,t,n==="none"?bt:Je).map(({first:r,total:i})=>s("span",{class:"mark","data-t":r.t,title:i>
 1?`${o(r)}
-and ${i-1} more`:o(r),style:{left:`${le(r.t,t)}px`},children:s($,{name:n})}))}function xo(e,t){let n=yt(e,t,bt),o=Math.max(4,...n.map(r=>r.total));return n.map(
-({x:r,total:i})=>s("span",{class:"column",title:se(i,"change"),style:{left:`${r}px`,"--share":Math.sqrt(i/o)}}))}function So(e,t){return yt(e.changes,t,bt).map(
-({first:n})=>s("span",{class:"notch",style:{left:`${le(n.t,t)}px`}}))}function Mo(e){let t=[];for(let{t:n,look:o}of e.changes){let r=t.at(-1),i=o&&(q(o)||"exist\
-s");r?.until===null&&r.text===i||(r?.until===null&&(r.until=n),o&&t.push({t:n,until:null,text:i,tone:o.tone}))}return t}var Co=[.25,1,4,16],wn=.05,ue=2;function xn(){let{story:e,t,go:n,chosen:o,place:r}=b(),[i,a]=Ke(),{from:c,span:l,isZoomed:p,zoom:f,pan:d}=$o(Math.max(e.end,wn),
-t),m=Po(),u=v=>{m.stop(),n({t:v>=e.end?null:Math.max(0,v)})},_=v=>u(Math.round(v*1e4)/1e4),g=v=>{let E=o?.changes??e.changes.filter(K=>!K.object.routine),R=v>0?
-E[z(E,t)]:E.findLast(K=>K.t<t);R&&u(R.t)};ce({" ":m.toggle,ArrowLeft:v=>_(t-l/(v.shiftKey?10:100)),ArrowRight:v=>_(t+l/(v.shiftKey?10:100)),",":()=>g(-1),".":()=>g(
+and ${i-1} more`:o(r),style:{left:`${le(r.t,t)}px`},children:s($,{name:n})}))}function So(e,t){let n=yt(e,t,bt),o=Math.max(4,...n.map(r=>r.total));return n.map(
+({x:r,total:i})=>s("span",{class:"column",title:se(i,"change"),style:{left:`${r}px`,"--share":Math.sqrt(i/o)}}))}function Mo(e,t){return yt(e.changes,t,bt).map(
+({first:n})=>s("span",{class:"notch",style:{left:`${le(n.t,t)}px`}}))}function Co(e){let t=[];for(let{t:n,look:o}of e.changes){let r=t.at(-1),i=o&&(q(o)||"exist\
+s");r?.until===null&&r.text===i||(r?.until===null&&(r.until=n),o&&t.push({t:n,until:null,text:i,tone:o.tone}))}return t}var $o=[.25,1,4,16],wn=.05,ue=2;function xn(){let{story:e,t,go:n,chosen:o,place:r}=b(),[i,a]=ze(),{from:c,span:l,isZoomed:p,zoom:f,pan:d}=Po(Math.max(e.end,wn),
+t),m=Eo(),u=v=>{m.stop(),n({t:v>=e.end?null:Math.max(0,v)})},_=v=>u(Math.round(v*1e4)/1e4),g=v=>{let E=o?.changes??e.changes.filter(z=>!z.object.routine),R=v>0?
+E[K(E,t)]:E.findLast(z=>z.t<t);R&&u(R.t)};ce({" ":m.toggle,ArrowLeft:v=>_(t-l/(v.shiftKey?10:100)),ArrowRight:v=>_(t+l/(v.shiftKey?10:100)),",":()=>g(-1),".":()=>g(
 1),"+":()=>f(ue),"=":()=>f(ue),"-":()=>f(1/ue),0:()=>f(0),f:()=>e.failure&&u(e.failure.t)});let h=v=>c+(v.clientX-i.current.getBoundingClientRect().left)/a*l,y=v=>{
 i.current.setPointerCapture(v.pointerId);let E=v.target.closest("[data-t]");E?u(Number(E.dataset.t)):_(h(v))},k=v=>i.current.hasPointerCapture(v.pointerId)&&_(h(
 v)),x=v=>{v.preventDefault(),Math.abs(v.deltaX)>Math.abs(v.deltaY)?d(v.deltaX/a*l):f(ue**(-v.deltaY/200),h(v))},w=v=>{let E={Home:0,End:e.end}[v.key];E!==void 0&&
 u(E)},I=A(()=>kn(e,o,{from:c,span:l,width:a}),[e.edition,o,c,l,a]),B=v=>({transform:`translateX(${(v-c)/l*a}px)`}),V=e.about.live&&r.t===null;return s("footer",
 {"aria-label":"Timeline",children:[s("div",{class:"controls",children:[s(N,{icon:"previous",label:"Previous change",onClick:()=>g(-1)}),s(N,{icon:m.isOn?"pause":
 "play",label:m.isOn?"Pause":"Play",onClick:m.toggle}),s(N,{icon:"next",label:"Next change",onClick:()=>g(1)}),s("select",{"aria-label":"Speed",value:m.speed,onChange:v=>m.
-setSpeed(Number(v.target.value)),children:Co.map(v=>s("option",{value:v,children:[v,"\xD7"]}))}),s("span",{class:"now",children:[s("b",{children:U(t)}),s("span",
+setSpeed(Number(v.target.value)),children:$o.map(v=>s("option",{value:v,children:[v,"\xD7"]}))}),s("span",{class:"now",children:[s("b",{children:U(t)}),s("span",
 {class:"faint",children:[" ","of ",U(e.end)," \xB7 ",new Date((e.about.began+t)*1e3).toISOString().slice(11,19)," UTC"]})]}),e.failure&&s("button",{class:"butto\
 n",onClick:()=>u(e.failure.t),children:[s($,{name:"bad"})," Failure"]}),e.about.live&&s("button",{class:"button","aria-pressed":V,onClick:()=>u(e.end),children:V?
 "Following":"Back to now"}),s(N,{icon:"minus",label:"Zoom out",disabled:!p,onClick:()=>f(1/ue)}),s(N,{icon:"plus",label:"Zoom in",onClick:()=>f(ue)}),s(N,{icon:"\
 fit",label:"Show the whole run",disabled:!p,onClick:()=>f(0)})]}),s("div",{class:"lanes",children:[s("div",{class:"names","aria-hidden":"true",children:I.map(v=>s(
 "div",{class:"clip",title:v.name,children:v.name},v.id))}),s("div",{ref:i,class:"track",tabIndex:0,role:"slider","aria-label":"Time","aria-valuemin":0,"aria-val\
 uemax":e.end,"aria-valuenow":t,"aria-valuetext":U(t),onPointerDown:y,onPointerMove:k,onWheel:x,onKeyDown:w,children:[I.map(v=>v.body),e.failure&&s("div",{class:"\
-failed",style:B(e.failure.t)}),s("div",{class:"cursor",style:B(t)})]})]})]})}function $o(e,t){let[n,o]=C(null),{from:r,span:i}=n??{from:0,span:e},a=(c,l)=>o(l>=
+failed",style:B(e.failure.t)}),s("div",{class:"cursor",style:B(t)})]})]})]})}function Po(e,t){let[n,o]=C(null),{from:r,span:i}=n??{from:0,span:e},a=(c,l)=>o(l>=
 e?null:{from:Math.max(0,Math.min(c,e-l)),span:l});return H(()=>{(t<r||t>r+i)&&a(t-i/2,i)},[t]),{from:r,span:i,isZoomed:n!==null,pan:c=>a(r+c,i),zoom(c,l=t){let p=Math.
-max(i/c,wn);a(l-(l-r)/i*p,p)}}}function Po(){let{story:e,t,go:n}=b(),[o,r]=C(!1),[i,a]=C(1),c=P();return c.current={t,isOn:o},H(()=>{if(!o)return;let p=performance.
+max(i/c,wn);a(l-(l-r)/i*p,p)}}}function Eo(){let{story:e,t,go:n}=b(),[o,r]=C(!1),[i,a]=C(1),c=P();return c.current={t,isOn:o},H(()=>{if(!o)return;let p=performance.
 now(),f=requestAnimationFrame(function d(){if(!c.current.isOn)return;let m=performance.now(),u=Math.round(c.current.t*1e3+(m-p)*i)/1e3;p=m,n({t:u<e.end?u:null}),
 u<e.end?f=requestAnimationFrame(d):r(!1)});return()=>cancelAnimationFrame(f)},[o,i]),{isOn:o,speed:i,setSpeed:a,toggle:()=>{let p=t>=e.end||t===e.failure?.t;!o&&
-p&&n({t:0}),r(!o)},stop:()=>r(!1)}}function Sn({story:e,server:t}){let[n,o]=Gt(e),[,r]=C();H(()=>{t&&(t.onNews=()=>r({}))},[t]);let i=ze("(width < 900px)"),a=Math.max(0,Math.min(n.t??e.end,e.end)),
-c=A(()=>new We(e,a),[z(e.changes,a),e.objects.length]),l=A(()=>pn(n),[n.namespace,n.search]),p=e.byKey.get(n.object),f=[...i?[{id:"cause",name:e.failure?"Cause":
+p&&n({t:0}),r(!o)},stop:()=>r(!1)}}function Sn({story:e,server:t}){let[n,o]=Gt(e),[,r]=C();H(()=>{t&&(t.onNews=()=>r({}))},[t]);let i=Ke("(width < 900px)"),a=Math.max(0,Math.min(n.t??e.end,e.end)),
+c=A(()=>new We(e,a),[K(e.changes,a),e.objects.length]),l=A(()=>pn(n),[n.namespace,n.search]),p=e.byKey.get(n.object),f=[...i?[{id:"cause",name:e.failure?"Cause":
 "Waiting",body:s(ft,{})}]:[],{id:"overview",name:"Overview",body:s(bn,{})},{id:"objects",name:"Objects",body:s(fn,{})},{id:"changes",name:"Changes",body:s(Ie,{})},
 {id:"events",name:"Events",body:s(Re,{})},{id:"logs",name:"Logs",body:s(De,{})}];return s(ct.Provider,{value:{story:e,server:t,moment:c,t:a,place:n,go:o,passes:l,
 chosen:p},children:[s(nn,{}),s("div",{class:p?"panes inspecting":"panes",children:[!i&&s("aside",{class:"side","aria-label":"What happened",children:s(ft,{})}),
@@ -350,5 +350,5 @@ en=")&&location.reload())}async connect(){await this.#s(),this.#e.about.live&&th
 trouble:i}=await this.#r(`story?from=${this.#t}`);if(o)throw location.reload(),new Error("The oldest part of the run made room for more. Loading again\u2026");for(let a of t)
 this.#e.add(a);this.#t=n,this.actions=r,this.trouble=i}async#r(t,n){let o={Authorization:`Bearer ${this.#n}`,"Content-Type":"application/json"},r=await fetch(t,
 {...n,headers:o}).catch(()=>{throw new Error("argosy ui has ended. Start it again and open the address that it prints.")});if(!r.ok)throw new Error(await r.text());
-return r.json()}};async function Eo(e){let t=new Ee,n=document.getElementById("story"),o=n?null:new Ge(t);try{n?t.add(await Pe(n.textContent)):await o.connect()}catch(r){e.firstElementChild.
-textContent=r.message;return}document.title=`${t.about.title} \xB7 Argosy`,e.replaceChildren(),Lt(s(Sn,{story:t,server:o}),e)}Eo(document.getElementById("page"));})();
+return r.json()}};async function Oo(e){let t=new Ee,n=document.getElementById("story"),o=n?null:new Ge(t);try{n?t.add(await Pe(n.textContent)):await o.connect()}catch(r){e.firstElementChild.
+textContent=r.message;return}document.title=`${t.about.title} \xB7 Argosy`,e.replaceChildren(),Lt(s(Sn,{story:t,server:o}),e)}Oo(document.getElementById("page"));})();

@@ -2,6 +2,8 @@
 
 const PLAIN = /^[A-Za-z_/][\w./@-]*(?:[ :=][\w./@=-]+)*$/;
 const KEYWORD = /^(?:true|false|null|yes|no|on|off|y|n)$/i;
+/** Several lines that a block scalar holds without further indicators. */
+const BLOCK = /^\S.*\n(?:.*\n)*.+\n?$/;
 const NAMING = ["name", "type"];
 const FIRST = ["apiVersion", "kind", "metadata"];
 
@@ -57,7 +59,7 @@ function entry(key, before, after, indent, brief, naming) {
   if (mark === " " && (!isAlike || (!isBranch(value) && scalar(before) !== scalar(after)))) {
     return [...entry(key, before, undefined, indent), ...entry(key, undefined, after, indent)];
   }
-  if (typeof value === "string" && value.trimEnd().includes("\n")) {
+  if (typeof value === "string" && BLOCK.test(value)) {
     const text = value.replace(/\n$/, "").split("\n");
     const head = { mark, indent, key, value: value.endsWith("\n") ? "|" : "|-" };
     return [head, ...text.map((line) => ({ mark, indent: `${indent}  `, value: line }))];

@@ -1,0 +1,120 @@
+"""The page on real clusters and their recordings, from start to end, at both widths."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import Browser, Page, expect
+
+from argosy.testing import Cluster
+from tests.page.browser import WIDTHS, argosy_ui, chromium, inspector, now, opened, side, slider, view
+from tests.root import ROOT
+
+NAMESPACE = "page"
+OPERATORS = {
+    "banner": ("ConfigMap daily did not follow a change of Website daily", "ConfigMap daily", "Monday"),
+    "capacity": ("fight over spec.replicas", "Deployment shop", "tier-controller"),
+    "readiness": ("refuses to let website-operator update websites.example.com/status", "Website blog", "403"),
+}
+"""Each with the likely cause, the object that it leads to, and what is seen there."""
+
+
+@pytest.fixture(scope="module")
+def browser() -> Iterator[Browser]:
+    with chromium() as started:
+        yield started
+
+
+def act(page: Page, button: str, command: str, **fields: str) -> None:
+    inspector(page).get_by_role("button", name=button).click()
+    dialog = page.get_by_role("dialog")
+    for label, value in fields.items():
+        dialog.get_by_role("textbox", name=label).fill(value)
+    expect(dialog.locator(".command")).to_have_text(command)
+    dialog.get_by_role("button", name="Run").click()
+    expect(dialog.get_by_role("status")).to_have_text(re.compile("scaled|restarted|cordoned|Fault|Healed"))
+    dialog.get_by_role("button", name="Close").click()
+
+
+def play_through(page: Page) -> None:
+    slider(page).press("Home")
+    page.get_by_label("Speed").select_option("16")
+    page.get_by_role("button", name="Play").click()
+    expect(slider(page)).to_have_attribute("aria-valuenow", slider(page).get_attribute("aria-valuemax"))
+
+
+def test_a_rolling_update_and_a_node_crash_live_and_afterwards(cluster: Cluster, browser: Browser, tmp_path: Path) -> None:
+    space, context = ("-n", NAMESPACE), f"--context argosy-{cluster.name}"
+    cluster.kubectl("create", "namespace", NAMESPACE)
+    serve = ("sh", "-c", "trap exit TERM; echo serving; sleep 999 & wait")
+    cluster.kubectl("create", "deployment", "web", "--image=busybox:1.35", *space, "--", *serve)
+    cluster.kubectl("expose", "deployment", "web", "--port=80", *space)
+    with argosy_ui("--name", cluster.name) as address, opened(browser, address) as page:
+        page.get_by_label("Namespace").select_option(NAMESPACE)
+        view(page, "Overview").get_by_role("button", name="Deployment web").click()
+        act(page, "Scale", f"kubectl scale deployment/web --replicas=3 -n page {context}", Replicas="3")
+        expect(inspector(page).locator(".status")).to_have_text("3/3 ready")
+        act(page, "Restart", f"kubectl rollout restart deployment/web -n page {context}")
+        expect(page.get_by_role("main")).to_contain_text("0/0 ready")
+        cluster.kubectl("rollout", "status", "deployment/web", *space)
+
+        name = cluster.get("pods", *space)["items"][-1]["spec"]["nodeName"]
+        node = page.get_by_role("group", name=f"Node {name}")
+        node.get_by_role("button", name=name, exact=True).click()
+        try:
+            act(page, "Faults", f"argosy chaos kill {name} --for=5m --name {cluster.name}", For="5m")
+            expect(node).to_contain_text("Powered off")
+            expect(side(page)).to_contain_text("stopped reporting")
+            lost = now(page)
+        finally:
+            cluster.chaos.heal()
+        expect(node.locator(".status").first).to_have_text("Ready")
+        cluster.argosy("record save", str(tmp_path / "run.jsonl.gz"))
+    cluster.delete("namespace", NAMESPACE, "--wait=false")
+
+    cluster.argosy("ui", str(tmp_path / "run.jsonl.gz"), "--html", str(tmp_path / "run.html"))
+    for width in WIDTHS:
+        with opened(browser, f"{(tmp_path / 'run.html').as_uri()}#namespace={NAMESPACE}&t={lost}", width) as page:
+            expect(side(page)).to_contain_text("stopped reporting")
+            expect(view(page, "Overview").get_by_role("group", name=f"Node {name}")).to_contain_text("NotReady")
+            follow_the_rollout(page)
+            play_through(page)
+            expect(view(page, "Logs")).to_contain_text("serving")
+            expect(view(page, "Overview")).not_to_contain_text("Powered off")
+
+
+def follow_the_rollout(page: Page) -> None:
+    page.get_by_role("searchbox").fill("kubectl-rollout")
+    view(page, "Changes").get_by_role("button", name=re.compile(r"\d")).click()
+    page.get_by_role("searchbox").fill("")
+    view(page, "Overview").get_by_role("button", name="Deployment web").click()
+    expect(inspector(page)).to_contain_text("by kubectl-rollout")
+    expect(inspector(page).get_by_role("insertion").last).to_contain_text("restartedAt")
+    status, seen = inspector(page).locator(".status"), []
+    while "3/3 ready, updating" not in seen or seen[-1] != "3/3 ready":
+        inspector(page).get_by_role("button", name="Its next change").click()
+        seen.append(status.text_content())
+    expect(view(page, "Overview")).to_contain_text("0/0 ready")
+
+
+def test_the_page_of_a_failed_test_names_its_operators_fault(browser: Browser, tmp_path: Path) -> None:
+    files = [str(ROOT / "tests/page/operators" / f"{name}.py") for name in OPERATORS]
+    line = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "--argosy-cluster=api", *files]
+    done = subprocess.run([*line, f"--argosy-results={tmp_path}"], capture_output=True, text=True, check=False)
+    assert "3 failed" in done.stdout, done.stdout
+    for name, (cause, culprit, seen) in OPERATORS.items():
+        (html,) = tmp_path.glob(f"*{name}*/recording.html")
+        for width in WIDTHS:
+            with opened(browser, html.as_uri(), width) as page:
+                first = page.get_by_role("article").first
+                expect(first.get_by_role("heading")).to_contain_text(cause)
+                expect(side(page)).to_contain_text("not so after")
+                first.get_by_role("button", name=culprit).click()
+                expect(inspector(page)).to_contain_text(seen)
+                view(page, "Overview")
+                play_through(page)

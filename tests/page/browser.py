@@ -1,0 +1,89 @@
+"""The machine's Chromium, driven by Playwright, and what every test of the page asks of it."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator
+
+from playwright.sync_api import Browser, Locator, Page, expect, sync_playwright
+
+WIDTHS = (400, 2000)
+TIMEOUT_MS = 30_000
+FLAGS = (
+    *("--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking"),
+    *("--disable-component-update", "--disable-sync"),
+)
+
+
+@contextlib.contextmanager
+def chromium() -> Iterator[Browser]:
+    """Meanwhile Playwright's event loop counts as running in this thread, so `asyncio.run` is refused."""
+    program = shutil.which("chromium") or shutil.which("chromium-browser")
+    assert program, "no chromium on this machine: `argosy setup --tests` installs it"
+    expect.set_options(timeout=TIMEOUT_MS)
+    with sync_playwright() as playwright:
+        # Chromium refuses to start its sandbox as root.
+        yield playwright.chromium.launch(executable_path=program, args=FLAGS, chromium_sandbox=os.geteuid() != 0)
+
+
+@contextlib.contextmanager
+def opened(browser: Browser, url: str, width: int = 2000, height: int = 900, **options: object) -> Iterator[Page]:
+    """Fails at its end if the console had anything, the page asked anybody but its server, or it is too wide."""
+    with browser.new_context(viewport={"width": width, "height": height}, **options) as context:
+        page, complaints = context.new_page(), []
+        own = (url.partition("#")[0], "blob:", "data:")
+        page.on("console", lambda message: complaints.append(message.text))
+        page.on("pageerror", lambda error: complaints.append(error.stack))
+        page.on("request", lambda request: request.url.startswith(own) or complaints.append(f"asked {request.url}"))
+        page.goto(url)
+        try:
+            expect(slider(page)).to_be_visible()
+            yield page
+            assert page.evaluate("document.documentElement.scrollWidth") <= width
+        finally:
+            assert not complaints
+
+
+@contextlib.contextmanager
+def argosy_ui(*arguments: str) -> Iterator[str]:
+    """The address that `argosy ui` prints; it has to end in order."""
+    line = [sys.executable, "-m", "argosy.cli", "ui", "--no-browser", *arguments]
+    with subprocess.Popen(line, stdout=subprocess.PIPE, text=True) as process:
+        try:
+            yield re.search(r"http://\S+", process.stdout.readline())[0]
+        finally:
+            process.terminate()
+            process.communicate(timeout=60)
+    assert process.returncode == 0
+
+
+def slider(page: Page) -> Locator:
+    return page.get_by_role("slider", name="Time")
+
+
+def now(page: Page) -> float:
+    return float(slider(page).get_attribute("aria-valuenow"))
+
+
+def inspector(page: Page) -> Locator:
+    return page.get_by_role("complementary", name="Object")
+
+
+def view(page: Page, name: str) -> Locator:
+    """Opens one of the main views, at any width."""
+    if inspector(page).count():
+        page.get_by_role("button", name="Close the object").click()
+    page.get_by_role("main").get_by_role("tab", name=name).click()
+    return page.get_by_role("main").get_by_role("tabpanel", name=name)
+
+
+def side(page: Page) -> Locator:
+    """What is the left pane on a wide page and the first view on a narrow one."""
+    if page.viewport_size["width"] >= 900:
+        return page.get_by_role("complementary", name="What happened")
+    return view(page, re.compile("Cause|Waiting"))

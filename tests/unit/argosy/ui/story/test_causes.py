@@ -1,0 +1,123 @@
+"""Which cause a failed test's page names first, and that ordinary life raises no suspicion."""
+
+from __future__ import annotations
+
+from argosy.recording.history import resolved
+from argosy.ui.story.story import Story
+from tests.page.recordings import CONTROLLERS, CRASHING, RUNNING, Run
+
+
+def begun() -> Run:
+    run = Run()
+    run.node("node-1")
+    run.begin()
+    return run
+
+
+def causes(run: Run, failed_at: float | None = 50) -> list[str]:
+    if failed_at is not None:
+        run.fail(failed_at)
+    return [finding["title"] for finding in Story().tell(resolved(run.lines))["findings"]]
+
+
+def refuse(run: Run, t: float, code: int, key: str = "secrets/default/tls") -> None:
+    run.add(t, "refusal", user="operator", manager="operator", verb="create", key=key, code=code, message="no")
+
+
+def test_writers_that_fight_stand_before_what_they_make_unwell_and_are_told_once() -> None:
+    run = begun()
+    run.pod(1, "shop", status=CRASHING)
+    key = run.create(1, "ConfigMap", "settings", data={"mode": "a"})
+    for turn in range(60):
+        run.patch(2 + turn / 10, key, ("one", "other")[turn % 2], data={"mode": "ba"[turn % 2]})
+    first, second = causes(run)
+    assert first == "one and other fight over data.mode"
+    assert "app" in second
+
+
+def test_one_change_that_is_taken_back() -> None:
+    run = begun()
+    key = run.create(1, "ConfigMap", "settings", data={"mode": "a"})
+    run.patch(2, key, "kubectl", data={"mode": "b"})
+    run.patch(3, key, "operator", data={"mode": "a"})
+    assert causes(run) == ["operator undid what kubectl wrote to data.mode"]
+
+
+def test_a_hot_loop_is_noticed_without_a_failure_too() -> None:
+    run = begun()
+    key = run.create(1, "Widget", "w")
+    for turn in range(30):
+        run.patch(2 + turn / 10, key, "operator", status={"checked": turn})
+    assert causes(run, None) == ["operator rewrites status.checked in a loop"]
+
+
+def test_created_and_deleted_again_and_again() -> None:
+    run = begun()
+    for turn in range(4):
+        run.delete(2 + turn, run.create(1.5 + turn, "Secret", f"tls-x{turn}", metadata={"generateName": "tls-"}))
+    assert causes(run) == ["Secret tls-* is deleted and created again and again"]
+
+
+def test_created_without_end() -> None:
+    run = begun()
+    for turn in range(30):
+        run.create(1 + turn, "Secret", f"tls-x{turn}", "operator", metadata={"generateName": "tls-"})
+    assert causes(run) == ["operator keeps creating Secret tls-*"]
+
+
+def test_refusals_count_unless_they_are_usual_or_overcome() -> None:
+    run = begun()
+    refuse(run, 1, 409, "configmaps/default/a")
+    refuse(run, 2, 403, "services/default/b")
+    run.create(3, "Service", "b", "operator", spec={"type": "ExternalName", "externalName": "b"})
+    refuse(run, 4, 403)
+    assert causes(run) == ["The API refuses to let operator create secrets"]
+
+
+def test_a_fault_counts_shortly_before_the_failure_only() -> None:
+    run = begun()
+    for t, text in ((1, "long ago"), (45, "node-1 killed")):
+        run.add(t, "fault", id="", state="struck", kind="kill", targets=["node-1"], text=text)
+    run.fail(50)
+    run.add(51, "fault", id="", state="struck", kind="kill", targets=[], text="afterwards")
+    assert causes(run, None) == ["Injected fault: node-1 killed"]
+
+
+def test_what_is_owned_does_not_follow_its_owner() -> None:
+    run = begun()
+    owner = run.create(1, "Widget", "w", spec={"colour": "red", "size": 1})
+    run.create(2, "ConfigMap", "paint", "operator", owner=owner, data={"colour": "red"})
+    run.create(2, "ConfigMap", "other", "operator", owner=owner, data={"count": 1})
+    run.patch(3, owner, spec={"size": 2})
+    run.patch(4, owner, spec={"colour": "blue"})
+    assert causes(run) == ["ConfigMap paint did not follow a change of Widget w"]
+
+
+def test_nobody_reacts_and_the_log_says_why() -> None:
+    run = begun()
+    run.create(1, "Widget", "w", spec={})
+    for text in ("Traceback (most recent call last):", "  raise error", "KeyError: 'size'", "0 errors so far"):
+        run.add(2, "log", source="stderr", text=text)
+    assert causes(run) == ["stderr logged an error once", "Nothing reacted when Widget w was created"]
+
+
+def test_what_was_unwell_before_the_test_is_not_its_cause() -> None:
+    run = Run()
+    run.node("node-1")
+    run.pod(0, "leftover", status=CRASHING)
+    run.begin()
+    run.create(1, "Widget", "w", spec={})
+    assert causes(run) == ["Nothing reacted when Widget w was created"]
+
+
+def test_a_rollout_and_a_leader_election_are_no_suspects() -> None:
+    run = begun()
+    lease = run.create(1, "Lease", "leader", spec={})
+    old = [run.pod(1, f"web-a-x{number}", metadata={"generateName": "web-a-"}) for number in range(30)]
+    for number, key in enumerate(old):
+        t = 2 + number / 10
+        new = run.pod(t, f"web-b-x{number}", status={"phase": "Pending"}, metadata={"generateName": "web-b-"})
+        run.patch(t, new, "system:node:node-1", status=RUNNING)
+        run.delete(t, key, CONTROLLERS)
+        run.patch(t, lease, "operator", spec={"renewTime": str(number)})
+    assert causes(run) == []

@@ -1,0 +1,87 @@
+"""What the page is told of a recording."""
+
+from __future__ import annotations
+
+import pytest
+
+from argosy.recording.history import resolved
+from argosy.ui.story import waits
+from argosy.ui.story.story import Story
+from tests.page.recordings import CRASHING, READY, RUNNING, Run
+
+
+def told(run: Run) -> dict:
+    return Story().tell(resolved(run.lines))
+
+
+def last_look(run: Run) -> dict:
+    part = told(run)
+    return part["looks"][part["changes"][-1][7]]
+
+
+@pytest.mark.parametrize(
+    ("kind", "status", "shown"),
+    [
+        ("Pod", RUNNING, ("ok", "Running")),
+        ("Pod", {**RUNNING, "conditions": []}, ("busy", "NotReady")),
+        ("Pod", CRASHING, ("bad", "CrashLoopBackOff")),
+        ("Pod", {"phase": "Succeeded"}, ("idle", "Succeeded")),
+        ("Node", {}, ("bad", "NotReady")),
+        ("Deployment", {"replicas": 2, "readyReplicas": 1, "updatedReplicas": 1}, ("busy", "ready, updating")),
+        ("Job", {"conditions": [{"type": "Failed", "status": "True"}]}, ("bad", "Failed")),
+        ("PersistentVolumeClaim", {"phase": "Pending"}, ("busy", "Pending")),
+        ("Widget", {"conditions": READY}, ("ok", "Ready")),
+        ("Widget", {"conditions": [1, {"type": ["Ready"]}], "phase": 7}, ("none", "7")),
+        ("Widget", "fine", ("none", "")),
+    ],
+)
+def test_how_an_object_looks(kind: str, status: object, shown: tuple[str, str]) -> None:
+    run = Run()
+    run.create(1, kind, "it", spec={"containers": [{"name": "app"}], "selector": {}}, status=status)
+    assert (last_look(run)["tone"], last_look(run)["word"]) == shown
+
+
+def test_a_pod_knows_its_node_and_owner_though_their_lines_come_later() -> None:
+    run = Run()
+    run.pod(0, "shop", owner=run.create(0, "Widget", "w"))
+    run.node("node-1")
+    run.lines[1:3] = reversed(run.lines[1:3])
+    part = told(run)
+    assert [part["objects"][part["looks"][0][each]]["name"] for each in ("owner", "node")] == ["w", "node-1"]
+
+
+def test_changes_of_one_instant_can_be_told_apart() -> None:
+    run = Run()
+    key = run.create(1, "ConfigMap", "settings")
+    run.patch(1, key, data={"a": "1"})
+    run.delete(1, key)
+    assert [row[0] for row in told(run)["changes"]] == [1, 1.000001, 1.000002]
+
+
+def test_restarts_of_containers_and_of_processes() -> None:
+    run = Run()
+    run.add(0, "process", name="etcd-1", state="running", pid=1)
+    run.patch(2, run.pod(1, "shop"), status=CRASHING)
+    run.add(3, "process", name="etcd-1", state="ended", exit="signal 9")
+    run.add(4, "process", name="etcd-1", state="running", pid=2)
+    part = told(run)
+    assert [each["t"] for each in part["restarts"]] == [2, 4]
+    assert [(span["t"], span["until"]) for span in part["spans"]["processes"]] == [(0, 3), (4, None)]
+
+
+@pytest.mark.parametrize(("outcome", "failure"), [("failed", (3, "of the test")), ("passed", None)])
+def test_a_test_fails_when_its_last_step_does_unless_that_was_expected(outcome: str, failure: tuple | None) -> None:
+    run = Run()
+    run.begin()
+    run.add(2, "step", id=2, parent=1, state="begun", name="wait")
+    run.add(3, "step", id=2, state="failed", message="of the step")
+    run.add(4, "step", id=1, state=outcome, message="of the test")
+    found = told(run)["failure"]
+    assert (found and (found["t"], found["message"])) == failure
+
+
+def test_a_large_cluster_is_asked_what_waits_at_few_moments_and_at_its_last() -> None:
+    times = [number / 100 for number in range(10_000)]
+    assert waits.moments(times[:20], objects=100) == set(times[:20])
+    few = waits.moments(times, objects=11_000)
+    assert len(few) < 10 and times[-1] in few

@@ -1,0 +1,57 @@
+"""A live cluster's story, part by part."""
+
+from __future__ import annotations
+
+import json
+import threading
+
+import pytest
+
+from argosy.host import RealClock
+from argosy.ui import feed as feeds
+from argosy.ui.feed import Feed
+from tests.page.recordings import Run
+
+
+def followed(*reads: list[dict]) -> Feed:
+    """After these reads the recording is gone."""
+    feed, rest = Feed(), list(reads)
+
+    def read() -> list[dict]:
+        if not rest:
+            raise OSError("it is gone")
+        return rest.pop(0)
+
+    feed.follow(read, RealClock(), threading.Event())
+    return feed
+
+
+def parts(feed: Feed, start: int) -> list[dict]:
+    return [json.loads(bytes(part)) for part in feed.parts(start, 0)["parts"]]
+
+
+@pytest.fixture
+def lines(monkeypatch: pytest.MonkeyPatch) -> list[dict]:
+    monkeypatch.setattr(feeds, "PAUSE_S", 0)
+    run = Run()
+    kept, gone = (run.create(0, "ConfigMap", name, data={"n": "1"}) for name in ("kept", "gone"))
+    run.delete(1, gone)
+    run.patch(2, kept, data={"n": "2"})
+    run.patch(3, kept, data={"n": "3"})
+    return run.lines
+
+
+def test_a_page_gets_what_is_new_to_it_and_why_there_is_no_more(lines: list[dict]) -> None:
+    feed = followed([], lines[:4], lines[4:])
+    assert [len(part["objects"]) for part in parts(feed, 0)] == [2, 0]
+    assert [part["texts"] for part in parts(feed, 1)] == [["data.n: 1 → 2", "data.n: 2 → 3"]]
+    assert feed.parts(2, 60)["trouble"] == "The cluster's recording cannot be read: it is gone"
+
+
+def test_a_full_story_begins_anew_from_the_present(lines: list[dict], monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(feeds, "MAX_BYTES", 1)
+    feed = followed(lines[:3], lines[3:4], lines[4:5], lines[5:])
+    assert [feed.parts(start, 0)["anew"] for start in range(5)] == [False, True, True, False, False]
+    first, second = parts(feed, 0)
+    assert [each["name"] for each in first["objects"]] == ["kept"]
+    assert "data.n: 2 → 3" in second["texts"]

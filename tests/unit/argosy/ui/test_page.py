@@ -1,0 +1,52 @@
+"""The one file, and the bundle in it."""
+
+from __future__ import annotations
+
+import hashlib
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from argosy import extra
+from argosy.recording import file
+from argosy.ui import page
+from tests.page.recordings import Run
+from tests.root import ROOT
+
+UI = ROOT / "argosy" / "ui"
+
+
+@pytest.mark.parametrize("name", ["page.js", "page.css"])
+def test_the_bundle_is_made_of_todays_sources(name: str) -> None:
+    web, digest = UI / "web", hashlib.sha256()
+    sources = [str(path.relative_to(web)) for path in (web / "src").rglob("*") if path.is_file()]
+    for source in sorted(["build.js", "package-lock.json", *sources]):
+        digest.update(f"{source}\0".encode() + (web / source).read_bytes())
+    assert digest.hexdigest() in (UI / "built" / name).read_text().partition("\n")[0], "run `make page`"
+
+
+def test_the_lock_file_names_no_registry() -> None:
+    assert '"resolved"' not in (UI / "web" / "package-lock.json").read_text()
+
+
+def test_it_is_small_and_has_its_librarys_licence() -> None:
+    assert len(page.served().encode()) < 300_000
+    assert re.search(r"Includes Preact.*MIT License.*Copyright", page.served(), re.DOTALL)
+
+
+def test_a_recording_adds_no_markup_and_is_its_owners(tmp_path: Path) -> None:
+    page.write(Run("</script><!--").lines, tmp_path / "page.html")
+    text = (tmp_path / "page.html").read_text()
+    assert (text.count("<script"), text.count("</script"), text.count("<!--")) == (2, 2, 0)
+    assert (tmp_path / "page.html").stat().st_mode & 0o077 == 0
+
+
+def test_it_is_made_without_the_cluster_extra(tmp_path: Path) -> None:
+    file.write(tmp_path / "run.jsonl", Run().lines)
+    program = f"import sys; sys.modules.update(dict.fromkeys({extra.MODULES})); import argosy.cli; argosy.cli.main()"
+    line = [sys.executable, "-c", program, "ui", "run.jsonl", "--html", "page.html"]
+    assert subprocess.run(line, cwd=tmp_path, capture_output=True, text=True, check=True).stdout == "Wrote page.html.\n"
+    assert 'id="story"' in (tmp_path / "page.html").read_text()
