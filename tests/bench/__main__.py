@@ -17,6 +17,7 @@
     ingress    requests/s through the ingress beside a plain nginx before the same pods
     proxy      the service rules of 1,000 services
     chain      load, more pods, a further node, and back: the steps of `tests.spike --hpa`
+    page       opening and dragging the page of 1,000 nodes and 10,000 pods
 
 One that cannot run here says why, and the others go on. Everything it started is gone at the end.
 """
@@ -36,7 +37,7 @@ from tests.bench.table import Table, machine
 
 NAMES = (
     *("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch", "recording"),
-    *("store", "api", "api_only", "scheduler", "ingress", "proxy", "chain"),
+    *("store", "api", "api_only", "scheduler", "ingress", "proxy", "chain", "page"),
 )
 """In this order: the cluster is young for `idle`, and gone before `store` and what follows."""
 ON_THE_CLUSTER = ("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch", "recording")

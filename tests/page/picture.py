@@ -1,0 +1,30 @@
+"""`make picture`: lets tests/page/shop.py fail on a real cluster, and takes a picture of the page that it leaves."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from playwright.sync_api import expect
+
+from tests.page.browser import chromium, inspector, opened
+from tests.root import ROOT
+
+
+def main(picture: str) -> None:
+    with tempfile.TemporaryDirectory() as folder:
+        line = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", f"--argosy-results={folder}"]
+        done = subprocess.run([*line, "tests/page/shop.py"], cwd=ROOT, capture_output=True, text=True, check=False)
+        html = next(Path(folder).glob("*/recording.html"), None)
+        if html is None:
+            sys.exit(f"the test left no page:\n{done.stdout}{done.stderr}")
+        with chromium() as browser, opened(browser, html.as_uri(), 1400, 860) as page:
+            inspector(page).get_by_role("tab", name="History").click()
+            expect(inspector(page).get_by_role("insertion").first).to_be_visible()
+            page.screenshot(path=picture)
+
+
+if __name__ == "__main__":
+    main(sys.argv[1])
