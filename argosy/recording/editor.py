@@ -97,10 +97,11 @@ def cut(lines: Iterable[Line], since_s: float) -> Iterator[Line]:
                 standing["fault", line["id"]] = line
             case "fault":
                 standing.pop(("fault", line["id"]), None)
-            case "log":
-                earlier_logs.setdefault((line["pod"], line["container"]), deque(maxlen=EARLIER_LOG_LINES)).append(
-                    line
-                )
+            case "log" if "pod" in line:
+                whose = line["pod"], line["container"]
+                earlier_logs.setdefault(whose, deque(maxlen=EARLIER_LOG_LINES)).append(line)
+            case "log" | "step":
+                first.append(line)  # a test's, which may have begun before its cluster
     yield from standing.values()
     for (pod, _), end in earlier_logs.items():
         if ("object", f"/registry/pods/{pod}") in standing:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import os
 import socket
+import weakref
 from collections.abc import Awaitable, Callable, Iterator
 from typing import TYPE_CHECKING, Final
 
@@ -36,18 +37,16 @@ async def serve(folder: str, name: str, look: Look) -> asyncio.Server | None:
             if await look((await reader.readline()).strip()):
                 writer.write(_DONE)
 
-    listening = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-    try:
-        os.makedirs(folder, mode=0o700, exist_ok=True)
-        with _address(folder, name) as address:
-            with contextlib.suppress(FileNotFoundError):
-                os.unlink(address)
-            listening.bind(address)
-    except OSError as error:
-        listening.close()
-        log.error("cannot be told to record", folder=folder, error=error)
-        return None
-    return await asyncio.start_unix_server(answer, sock=listening, limit=MAX_CALL_BYTES)
+    with contextlib.ExitStack() as held:
+        try:
+            os.makedirs(folder, mode=0o700, exist_ok=True)
+            address = held.enter_context(_address(folder, name))
+            server = await asyncio.start_unix_server(answer, address, limit=MAX_CALL_BYTES)
+        except OSError as error:
+            log.error("cannot be told to record", folder=folder, error=error)
+            return None
+        weakref.finalize(server, held.pop_all().close)  # a server removes its socket by that address at the end
+        return server
 
 
 def call(folder: str, name: str, line: bytes = b"\n", timeout_s: float = TIMEOUT_S) -> bool:

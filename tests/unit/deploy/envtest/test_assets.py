@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from argosy.deploy.envtest import assets
+from argosy.recording import file
 from tests.unit.deploy.envtest_environment import Environment, has_flag
 
 Start = Callable[..., Environment]
@@ -95,3 +96,17 @@ def test_controllers_run_for_who_asks_for_them(folder: Path, tmp_path: Path) -> 
         assert environment.stop("kube-apiserver") == 0
     finally:
         environment.stop_all()
+
+
+def test_a_recording_is_left_for_who_asks_for_it(folder: Path, tmp_path: Path) -> None:
+    environment = Environment(folder, tmp_path, {"ARGOSY_RECORDING": "new/recordings"})
+    try:
+        environment.start()
+        environment.request("POST", "/api/v1/namespaces", {"metadata": {"name": "suite"}}, "operator")
+        assert environment.stop("kube-apiserver") == 0
+    finally:
+        environment.stop_all()
+    (path,) = (tmp_path / "new" / "recordings").iterdir()
+    lines = list(file.read(path))
+    assert [line["user"] for line in lines if line.get("key") == "namespaces/suite"] == ["operator"]
+    assert (lines[0]["title"], lines[-1]["type"]) == (str(tmp_path), "end")

@@ -1,0 +1,28 @@
+"""A seed that is recorded is the same run, and its recording has what the stores have."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from argosy.recording import file
+from argosy.recording.history import History
+from tests.sim import faults
+from tests.sim.recording import Recording
+from tests.sim.scenario import play
+from tests.sim.trace import Trace
+
+SEED = 17
+
+
+def test_the_same_course_and_no_gap_while_one_of_two_servers_runs(tmp_path: Path) -> None:
+    recording, kinds = Recording(str(tmp_path / "parts"), SEED), (faults.api_crash,)
+    outcome = play(SEED, Trace(recording=recording), kinds, only_faults=1)
+    assert outcome == play(SEED, Trace(), kinds, only_faults=1)
+    recording.save(str(tmp_path / "seed.jsonl"), outcome.virtual_s)
+    history = History(file.read(tmp_path / "seed.jsonl"))
+    said = [(line["type"], line.get("state")) for line in history.lines]
+    assert [state for type_, state in said if type_ == "fault"] == ["begun", "healed"]
+    assert ("process", "ended") in said and ("gap", None) not in said
+    web = history.object("deployments.apps/default/web", history.end_s)
+    assert web is not None
+    assert len(history.objects(history.end_s, "pods")) == web["status"]["readyReplicas"] == web["spec"]["replicas"]

@@ -1,0 +1,78 @@
+"""The file of a recording: whatever is left of it is read, and what is none is refused."""
+
+from __future__ import annotations
+
+import gzip
+import os
+import zlib
+from pathlib import Path
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from argosy.recording import file
+from argosy.recording.file import RecordingError
+
+FIRST = {"type": "recording", "t": 1.0, "version": 1}
+LOGS = st.lists(st.builds(lambda text: {"type": "log", "t": 2.0, "text": text}, st.text(max_size=20)), max_size=4)
+
+
+@given(LOGS, st.sampled_from(["r.jsonl", "r.jsonl.gz"]))
+def test_cut_at_any_byte_it_has_every_whole_line(
+    tmp_path_factory: pytest.TempPathFactory, logs: list[file.Line], name: str
+) -> None:
+    path, lines = tmp_path_factory.mktemp("cut") / name, [FIRST, *logs]
+    file.write(path, lines)
+    whole = path.read_bytes()
+    for size in range(len(whole), -1, -1):
+        os.truncate(path, size)
+        plain = zlib.decompressobj(31).decompress(whole[:size]) if name.endswith(".gz") else whole[:size]
+        count = sum(b"".join(map(file.encode, lines[: at + 1]))[:-1] in plain for at in range(len(lines)))
+        if count:
+            assert list(file.read(path)) == lines[:count]
+        else:
+            with pytest.raises(RecordingError, match="is not a recording"):
+                list(file.read(path))
+
+
+def test_a_file_larger_than_what_is_unpacked_at_once(tmp_path: Path) -> None:
+    lines = [FIRST, *({"type": "log", "t": at, "text": "x" * 1000} for at in range(2000))]
+    file.write(tmp_path / "r.gz", lines)
+    assert list(file.read(tmp_path / "r.gz")) == lines
+    assert gzip.decompress((tmp_path / "r.gz").read_bytes()).count(b"\n") == len(lines)
+
+
+def test_only_its_owner_reads_it_whatever_was_there(tmp_path: Path) -> None:
+    path = tmp_path / "r.jsonl"
+    path.write_text("old")
+    path.chmod(0o644)
+    file.write(path, [FIRST])
+    assert path.stat().st_mode & 0o777 == 0o600
+
+
+def test_as_an_editor_leaves_it_and_with_types_of_later_releases(tmp_path: Path) -> None:
+    later = {"type": "weather", "t": 3}
+    (tmp_path / "r").write_bytes(b"\xef\xbb\xbf" + b"\r\n\r\n".join(file.encode(x)[:-1] for x in (FIRST, later)))
+    assert list(file.read(tmp_path / "r")) == [FIRST, later]
+
+
+def test_text_that_is_no_unicode_is_written(tmp_path: Path) -> None:
+    file.write(tmp_path / "r", [FIRST, {"type": "log", "t": 2, "text": "caf\udce9"}])
+    assert list(file.read(tmp_path / "r"))[1]["text"] == "caf?"
+
+
+@pytest.mark.parametrize(
+    ("content", "said"),
+    [
+        (b"apiVersion: v1\n", "is not a recording; `argosy record save FILE` writes one"),
+        (file.encode({**FIRST, "version": 2}), "of version 2, and this release reads version 1"),
+        (file.encode(FIRST) + b"{oops\n", "damaged: line 2"),
+        (file.encode(FIRST) + b'{"type":"change","t":2}\n', "damaged: line 2"),
+        (gzip.compress(file.encode(FIRST))[:12] + b"\xff" * 60, "damaged|not a recording"),
+    ],
+)
+def test_what_is_no_recording_is_refused(tmp_path: Path, content: bytes, said: str) -> None:
+    (tmp_path / "r").write_bytes(content)
+    with pytest.raises(RecordingError, match=said):
+        list(file.read(tmp_path / "r"))

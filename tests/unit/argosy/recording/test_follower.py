@@ -1,0 +1,255 @@
+"""Parts become one recording: whatever servers see, miss, write late or leave half written."""
+
+from __future__ import annotations
+
+import errno
+import os
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from argosy.host import RealFile
+from argosy.objects.types import JsonObject
+from argosy.recording import editor, file, folder, follower, part
+from argosy.recording.file import Line, encode
+from argosy.recording.follower import Follower
+from argosy.recording.history import History, resolved
+from argosy.recording.part import Part
+
+
+@dataclass
+class Store:
+    """ConfigMaps by name, a revision, and the time: a second for each write."""
+
+    path: str
+    limit_bytes: int = folder.DEFAULT_LIMIT_BYTES
+    revision: int = 1
+    t: float = 100.0
+    objects: dict[str, tuple[int, str]] = field(default_factory=dict)
+    servers: dict[str, Part] = field(default_factory=dict)
+    truth: dict[float, dict[str, str]] = field(default_factory=dict)
+
+    def __post_init__(self) -> None:
+        self.settings = folder.Settings("test", self.t, self.limit_bytes)
+        folder.begin(self.path, self.settings)
+
+    def now(self) -> float:
+        return self.t
+
+    monotonic = now
+
+    def start(self, name: str = "api") -> Part:
+        self.t += 0.25
+        server = self.servers[name] = Part(f"{self.path}/{name}", self, flush_s=0)
+        if name not in (folder.MACHINE, folder.LOGS):
+            server.state = lambda: [
+                encode({"type": "state", "t": self.t, "rev": self.revision}),
+                *(encode({"type": "object", **_stored(name, *item)}) for name, item in self.objects.items()),
+            ]
+        server.look()
+        return server
+
+    def kill(self, name: str = "api") -> None:
+        self.servers.pop(name).close()
+
+    def write(self, name: str, value: str | None, by: str = "") -> None:
+        """None deletes."""
+        self.revision += 1
+        self.t += 1
+        self.objects.pop(name, None)
+        if value is not None:
+            self.objects[name] = self.revision, value
+        self.truth[self.t] = {name: value for name, (_, value) in self.objects.items()}
+        for server in self.servers.values():
+            server.add(encode({"type": "change", "t": self.t, **_stored(name, self.revision, value)}))
+        if by:
+            self.servers[by].add(encode({"type": "author", "t": self.t, "rev": self.revision, "user": by}))
+
+    def lines(self, since_s: float = 0.0) -> list[Line]:
+        return list(follower.whole(self.path, since_s=since_s))
+
+
+def _stored(name: str, revision: int, value: str | None) -> Line:
+    obj = {"apiVersion": "v1", "metadata": {"name": name, "managedFields": [{}]}, "value": value}
+    return {"key": f"/registry/configmaps/default/{name}", "rev": revision, **({"object": obj} if value else {})}
+
+
+def values(objects: dict[str, JsonObject]) -> dict[str, str]:
+    return {obj["metadata"]["name"]: obj["value"] for obj in objects.values()}
+
+
+def told(lines: list[Line]) -> list[str]:
+    words = ((line.get("op", line["type"]), line.get("key", "")[19:], line.get("user", "")) for line in lines[1:])
+    return [" ".join(filter(None, some)) for some in words]
+
+
+@pytest.fixture
+def store(tmp_path: Path) -> Store:
+    return Store(str(tmp_path))
+
+
+def test_each_change_once_with_its_author_while_any_server_runs(store: Store) -> None:
+    store.write("a", "1")
+    store.start("one")
+    store.start("two")
+    store.write("a", "2", by="two")
+    store.kill("one")
+    store.write("b", "1", by="two")
+    store.start("one")
+    store.kill("two")
+    store.write("a", None, by="one")
+    lines = store.lines()
+    assert told(lines) == ["object a", "update a two", "create b two", "delete a one"]
+    assert lines[1]["object"] == {"apiVersion": "v1", "metadata": {"name": "a", "resourceVersion": "2"}, "value": "1"}
+    assert lines[2]["patch"] == {"metadata": {"resourceVersion": "3"}, "value": "2"}
+
+
+def test_what_no_server_saw_is_a_gap_and_the_state_is_right_after_it(store: Store) -> None:
+    store.start()
+    for name in "abc":
+        store.write(name, "1")
+    store.kill()
+    last_s = store.t
+    store.write("a", None)
+    store.write("b", "2")
+    store.start()
+    lines = store.lines()
+    assert told(lines)[3:] == ["gap", "delete a", "object b"]
+    assert (lines[4]["since"], lines[4]["t"]) == (last_s, store.t)
+
+
+def test_a_restart_that_missed_nothing_is_no_gap(store: Store) -> None:
+    store.start()
+    store.write("a", "1")
+    store.kill()
+    store.start()
+    store.write("a", "2")
+    assert told(store.lines()) == ["create a", "update a"]
+
+
+def test_a_store_in_memory_that_begins_again(store: Store) -> None:
+    store.start()
+    for value in "123":
+        store.write("old", value)
+    store.kill()
+    store.objects, store.revision = {}, 1
+    store.start()
+    store.write("new", "1", by="api")
+    assert told(store.lines())[3:] == ["gap", "delete old", "create new api"]
+
+
+STEPS = st.lists(
+    st.tuples(st.sampled_from("abc"), st.sampled_from([None, "1", "2" * 200])) | st.sampled_from(["one", "two"]),
+    max_size=60,
+)
+
+
+@given(STEPS, st.sampled_from([4000, 1 << 20]), st.data())
+def test_killed_at_any_byte_and_at_any_limit_it_tells_the_truth_or_a_gap(
+    tmp_path_factory: pytest.TempPathFactory,
+    steps: list[tuple[str, str | None] | str],
+    limit_bytes: int,
+    data: st.DataObject,
+) -> None:
+    """A server's name switches it on or off; off is a kill within what it wrote after its state."""
+    store = Store(str(tmp_path_factory.mktemp("parts")), limit_bytes)
+    store.start("one")
+    for step in steps:
+        if not isinstance(step, str):
+            store.write(*step)
+        elif step not in store.servers:
+            store.start(step)
+        else:
+            store.kill(step)
+            path = Path(folder.segment_path(store.path, step, folder.segments(store.path)[step][-1]))
+            written = path.read_bytes()
+            first = written.find(b'{"type":"change"')
+            os.truncate(path, data.draw(st.integers(first if first > 0 else len(written), len(written))))
+    store.start("last")
+    history = History(store.lines())
+    gaps = [line for line in history.lines if line["type"] == "gap"]
+    assert [line["t"] for line in history.lines] == sorted(line["t"] for line in history.lines)
+    assert values(history.objects(store.t)) == {name: value for name, (_, value) in store.objects.items()}
+    for t, truth in store.truth.items():
+        if t >= history.start_s and not any(gap["since"] < t < gap["t"] for gap in gaps):
+            assert values(history.objects(t)) == truth
+
+
+def test_the_oldest_goes_at_the_limit_and_the_new_beginning_is_whole(tmp_path: Path) -> None:
+    store = Store(str(tmp_path), limit_bytes=40_000)
+    store.start()
+    store.write("early", "never changed again")
+    for number in range(1000):
+        store.write("busy", str(number))
+        assert sum(path.stat().st_size for path in tmp_path.glob("*.jsonl")) <= store.limit_bytes
+    history = History(store.lines())
+    assert 100 < len(history.lines) < 300
+    assert values(history.objects(history.start_s)) == store.truth[history.start_s]
+    assert "gap" not in told(history.lines)
+    kinds = "".join("p" if "patch" in line else " " for line in history.lines)
+    assert max(map(len, kinds.split())) == editor.MAX_PATCHES
+    assert list(resolved(history.lines))[-1]["object"]["value"] == "999"
+
+
+def test_a_full_disk_is_a_gap_and_harms_nobody(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
+    def full(*_: object) -> None:
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    server = store.start()
+    with monkeypatch.context() as patched:
+        patched.setattr(RealFile, "pwrite", full)
+        store.write("a", "1")
+    assert server.is_failing
+    store.t += part.RETRY_S
+    store.write("b", "1")
+    store.write("c", "1")
+    assert told(store.lines()) == ["gap", "object a", "object b", "create c"]
+
+
+def test_from_a_moment_on_it_begins_with_how_things_stood(store: Store) -> None:
+    store.start()
+    for name, value in (("a", "1"), ("gone", "1"), ("gone", None), ("a", "2")):
+        store.write(name, value)
+    machine = store.start(folder.MACHINE)
+    for id_, state in (("1", "begun"), ("2", "begun"), ("1", "healed")):
+        machine.add(encode({"type": "fault", "t": store.t, "id": id_, "state": state, "text": id_}))
+    del store.servers[folder.MACHINE]
+    since_s = store.t + 0.5
+    store.write("a", "3")
+    lines = store.lines(since_s)
+    assert told(lines) == ["object a", "fault", "update a"]
+    assert [line["t"] for line in lines] == [since_s] * 3 + [store.t]
+    assert (lines[1]["object"]["value"], lines[2]["id"]) == ("2", "2")
+
+
+def test_logs_that_made_room_are_a_gap(tmp_path: Path) -> None:
+    store = Store(str(tmp_path), limit_bytes=20_000)
+    store.start()
+    logs = store.start(folder.LOGS)
+    whose = {"pod": "default/web", "uid": "1", "container": "c", "restart": 0}
+    for number in range(200):
+        store.t += 1
+        logs.add(encode({"type": "output", "t": store.t, **whose, "text": f"no-time {number}\n"}))
+    gap, *kept = store.lines()[1:]
+    assert (gap["type"], gap["what"], gap["since"]) == ("gap", "logs", 100.0)
+    assert kept[-1]["text"] == "no-time 199"
+
+
+def test_followed_it_gives_the_same_lines(store: Store) -> None:
+    following, followed = Follower(store.path, store), []
+    assert following.read() == []
+    store.start("one")
+    store.start("two")
+    for number in range(5):
+        store.write(f"map-{number % 2}", str(number), by="two")
+        followed += following.read()
+    assert len(followed) == 5, "the last change waits for its author"
+    folder.put(store.path, replace(store.settings, ended_s=store.t))
+    store.t += 1
+    followed += following.read()
+    assert following.has_ended
+    assert followed == list(file.read(store.path))
+    assert followed[-1]["type"] == "end"

@@ -1,0 +1,39 @@
+"""A patch makes the new object of the old one, exactly."""
+
+from __future__ import annotations
+
+import copy
+import json
+
+from hypothesis import example, given
+from hypothesis import strategies as st
+
+from argosy.objects.types import JsonObject
+from argosy.recording import patches
+
+KEYS = st.sampled_from("abc")
+VALUES = st.recursive(
+    st.sampled_from([None, True, 1, 0, False, "", "x"]),
+    lambda inner: st.lists(inner, max_size=2) | st.dictionaries(KEYS, inner),
+    max_leaves=8,
+)
+OBJECTS = st.dictionaries(KEYS, VALUES)
+
+
+@given(OBJECTS, OBJECTS)
+@example({"a": [1]}, {"a": [True]})
+@example({"a": 1}, {"a": {}})
+@example({"a": 1}, {"a": {"b": None}})
+def test_there_and_back(old: JsonObject, new: JsonObject) -> None:
+    before, patch = copy.deepcopy(old), patches.between(old, new)
+    if patch is None:
+        assert "null" in json.dumps(new)
+    else:
+        assert json.dumps(patches.apply(old, patch), sort_keys=True) == json.dumps(new, sort_keys=True)
+    assert old == before
+
+
+def test_it_has_only_what_changed() -> None:
+    old = {"spec": {"replicas": 1, "paused": True, "template": {"creationTimestamp": None}}}
+    new = {"spec": {"replicas": 2, "template": {"creationTimestamp": None}}}
+    assert patches.between(old, new) == {"spec": {"replicas": 2, "paused": None}}

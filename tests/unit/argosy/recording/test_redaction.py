@@ -1,0 +1,69 @@
+"""What must not be in a recording, and what only looks like it."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+import pytest
+
+from argosy.recording import redaction
+from argosy.recording.redaction import LEFT_OUT
+
+SECRET = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "db"}, "data": {"password": "aHVudGVyMnh4"}}
+"""Of `hunter2xx`."""
+
+
+def scrubbed(value: Any) -> Any:
+    """As the editor does it."""
+    return redaction.scrub(value) if redaction.is_suspect(json.dumps(value).encode()) else value
+
+
+def test_a_secret_keeps_its_keys_and_harmless_annotations() -> None:
+    annotations = {
+        "kubectl.kubernetes.io/last-applied-configuration": '{"stringData":{"password":"an earlier one"}}',
+        "objectset.rio.cattle.io/applied": "H4sIAAAA",
+        "example.com/copy": "it is hunter2xx",
+        "example.com/encoded": "aHVudGVyMnh4",
+        "example.com/owner": "team <a>",
+    }
+    bare = redaction.secret({**SECRET, "metadata": {"annotations": annotations}})
+    assert bare["data"] == {"password": LEFT_OUT}
+    assert bare["metadata"]["annotations"] == {
+        **dict.fromkeys(annotations, LEFT_OUT),
+        "example.com/owner": "team <a>",
+    }
+    assert SECRET["data"] == {"password": "aHVudGVyMnh4"}
+
+
+@pytest.mark.parametrize(
+    ("value", "hidden"),
+    [
+        ({"spec": {"manifest": SECRET}}, "aHVudGVy"),
+        ({"annotations": {"last-applied": json.dumps({"spec": {"resources": [SECRET]}})}}, "aHVudGVy"),
+        ("kind: Secret\r\nstringData:\r\n  key: |\r\n    one\r\n\r\n    hunter2\r\ntype: Opaque\r\n", "hunter2"),
+        ("Authorization: Bearer eyJhbGciOiJFUzI1NiJ9.eyJzdWIiOiJzeXN0ZW0ifQ.c2ln-bmF_0dXJl", "c2ln"),
+        ("argosy join --token=abcdef.0123456789abcdef", "0123456789abcdef"),
+        ("-----BEGIN EC PRIVATE KEY-----\nMHcCAQEE\n-----END EC PRIVATE KEY-----", "MHcCAQEE"),
+        ("users:\n- user:\n    client-key-data: LS0tLS1CRUdJTg==\n", "LS0tLS1"),
+    ],
+)
+def test_credentials_are_left_out_wherever_they_stand(value: Any, hidden: str) -> None:
+    found = json.dumps(scrubbed(value))
+    assert hidden not in found
+    assert LEFT_OUT in found
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        {"kind": "Event", "metadata": {"name": "node01.18a2b3c4d5e6f708"}},
+        {"kind": "Secret", "name": "db"},
+        "events/default/web-abcdef.18a2b3c4d5e6f708",
+        "cannot resolve shop01.elasticsearch007.svc",
+        '{"kind": "Secret",  "name": "spaces stay"}',
+        "<script>alert(1)</script> \x1b[31m",
+    ],
+)
+def test_all_other_text_stays(value: Any) -> None:
+    assert scrubbed(value) == value

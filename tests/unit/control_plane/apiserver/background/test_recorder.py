@@ -1,0 +1,178 @@
+"""What an API server records, read back as a user gets it."""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import contextlib
+import json
+from collections.abc import AsyncIterator, Awaitable, Callable
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import pytest
+
+from argosy.control_plane.apiserver.server import ApiServer
+from argosy.recording import folder, follower, switch
+from argosy.recording.file import Line
+from argosy.recording.history import History
+from argosy.recording.redaction import LEFT_OUT
+from argosy.wire.rpc import Tls
+from tests.unit.control_plane.apiserver import crd_cases
+from tests.unit.control_plane.apiserver.api_cases import config_map, entitled, refused
+from tests.unit.control_plane.apiserver.conftest import Api, running
+
+MAP = "configmaps/default/cm"
+
+
+@dataclass
+class Recorded:
+    api: Api
+    path: Path
+
+    async def start(self) -> None:
+        folder.begin(str(self.path), folder.Settings("test", self.api.host.clock.now()))
+        await self.call()
+
+    async def call(self) -> None:
+        assert await asyncio.to_thread(switch.call_all, str(self.path))
+
+    async def lines(self, type_: str = "", key: str = "") -> list[Line]:
+        await self.call()
+        found = follower.whole(str(self.path))
+        return [line for line in found if type_ in ("", line["type"]) and line.get("key", "").startswith(key)]
+
+    @contextlib.asynccontextmanager
+    async def second(self) -> AsyncIterator[Api]:
+        """Another server on the same store."""
+        api, address = self.api, "10.77.2.2:6444"
+        config = replace(api.server.config, listen_grpc=(address,), recording_part=f"{self.path}/two")
+        serving = api.authority.issue("kube-apiserver", hosts=["10.77.2.2"], server=True)
+        tls = Tls(api.authority.certificate, serving.certificate, serving.key)
+        server = ApiServer(config, api.host, api.network.host("second"), tls=tls)
+        task = asyncio.create_task(server.run())
+        await server.ready.wait()
+        try:
+            yield Api(server, api.store, api.network, api.authority, api.host, address)
+        finally:
+            server.stop()
+            await task
+
+
+Run = Callable[..., None]
+
+
+@pytest.fixture
+def recorded(tmp_path: Path) -> Run:
+    """In a folder whose name is too long for a socket's address."""
+    path = tmp_path / ("long" * 30)
+
+    def run(body: Callable[[Recorded], Awaitable[None]], **options: object) -> None:
+        async def whole() -> None:
+            async with running(tmp_path, recording_part=f"{path}/one", **options) as api:
+                await asyncio.wait_for(body(Recorded(api, path)), 60.0)
+
+        asyncio.run(whole())
+
+    return run
+
+
+def test_every_change_with_who_made_it_at_either_server(recorded: Run) -> None:
+    async def body(it: Recorded) -> None:
+        rule = {"apiGroups": [""], "resources": ["configmaps"], "verbs": ["*"]}
+        await entitled(it.api, "jane", rule)
+        await it.start()
+        async with it.second() as other:
+            made = await it.api.configmaps.create(config_map(key="1"))
+            janes = other.client("jane").resource("", "v1", "configmaps")
+            await janes.patch("cm", {"data": {"key": "2"}}, namespace="default", field_manager="her-tool")
+            await janes.delete("cm", namespace="default")
+            changes = await it.lines("change", MAP)
+        assert [(line["op"], line["verb"], line["user"]) for line in changes] == [
+            ("create", "create", "kubernetes-admin"),
+            ("update", "patch", "jane"),
+            ("delete", "delete", "jane"),
+        ]
+        del made["metadata"]["managedFields"]
+        assert (changes[0]["object"], changes[0]["rev"]) == (made, int(made["metadata"]["resourceVersion"]))
+        assert (changes[1]["manager"], changes[1]["patch"]["data"]) == ("her-tool", {"key": "2"})
+        assert await it.lines("gap") == []
+
+    recorded(body)
+
+
+def test_custom_resources_that_come_later_and_those_that_were_there(recorded: Run) -> None:
+    async def body(it: Recorded) -> None:
+        await it.start()
+        await crd_cases.established(it.api, crd_cases.definition())
+        await crd_cases.cron_tabs(it.api).create(crd_cases.cron_tab())
+        key = f"crontabs.{crd_cases.GROUP}/default/a"
+        assert [line["op"] for line in await it.lines("change", key)] == ["create"]
+        assert {line["user"] for line in await it.lines("change", "customresourcedefinitions")} == {
+            "kubernetes-admin",
+            "system:apiserver",
+        }
+        await it.start()
+        assert [line["type"] for line in await it.lines(key=key)] == ["object"]
+
+    recorded(body)
+
+
+def test_refusals(recorded: Run) -> None:
+    async def body(it: Recorded) -> None:
+        await it.start()
+        await refused(it.api.client("jane").resource("", "v1", "secrets").list(namespace="default"))
+        await refused(it.api.configmaps.get("cm", namespace="default"), 404)
+        await refused(it.api.configmaps.create(config_map("No Name")), 422)
+        (forbidden,), (invalid,) = await it.lines("refusal", "secrets"), await it.lines("refusal", "configmaps")
+        assert (forbidden["user"], forbidden["verb"], forbidden["key"]) == ("jane", "list", "secrets/default/")
+        assert 'User "jane" cannot list resource "secrets"' in forbidden["message"]
+        assert (invalid["code"], "No Name" in invalid["message"]) == (422, True)
+
+    recorded(body)
+
+
+@pytest.mark.parametrize("is_sealed", [False, True])
+def test_no_secret_reaches_the_disk(recorded: Run, tmp_path: Path, is_sealed: bool) -> None:
+    password, file = "hunter2-and-more", tmp_path / "encryption.json"
+    provider = {"aesgcm": {"keys": [{"name": "one", "secret": base64.b64encode(bytes(32)).decode()}]}}
+    rules = [{"resources": ["secrets"], "providers": [provider]}]
+    head = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration"}
+    file.write_text(json.dumps({**head, "resources": rules}))
+
+    def secret(name: str, **rest: object) -> dict[str, object]:
+        applied = {"kubectl.kubernetes.io/last-applied-configuration": json.dumps({"stringData": {"k": password}})}
+        metadata = {"name": name, "namespace": "default", "annotations": applied}
+        return {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": {"k": password}, **rest}
+
+    async def body(it: Recorded) -> None:
+        secrets = it.api.client().resource("", "v1", "secrets")
+        await secrets.create(secret("before"))
+        await it.start()
+        await secrets.create(secret("after"))
+        await refused(secrets.create(secret("refused", type="kubernetes.io/tls")), 422)
+        history = History(await it.lines())
+        assert [obj["data"] for obj in history.objects(history.end_s, "secrets").values()] == [{"k": LEFT_OUT}] * 2
+        assert [line["message"] for line in await it.lines("refusal", "secrets")] == [LEFT_OUT]
+        for path in it.path.glob("*.json*"):
+            assert path.stat().st_mode & 0o777 == 0o600
+            assert password.encode() not in path.read_bytes()
+            assert base64.b64encode(password.encode()) not in path.read_bytes()
+
+    recorded(body, **({"encryption_provider_config": str(file)} if is_sealed else {}))
+
+
+def test_nothing_is_on_a_requests_way_before_and_after(recorded: Run) -> None:
+    async def body(it: Recorded) -> None:
+        parts = it.api.server.parts
+        hooks = lambda: {parts.feeder.listener, parts.store.on_write, parts.pipeline.witness}  # noqa: E731
+        assert hooks() == {None}
+        await it.start()
+        assert None not in hooks()
+        folder.put(str(it.path), replace(folder.settings(str(it.path)), ended_s=it.api.host.clock.now()))
+        await it.call()
+        assert hooks() == {None}
+        await it.api.configmaps.create(config_map())
+        assert await it.lines(key=MAP) == []
+
+    recorded(body)

@@ -1,0 +1,81 @@
+"""Containers' logs are read as they grow, rotate and go."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import time
+from pathlib import Path
+
+import pytest
+
+from argosy.deploy.supervisor import log_tails
+from argosy.deploy.supervisor.log_tails import LogTails
+
+
+class Node:
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self.tails = LogTails()
+
+    def write(self, text: str, pod: str = "web") -> Path:
+        path = self.folder / f"default_{pod}_uid-1" / "main" / "2.log"
+        path.parent.mkdir(parents=True, exist_ok=True)
+        with path.open("a") as file:
+            file.write(text)
+        return path
+
+    def read(self) -> list[str]:
+        return sorted(line["text"] for line in self.tails.read([str(self.folder)], time.time()))
+
+
+@pytest.fixture
+def node(tmp_path: Path) -> Node:
+    return Node(tmp_path / "pods")
+
+
+def test_whole_lines_once_and_the_last_words_of_a_pod_that_is_gone(node: Node) -> None:
+    assert node.read() == []
+    node.write("one\ntw")
+    (line,) = node.tails.read([str(node.folder)], time.time())
+    assert (line["pod"], line["uid"], line["container"], line["restart"]) == ("default/web", "uid-1", "main", 2)
+    assert line["text"] == "one\n"
+    shutil.rmtree(node.write("o\nbye\n").parents[1])
+    assert node.read() == ["two\nbye\n"]
+    assert node.read() == []
+
+
+def test_a_log_that_is_rotated(node: Node) -> None:
+    path = node.write("one\n")
+    node.read()
+    node.write("two\n").rename(f"{path}.20260101-000000")
+    node.write("three\n")
+    assert node.read() == ["three\n", "two\n"]
+
+
+def test_of_a_flood_the_end_is_kept_and_the_rest_is_said(node: Node) -> None:
+    node.read()
+    node.write("a line\n" * 20_000 + "the last\n")
+    gap, end = node.read()
+    assert end.startswith("a line\n") and end.endswith("the last\n") and len(end) <= log_tails.MOST_BYTES
+    assert gap.startswith(f"{140_009 - len(end)} bytes are missing of the log of container main of pod default/web")
+
+
+def test_links_and_pipes_are_not_read(node: Node, tmp_path: Path) -> None:
+    folder = node.write("").parent
+    (tmp_path / "0.log").write_text("the machine's\n")
+    (folder / "0.log").symlink_to(tmp_path / "0.log")
+    (folder.parent / "other").symlink_to(tmp_path)
+    os.mkfifo(folder / "1.log")
+    assert node.read() == []
+
+
+def test_more_logs_than_files_are_kept_open(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(log_tails, "MOST_OPEN", 2)
+    before = len(os.listdir("/proc/self/fd"))
+    for text in ("one\n", "two\n"):
+        for number in range(5):
+            node.write(text, f"web-{number}")
+        assert node.read() == [text] * 5
+    assert len(os.listdir("/proc/self/fd")) <= before + 2
+    node.tails.close()
