@@ -16,7 +16,6 @@ MAX_PATCHES: Final = 32
 """In a row: so many a reader applies at most to have an object."""
 EARLIER_LOG_LINES: Final = 20
 """Of each container, from before the beginning."""
-_NEVER_SECRET: Final = ("key", "name", "pod")
 
 
 class Editor:
@@ -30,7 +29,7 @@ class Editor:
             if line["type"] in ("object", "change"):
                 edited = self._of_object(line)
             elif redaction.is_suspect(encode(line)):
-                edited = {**redaction.scrub(line), **{name: line[name] for name in _NEVER_SECRET if name in line}}
+                edited = redaction.scrub(line)
             else:
                 edited = dict(line)
             if edited is None:

@@ -22,12 +22,19 @@ _DATA: Final = ("data", "stringData")
 _COPY: Final = re.compile(r"applied|original", re.IGNORECASE)
 """In the names of annotations in which tools keep what they sent, some of them compressed."""
 _CREDENTIAL: Final = re.compile(
-    r"eyJ[\w-]{8,}\.eyJ[\w-]{8,}\.[\w-]*"  # a JSON Web Token
+    r"(?<![\w-])eyJ[\w-]{8,}\.eyJ[\w-]{8,}\.[\w-]*"  # a JSON Web Token
     r"|(?<![\w.-])[a-z0-9]{6}\.(?=[a-z]*[0-9])[a-z0-9]{16}(?![\w-]|\.\w)"  # a bootstrap token
     r"|-----BEGIN [A-Z ]*PRIVATE KEY-----[^-]*(?:-----END [A-Z ]*PRIVATE KEY-----)?"
     r"|(?<=client-key-data: )[\w+/=]+"
 )
-_SUSPECT: Final = re.compile(rb'eyJ|\.[a-z0-9]{16}(?![\w-])|PRIVATE KEY|client-key-data|Secret\\*"|kind: Secret')
+_COMMAND: Final = re.compile(r"""\b(?:create|patch)["', ]+(?:(?:-n|--namespace)["', =]+[\w-]+["', ]+)?secrets?\b.*""")
+_CONTENT: Final = re.compile(
+    r"""(--from-literal[= ]'?[\w.-]+=|--docker-password[= ]|(?<!\w)(?:-p|--patch)[= '"]).*"""
+)
+"""In a command of kubectl that writes a Secret, up to the end of its line: nobody knows how it was quoted."""
+_SUSPECT: Final = re.compile(
+    rb'eyJ|secret|\.[a-z0-9]{16}(?![\w-])|PRIVATE KEY|client-key-data|Secret\\*"|kind: Secret'
+)
 _SECRET_AS_YAML: Final = re.compile(r"^\s*kind: Secret\s*$", re.MULTILINE)
 _DATA_AS_YAML: Final = re.compile(r"^([ \t]*)(data|stringData):.*(?:\n(?:\1[ \t].*|[ \t\r]*$))*", re.MULTILINE)
 
@@ -88,4 +95,5 @@ def _scrub_text(text: str) -> str:
                 return msgspec.json.encode(bare).decode()
     if _SECRET_AS_YAML.search(text):
         text = _DATA_AS_YAML.sub(rf"\1\2: {LEFT_OUT}", text)
+    text = _COMMAND.sub(lambda command: _CONTENT.sub(rf"\1{LEFT_OUT}", command[0]), text)
     return _CREDENTIAL.sub(LEFT_OUT, text)

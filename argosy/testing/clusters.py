@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 import pytest
 
 from argosy import places
+from argosy.errors import UserError
 from argosy.host import RealClock
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
@@ -28,6 +29,7 @@ from argosy.sdk.blocking import BlockingClient
 from argosy.testing import leftovers
 from argosy.testing.commands import BRIEF, COMMAND_TIMEOUT_S, Spawned, run
 from argosy.testing.failures import CommandFailed, NoContainers, NotSo, is_verdict
+from argosy.testing.steps import step
 
 if TYPE_CHECKING:
     from argosy.client import Client
@@ -70,6 +72,8 @@ class Cluster:
 
     skips: ClassVar[bool] = False
     """Whether tests that need containers are skipped where there are none."""
+    records: ClassVar[bool] = False
+    """Whether `start` and `use` begin a recording."""
 
     def __init__(self, name: str, kubeconfig: Path, kubectl_binary: str) -> None:
         self.name = name
@@ -79,6 +83,9 @@ class Cluster:
         """Whether its nodes only pretend to run containers."""
         self.spawned: list[Spawned] = []
         """What `spawn` started and runs, or has ended since the test began."""
+        self.recording_problem = ""
+        """Why its recording did not begin."""
+        self._ends_recording = False
         self._clock = RealClock()
         self._held: dict[str, Process] = {}
         self._kept = BlockingClient(self.client)
@@ -106,6 +113,7 @@ class Cluster:
             kind = ["--api-only", "--in-memory", "--hollow-nodes", str(nodes)]
         try:
             cluster.argosy("up", *kind, *flags, timeout_s=180.0)
+            cluster._record()
         except BaseException:
             cluster.stop()
             raise
@@ -125,6 +133,7 @@ class Cluster:
                 cluster.argosy("start", timeout_s=180.0)
             cluster.kubeconfig.touch(mode=0o600)
             cluster.kubeconfig.write_text(cluster.argosy("export kubeconfig"), encoding="utf-8")
+            cluster._record()
         except BaseException:
             cluster.leave()
             raise
@@ -137,8 +146,19 @@ class Cluster:
         cluster.api_only = api_only
         return cluster
 
+    def _record(self) -> None:
+        """Tests run without it, too."""
+        from argosy.deploy.lifecycle import recording
+        from argosy.deploy.spec.layout import Layout
+
+        try:
+            self._ends_recording = self.records and recording.start(Layout(self.name))
+        except (UserError, OSError) as error:
+            self.recording_problem = str(error)
+
     def stop(self) -> None:
         """`argosy down`: nothing is left but logs."""
+        self._ends_recording = False
         try:
             self._end_spawned()
             self.argosy("down", timeout_s=120.0)
@@ -149,6 +169,13 @@ class Cluster:
         """It runs on; what `start`, `use` and `spawn` made beside it goes."""
         self._end_spawned()
         self._kept.close()
+        # Other workers of pytest-xdist may still have tests on it.
+        if self._ends_recording and "PYTEST_XDIST_WORKER" not in os.environ:
+            from argosy.deploy.lifecycle import recording
+            from argosy.deploy.spec.layout import Layout
+
+            with contextlib.suppress(UserError, OSError):  # a test has removed it
+                recording.stop(Layout(self.name))
         shutil.rmtree(self.kubeconfig.parent, ignore_errors=True)
 
     def _end_spawned(self) -> None:
@@ -157,6 +184,7 @@ class Cluster:
 
     # ---- commands
 
+    @step("argosy")
     def argosy(self, command: str, *arguments: Word, timeout_s: float = COMMAND_TIMEOUT_S, check: bool = True) -> str:
         """Run `argosy COMMAND --name THIS …`; gives its output."""
         used[self.name] = self
@@ -178,6 +206,7 @@ class Cluster:
         """Run kubectl; gives its standard output. Raises CommandFailed."""
         return self.kubectl_result(*arguments, stdin=stdin, timeout_s=timeout_s, binary=binary, check=True).stdout
 
+    @step("kubectl")
     def kubectl_result(
         self,
         *arguments: Word,
@@ -191,11 +220,13 @@ class Cluster:
         line = [binary or self.kubectl_binary, "--kubeconfig", str(self.kubeconfig), *words]
         return run(line, stdin=stdin, environment=BRIEF, timeout_s=timeout_s, check=check, typed=["kubectl", *words])
 
+    @step("load image")
     def load_image(self, *images: Word) -> None:
         """Into every node, as `argosy image load`: archives, or Docker's or Podman's names. Raises CommandFailed."""
         self.need_containers()
         self.argosy("image load", *images, timeout_s=600.0)
 
+    @step("spawn")
     def spawn(self, *command: Word, environment: dict[str, str] | None = None) -> Spawned:
         """Start a program on this machine, such as an operator, with `KUBECONFIG` set; it ends with its `with` block,
         or with the cluster. A test that fails shows its exit code and its last lines. Raises CommandFailed."""
@@ -204,6 +235,7 @@ class Cluster:
         self.spawned.append(Spawned(_texts(command), variables))
         return self.spawned[-1]
 
+    @step("apply")
     def apply(self, *objects: dict[str, Any]) -> None:
         """As `kubectl apply`, which is started only where there is something to merge or to complain of.
 
@@ -219,6 +251,7 @@ class Cluster:
         listed = {"apiVersion": "v1", "kind": "List", "items": list(objects)}
         self.kubectl("apply", "-f", "-", stdin=json.dumps(objects[0] if len(objects) == 1 else listed))
 
+    @step("get")
     def get(self, *arguments: str) -> dict[str, Any]:
         """What `kubectl get … -o json` gives, without starting it. Raises CommandFailed.
 
@@ -236,6 +269,7 @@ class Cluster:
         except ApiError as error:
             raise CommandFailed(f"get {' '.join(arguments)}: {_as_kubectl(error)}") from None
 
+    @step("delete")
     def delete(self, *arguments: str) -> None:
         """As `kubectl delete`, without starting it; returns when what was deleted is gone. Raises CommandFailed.
 
@@ -287,6 +321,7 @@ class Cluster:
         if len(self._seen) < MAX_SEEN or query in self._seen:
             self._seen[query] = seen
 
+    @step("wait")
     def wait(self, target: str, condition: str = "", *flags: str, timeout_s: float = WAIT_S) -> None:
         """As `kubectl wait`, by its words, or as `wait(TARGET, CONDITION)` without `--for`. Conditions are
         `condition=TYPE[=STATUS]`, `jsonpath={PATH}[=VALUE]`, `create` and `delete`; flags those of `get`, `--all` and
@@ -317,6 +352,7 @@ class Cluster:
         used[self.name] = self
         return self._kept.run(work)
 
+    @step("exec")
     def exec(self, pod: str, *command: str, namespace: str = "default", container: str = "") -> str:
         """What a command prints in a pod, as `kubectl exec`: by its words, or as `exec(POD, *COMMAND)`. kubectl is
         started only to choose among the pods of a `TYPE/NAME`, and for flags other than `-n` and `-c`.
@@ -369,6 +405,7 @@ class Cluster:
             for item in report["processes"]
         }
 
+    @step("kill")
     def kill(self, *names: str) -> int:
         """kill -9 processes by their names, all at once; gives the former pid of the first."""
         import signal
@@ -416,6 +453,7 @@ class Cluster:
 
     # ---- waiting
 
+    @step("eventually")
     def eventually(
         self,
         check: Callable[[], T],

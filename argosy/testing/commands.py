@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import bisect
 import contextlib
 import os
 import shlex
@@ -9,10 +10,13 @@ import shutil
 import signal
 import subprocess
 import tempfile
+import threading
+from collections import deque
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final, Self
 
+from argosy.host import RealClock
 from argosy.testing.failures import CommandFailed, is_verdict
 
 COMMAND_TIMEOUT_S: Final = 120.0
@@ -21,6 +25,9 @@ BRIEF: Final = {"GOGC": "400"}
 GRACE_S: Final = 10.0
 LAST_LINES: Final = 15
 LAST_BYTES: Final = 8 << 10
+TIMING_S: Final = 0.05
+TIMED_PIECES: Final = 10_000
+TIMED_BYTES: Final = 1 << 20
 __tracebackhide__ = is_verdict
 
 
@@ -76,6 +83,28 @@ class Spawned:
         except OSError as error:
             self._output.close()
             raise CommandFailed(f"{command[0]}: {error.strerror}") from None
+        self._sizes = deque([(RealClock.now(), 0)], maxlen=TIMED_PIECES)
+        """When its output was seen to have grown, and to what."""
+        self._has_ended = threading.Event()
+        self._timing = threading.Thread(target=self._time, daemon=True)
+        self._timing.start()
+
+    def _time(self) -> None:
+        is_last = False
+        while not is_last:
+            is_last = self._has_ended.wait(TIMING_S)
+            if (size := os.fstat(self._output.fileno()).st_size) > self._sizes[-1][1]:
+                self._sizes.append((RealClock.now(), size))
+
+    def timed_lines(self) -> list[tuple[float, str]]:
+        """The end of what it has printed, each line with about when, in Unix seconds."""
+        sizes = [*self._sizes, (RealClock.now(), os.fstat(self._output.fileno()).st_size)]
+        at, found = max(0, sizes[-1][1] - TIMED_BYTES), []
+        for line in os.pread(self._output.fileno(), sizes[-1][1] - at, at).splitlines(keepends=True):
+            at += len(line)
+            t, _ = sizes[bisect.bisect_left(sizes, at, key=lambda item: item[1])]
+            found.append((t, line.decode(errors="replace").rstrip("\r\n")))
+        return found
 
     def __enter__(self) -> Self:
         return self
@@ -105,6 +134,8 @@ class Spawned:
                 os.killpg(self.process.pid, number)
             with contextlib.suppress(subprocess.TimeoutExpired):
                 self.process.wait(GRACE_S)
+        self._has_ended.set()
+        self._timing.join()
 
     def discard(self) -> None:
         """Stop it, and drop its output."""

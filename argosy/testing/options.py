@@ -19,6 +19,10 @@ _CHOICES: Final = {
         "what becomes of tests that need containers where there are none; by default they fail",
     ),
     "keep": (("failed", "always", "never"), "of which tests the cluster's logs are kept; by default of failed ones"),
+    "recording": (
+        ("failed", "always", "never"),
+        "of which tests a recording is kept; by default of failed ones, unless no logs are",
+    ),
 }
 """The first choice is the default."""
 RESULTS: Final = "argosy-results"
@@ -31,6 +35,7 @@ class Options:
     cluster: str
     containers: str
     keep: str
+    recording: str
     results: Path
     keep_cluster: bool
     cluster_name: str
@@ -43,7 +48,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("argosy", "clusters of Argosy")
     for name, (choices, text) in _CHOICES.items():
         group.addoption(f"--argosy-{name}", choices=choices, help=text)
-        parser.addini(f"argosy_{name}", f"as --argosy-{name}", default=choices[0])
+        parser.addini(f"argosy_{name}", f"as --argosy-{name}")
     group.addoption("--argosy-results", metavar="FOLDER", help=f"where they are kept; by default {RESULTS}")
     parser.addini("argosy_results", "as --argosy-results", default=RESULTS)
     group.addoption(
@@ -74,6 +79,8 @@ def pytest_load_initial_conftests(parser: pytest.Parser, args: list[str]) -> Gen
 def read(config: pytest.Config) -> Options:
     """Raises UsageError."""
     chosen = {name: _choice(config, name) for name in _CHOICES}
+    if chosen["keep"] == "never" and not (config.getoption("argosy_recording") or config.getini("argosy_recording")):
+        chosen["recording"] = "never"
     typed = config.getoption("argosy_results")
     results = config.invocation_params.dir / typed if typed else config.rootpath / config.getini("argosy_results")
     return Options(
@@ -86,7 +93,7 @@ def read(config: pytest.Config) -> Options:
 
 def _choice(config: pytest.Config, name: str) -> str:
     key, choices = f"argosy_{name}", _CHOICES[name][0]
-    chosen = str(config.getoption(key) or config.getini(key))
+    chosen = str(config.getoption(key) or config.getini(key) or choices[0])
     if chosen not in choices:
         raise pytest.UsageError(f"{key} = {chosen}: {', '.join(choices)} are supported")
     return chosen

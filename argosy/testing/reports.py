@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Generator, Sequence
+from pathlib import Path
 from typing import Any, Final
 
 import pytest
@@ -12,6 +13,7 @@ from argosy.objects.errors import ApiError
 from argosy.testing import clusters, options, results
 from argosy.testing.clusters import Cluster
 from argosy.testing.options import OPTIONS, Options
+from argosy.testing.recordings import TestRecording
 
 PROPERTY: Final = "argosy_results"
 """Of a test's report: its folder. So it is in JUnit's file, and comes from the workers of pytest-xdist."""
@@ -22,6 +24,7 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "containers: needs a cluster whose nodes run real containers")
     chosen = config.stash[OPTIONS] = options.read(config)
     Cluster.skips = chosen.containers == "skip"
+    Cluster.records = chosen.recording != "never"
     config.pluginmanager.register(Reports(chosen), _NOTES)
 
 
@@ -40,6 +43,8 @@ class Reports:
         """Folders by test."""
         self._has_results = chosen.results.is_dir()
         """Most runs have none, and need not look for a test's folder."""
+        self._recording: TestRecording | None = None
+        """Of the test that runs."""
         self.notes: list[str] = []
 
     def pytest_sessionstart(self) -> None:
@@ -49,6 +54,7 @@ class Reports:
     def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object, object]:
         if self._has_results:
             results.remove(results.folder_of(self._options.results, item.nodeid))
+        self._recording = TestRecording(item)
         try:
             return (yield)
         finally:
@@ -59,20 +65,43 @@ class Reports:
             clusters.used.clear()
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
-    def pytest_runtest_makereport(self, item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    def pytest_runtest_makereport(
+        self, item: pytest.Item, call: pytest.CallInfo[None]
+    ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
         """Before fixtures tidy up what tells the cause; after others have said whether a failure was expected."""
         report = yield
-        keep = self._options.keep
-        is_kept = keep != "never" if report.failed else keep == "always" and report.when == "call"
-        found = _clusters_of(item) if report.failed or is_kept else []
+        is_kept, is_recorded = (
+            _is_wanted(choice, report) for choice in (self._options.keep, self._options.recording)
+        )
+        found = _clusters_of(item) if report.failed or is_kept or is_recorded else []
         if not found:
             return report
+        recorded = self._record(item, report, call, found) if is_recorded else []
         told = [text for cluster in found for text in _state(cluster, report.longreprtext)] if report.failed else []
         if is_kept:
             told.append(self._keep(item, report, told, found))
+        told += recorded
         if report.failed and told:
             report.sections.append((f"argosy: {', '.join(each.name for each in found)}", "\n\n".join(told)))
         return report
+
+    def _record(
+        self, item: pytest.Item, report: pytest.TestReport, call: pytest.CallInfo[None], found: list[Cluster]
+    ) -> list[str]:
+        """Once for a test, and before all else that asks the cluster: it is to end where the test did."""
+        if self._recording is None or self._recording.is_kept:
+            return []
+        folder = results.folder_of(self._options.results, item.nodeid)
+        said = list(self._recording.keep(folder, report, call, found))
+        if folder.is_dir():
+            self._name(folder, item, report)
+        return said
+
+    def _name(self, folder: Path, item: pytest.Item, report: pytest.TestReport) -> None:
+        self._has_results = True
+        for properties in (item.user_properties, report.user_properties):
+            if (PROPERTY, str(folder)) not in properties:
+                properties.append((PROPERTY, str(folder)))
 
     def _keep(self, item: pytest.Item, report: pytest.TestReport, told: Sequence[str], found: list[Cluster]) -> str:
         """Says where, or why not: a full disk shall not end the run."""
@@ -85,8 +114,7 @@ class Reports:
             results.keep(folder, f"{text}\n\n", found)
         except (OSError, AssertionError) as error:
             return f"Not all logs could be kept in {folder}: {error}"
-        for properties in (item.user_properties, report.user_properties):
-            properties.append((PROPERTY, str(folder)))
+        self._name(folder, item, report)
         return f"Logs are kept in {folder}"
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
@@ -105,6 +133,10 @@ class Reports:
             notes.append(f"logs of {len(self._kept)} tests are kept in {self._options.results}")
         for note in notes:
             terminalreporter.write_line(f"argosy: {note}", yellow=True)
+
+
+def _is_wanted(choice: str, report: pytest.TestReport) -> bool:
+    return choice != "never" if report.failed else choice == "always" and report.when == "call"
 
 
 def _clusters_of(item: pytest.Item) -> list[Cluster]:

@@ -10,7 +10,7 @@ import hashlib
 import os
 import re
 import shutil
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -44,8 +44,9 @@ def remove_old(results: Path, now_s: float) -> None:
                 remove(mark.parent)
 
 
-def keep(folder: Path, report: str, clusters: Sequence[Cluster]) -> None:
-    """Adds to what another phase of the same test has left. Raises OSError, CommandFailed."""
+@contextlib.contextmanager
+def writing(folder: Path) -> Iterator[None]:
+    """It is there and marked as ours; afterwards it belongs to who typed `sudo`. Raises OSError."""
     from argosy.deploy.lifecycle import export
 
     is_first = not folder.parent.exists()
@@ -53,6 +54,14 @@ def keep(folder: Path, report: str, clusters: Sequence[Cluster]) -> None:
     try:
         (folder / MARK).touch()
         (folder / ".gitignore").write_text("*\n")
+        yield
+    finally:
+        export.give(str(folder.parent if is_first else folder), os.environ)
+
+
+def keep(folder: Path, report: str, clusters: Sequence[Cluster]) -> None:
+    """Adds to what another phase of the same test has left. Raises OSError, CommandFailed."""
+    with writing(folder):
         with (folder / "report.txt").open("a", encoding="utf-8", errors="backslashreplace") as file:
             file.write(report)
         for cluster in clusters:
@@ -61,5 +70,3 @@ def keep(folder: Path, report: str, clusters: Sequence[Cluster]) -> None:
                 spawned.save_output(folder / f"{logs.name.replace('cluster', 'spawned', 1)}-{number}.log")
             if not logs.exists():
                 cluster.argosy("export logs", str(logs), timeout_s=EXPORT_S)
-    finally:
-        export.give(str(folder.parent if is_first else folder), os.environ)

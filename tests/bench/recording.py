@@ -34,12 +34,12 @@ def measure(bench: Bench) -> Iterator[Table]:
         "processor time with a recording", ("cluster", "work", "turns", "ms without", "ms with", "% more", "± (95 %)")
     )
     api_only = Cluster(f"{bench.name}-api", bench.folder / "api-only" / "kubeconfig", "kubectl")
-    api_only.argosy("up", "--api-only")
+    api_only.argosy("up", "--api-only", "--in-memory")
     try:
         api_only.kubectl("create", "namespace", NAMESPACE)
         for clients in (1, 8):
             work = partial(_write, api_only, clients)
-            table.add("API only", f"writes, {clients} at once", *_compare(api_only, work, 60))
+            table.add("API only, in memory", f"writes, {clients} at once", *_compare(api_only, work, 40))
     finally:
         api_only.argosy("down")
     cluster = bench.cluster()
@@ -48,8 +48,8 @@ def measure(bench: Bench) -> Iterator[Table]:
     try:
         kubectl("create", "deployment", "web", "--image=busybox:1.35", "--replicas=6", "--", *CHATTER)
         kubectl("rollout", "status", "deployment/web")
-        table.add("3 nodes", "writes, 8 at once", *_compare(cluster, partial(_write, cluster, 8), 30))
-        table.add("3 nodes", "2 s at rest, 6 pods logging", *_compare(cluster, partial(time.sleep, 2.0), 15))
+        table.add("3 nodes", "writes, 8 at once", *_compare(cluster, partial(_write, cluster, 8), 20))
+        table.add("3 nodes", "2 s at rest, 6 pods logging", *_compare(cluster, partial(time.sleep, 2.0), 10))
     finally:
         kubectl("delete", "namespace", NAMESPACE, timeout_s=120.0)
     table.notes.append(f"aim: at most {AIM_PERCENT:g} % more")
@@ -69,7 +69,7 @@ def _compare(cluster: Cluster, work: Callable[[], None], turns: int) -> tuple[in
             (recording.start if is_on else recording.stop)(layout)
             before_ms = _cpu_ms(pids)
             work()
-            time.sleep(FLUSH_S)  # the last lines are written
+            time.sleep(1.2 * FLUSH_S)  # the last lines are written
             taken[is_on].append(_cpu_ms(pids) - before_ms)
     recording.stop(layout)
     without_ms, with_ms = statistics.mean(taken[False]), statistics.mean(taken[True])

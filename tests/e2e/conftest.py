@@ -12,6 +12,8 @@ from pathlib import Path
 import pytest
 import yaml
 
+from argosy.deploy.lifecycle import recording
+from argosy.deploy.spec.layout import Layout
 from argosy.testing import Cluster
 from tests.e2e import clients, namespaces
 from tests.e2e.registry import HOST, KNOWN_PORT, PASSWORD, PRIVATE_PORT, PUBLIC_PORT, USER
@@ -98,6 +100,14 @@ def cluster_flags(request: pytest.FixtureRequest, published: tuple[int, int], re
         *("--flag", "autoscaler:--recommender-interval=2"),
         *("--flag", "autoscaler:--updater-interval=2"),
     ]
+
+
+@pytest.fixture
+def unrecorded(cluster: Cluster) -> Iterator[None]:
+    """For who begins a recording of their own: the plugin's makes way, and begins anew afterwards."""
+    was_on = recording.stop(Layout(cluster.name))
+    yield
+    (recording.start if was_on else recording.stop)(Layout(cluster.name))
 
 
 @dataclass

@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from argosy import places
+from argosy.recording import file
 from argosy.testing import run
 from tests.e2e import clients
 
@@ -82,6 +83,7 @@ def user(tmp_path_factory: pytest.TempPathFactory) -> Iterator[User]:
 def test_a_day_of_a_user(user: User) -> None:
     assert user.refused("up").startswith("a cluster needs root")
     assert "3 hollow nodes are Ready" in user.argosy("up", "--api-only", "--hollow-nodes", "3")
+    user.argosy("record", "start")
     user.kubectl("create", "deployment", "web", "--image=nginx", "--replicas=2")
     user.kubectl("rollout", "status", "deployment/web", "--timeout=60s")
     status = json.loads(user.argosy("status", "-o", "json"))
@@ -95,6 +97,13 @@ def test_a_day_of_a_user(user: User) -> None:
     ]
     user.argosy("start")
     assert user.kubectl("get", "deployment", "web", "-o", "jsonpath={.spec.replicas}") == "2"
+    user.kubectl("delete", "deployment", "web")
+    user.argosy("record", "save", str(saved := user.home / "day.jsonl"))
+    web = [line for line in file.read(saved) if line.get("key") == "deployments.apps/default/web" and "op" in line]
+    assert [(line["op"], line["manager"]) for line in (web[0], web[-1])] == [
+        ("create", "kubectl-create"),
+        ("delete", "kubectl"),
+    ]
 
     user.argosy("down")
     left = {str(path.relative_to(user.home)) for path in user.home.rglob("*") if "/cache" not in str(path)}

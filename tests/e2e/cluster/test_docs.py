@@ -46,5 +46,9 @@ def typed(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> dict[st
     "page",
     [pytest.param(page, id=page.stem, marks=[pytest.mark.apart] * (page.stem == OF_THREE_MEMBERS)) for page in PAGES],
 )
-def test_commands_work_as_written(cluster: Cluster, typed: dict[str, str], page: Path) -> None:
+def test_commands_work_as_written(
+    cluster: Cluster, typed: dict[str, str], page: Path, request: pytest.FixtureRequest
+) -> None:
+    if page.stem == "recordings":
+        request.getfixturevalue("unrecorded")
     type_page(cluster, typed, page)

@@ -11,12 +11,15 @@ from pathlib import Path
 import pytest
 
 from argosy import places
+from argosy.deploy.lifecycle import recording
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.cluster import clusters
+from argosy.deploy.spec.layout import Layout
+from argosy.recording import file
 from argosy.testing import leftovers, run
 
 TESTS = """
-import os, signal, sys
+import logging, os, signal, sys
 from pathlib import Path
 import pytest
 
@@ -32,6 +35,7 @@ def test_waits(cluster):
     cluster.wait("pod/web", "--for=condition=Ready", "--timeout=0")
 
 def test_asserts(cluster):
+    logging.getLogger("operator").warning("it begins")
     with cluster.spawn(sys.executable, "-c", "import os; print(open(os.environ['KUBECONFIG']).name); exit(3)") as it:
         it.process.wait()
         assert not cluster.get("pods")["items"]
@@ -66,6 +70,26 @@ def kept(project: Path) -> dict[str, Path]:
     return {each.name.split("-")[1]: each for each in (project / "argosy-results").glob("test_it-*")}
 
 
+def assert_recorded(folders: dict[str, Path]) -> None:
+    """Each test has its own part of the cluster's recording, with its steps."""
+    waits, asserts = (
+        list(file.read(folders[test] / "recording.jsonl.gz")) for test in ("test_waits", "test_asserts")
+    )
+    assert [(line["name"], line["state"]) for line in waits if line.get("state") in ("passed", "failed")] == [
+        ("apply pod/web", "passed"),
+        ("wait pod/web condition=PodScheduled=False", "passed"),
+        ("wait pod/web --for=condition=Ready --timeout=0", "failed"),
+        ("test_it.py::test_waits", "failed"),
+    ]
+    assert next(line["op"] for line in waits if line.get("key") == "pods/default/web") == "create"
+    assert [line["type"] for line in asserts if line.get("key") == "pods/default/web"] == ["object"]
+    (failure,) = (line for line in asserts if line.get("state") == "failed")
+    assert failure["message"].startswith("assert not [{")
+    assert "assert not cluster.get" in TESTS.splitlines()[int(failure["place"].removeprefix("test_it.py:")) - 1]
+    logs = [line for line in asserts if line["type"] == "log"]
+    assert [line["text"].rpartition("/")[2].split()[-1] for line in logs] == ["begins", "kubeconfig"]
+
+
 def test_a_failure_says_why_and_keeps_logs_of_a_cluster_that_is_used_again(project: Path) -> None:
     name = f"kept-{os.getpid()}"
     said = typed(project, "--keep-cluster", "--cluster-name", name, "-k", "not killed")
@@ -80,6 +104,8 @@ def test_a_failure_says_why_and_keeps_logs_of_a_cluster_that_is_used_again(proje
     assert "pod/web is not well" in (folders["test_asserts"] / "report.txt").read_text()
     assert (folders["test_asserts"] / "spawned-1.log").read_text().endswith("kubeconfig\n")
     assert "web" in (folders["test_waits"] / "cluster/objects/pods.txt").read_text()
+    assert f"The recording opens in a browser: {folders['test_waits']}/recording.html" in waits
+    assert_recorded(folders)
     assert f"`argosy down --name {name}` removes it" in said
 
     said = typed(project, f"--cluster-name={name}", "-k", "asserts", "--argosy-keep=never")
@@ -87,7 +113,13 @@ def test_a_failure_says_why_and_keeps_logs_of_a_cluster_that_is_used_again(proje
     assert set(kept(project)) == {"test_waits"}
     assert "1 passed" in typed(project, f"--cluster-name={name}", "-k", "passes", "--argosy-keep=always")
     assert set(kept(project)) == {"test_waits", "test_passes"}
-    assert name in clusters()
+    assert not list(kept(project)["test_passes"].glob("recording.*"))
+    typed(project, f"--cluster-name={name}", "-k", "passes", "--argosy-keep=never", "--argosy-recording=always")
+    assert sorted(path.name for path in kept(project)["test_passes"].glob("[!.]*")) == [
+        "recording.html",
+        "recording.jsonl.gz",
+    ]
+    assert name in clusters() and not recording.is_on(Layout(name))
     assert "is an API only" in typed(project, f"--cluster-name={name}", "-k", "passes", "--argosy-cluster=nodes")
 
 

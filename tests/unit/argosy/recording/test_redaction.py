@@ -44,6 +44,8 @@ def test_a_secret_keeps_its_keys_and_harmless_annotations() -> None:
         ("kind: Secret\r\nstringData:\r\n  key: |\r\n    one\r\n\r\n    hunter2\r\ntype: Opaque\r\n", "hunter2"),
         ("Authorization: Bearer eyJhbGciOiJFUzI1NiJ9.eyJzdWIiOiJzeXN0ZW0ifQ.c2ln-bmF_0dXJl", "c2ln"),
         ("argosy join --token=abcdef.0123456789abcdef", "0123456789abcdef"),
+        ("kubectl create secret generic db '--from-literal=password=two words'", "words"),
+        ("""cluster.kubectl("patch", "secret/db", "-p", '{"stringData": {"k": "hunter2"}}')""", "hunter2"),
         ("-----BEGIN EC PRIVATE KEY-----\nMHcCAQEE\n-----END EC PRIVATE KEY-----", "MHcCAQEE"),
         ("users:\n- user:\n    client-key-data: LS0tLS1CRUdJTg==\n", "LS0tLS1"),
     ],

@@ -1,0 +1,96 @@
+"""A test's recording, and its page (docs/recordings.md).
+
+A cluster is recorded from its start, and a test's part is cut out only when it is to be kept. Until then the test's
+own steps are in memory, so one that passes asks the cluster nothing for it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Final
+
+import pytest
+
+from argosy.host import RealClock
+from argosy.objects.types import JsonObject
+from argosy.testing import results, steps
+from argosy.testing.clusters import Cluster
+
+TEST: Final = "test"
+"""The id of the step that is the whole test."""
+MOST_LINES: Final = 5000
+"""Of each of a test's outputs: the last ones."""
+MOST_CHARS: Final = 20_000
+"""Of what pytest says of a failure."""
+
+
+class TestRecording:
+    """Made when a test begins."""
+
+    __test__ = False
+
+    def __init__(self, item: pytest.Item) -> None:
+        self._item = item
+        self._begun_s = RealClock.now()
+        self.is_kept = False
+        steps.taken.clear()
+
+    def keep(
+        self, folder: Path, report: pytest.TestReport, call: pytest.CallInfo[None], clusters: Sequence[Cluster]
+    ) -> Iterator[str]:
+        """Says where, or why not."""
+        self.is_kept = True
+        for cluster in clusters:
+            name = "recording" if len(clusters) == 1 else f"recording-{cluster.name}"
+            try:
+                self._write(
+                    folder / name, cluster, [*self._steps(report, call), *self._output(report, call, cluster)]
+                )
+            except Exception as error:  # whatever goes wrong here, the test's own failure is to be reported
+                yield f"There is no recording of cluster {cluster.name!r}: {cluster.recording_problem or error}"
+            else:
+                yield f"The recording opens in a browser: {folder / name}.html"
+
+    def _write(self, stem: Path, cluster: Cluster, further: list[JsonObject]) -> None:
+        from argosy.deploy.lifecycle import recording
+        from argosy.deploy.spec.layout import Layout
+        from argosy.recording import file
+        from argosy.ui import page
+
+        layout = Layout(cluster.name)
+        if not recording.is_on(layout):
+            raise file.RecordingError("it was not being recorded")
+        lines = list(recording.lines(layout, since_s=self._begun_s, title=self._item.nodeid, further=further))
+        with results.writing(stem.parent):
+            file.write(f"{stem}.jsonl.gz", lines)
+            page.write(lines, f"{stem}.html")
+
+    def _steps(self, report: pytest.TestReport, call: pytest.CallInfo[None]) -> Iterator[JsonObject]:
+        test = {"type": "step", "id": TEST, "name": self._item.nodeid}
+        yield {**test, "t": self._begun_s, "state": "begun"}
+        yield from steps.lines(TEST)
+        if not report.failed:
+            yield {**test, "t": call.stop, "state": "passed"}
+            return
+        failure = {"message": report.longreprtext[:MOST_CHARS], "details": report.longreprtext[-MOST_CHARS:]}
+        if call.excinfo is not None:
+            failure["message"] = call.excinfo.exconly().removeprefix("AssertionError: ")[:MOST_CHARS]
+            if own := [entry for entry in call.excinfo.traceback if entry.path == self._item.path]:
+                failure["place"] = f"{self._item.nodeid.partition('::')[0]}:{own[-1].lineno + 1}"
+        yield {**test, "t": call.stop, "state": "failed", **failure}
+
+    def _output(
+        self, report: pytest.TestReport, call: pytest.CallInfo[None], cluster: Cluster
+    ) -> Iterator[JsonObject]:
+        """What the test logged and printed, and what its programs did. pytest keeps no times of what is printed."""
+        handler = getattr(self._item.config.pluginmanager.get_plugin("logging-plugin"), "report_handler", None)
+        for record in getattr(handler, "records", [])[-MOST_LINES:]:
+            assert handler is not None
+            yield {"type": "log", "t": record.created, "source": record.name, "text": handler.format(record)}
+        for source, text in (("stdout", report.capstdout), ("stderr", report.capstderr)):
+            for line in text.splitlines()[-MOST_LINES:]:
+                yield {"type": "log", "t": call.stop, "source": source, "text": line}
+        for spawned in cluster.spawned:
+            for t, line in spawned.timed_lines()[-MOST_LINES:]:
+                yield {"type": "log", "t": min(t, call.stop), "source": spawned.command, "text": line}

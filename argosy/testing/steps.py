@@ -1,0 +1,84 @@
+"""What a test does to its clusters, step by step, for its recording. A test that passes pays a tuple for each."""
+
+from __future__ import annotations
+
+import functools
+import os
+import shlex
+import threading
+from collections import deque
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any, Concatenate, Final, NamedTuple, ParamSpec, TypeVar
+
+from argosy.host import RealClock
+from argosy.objects.types import JsonObject
+from argosy.testing.failures import is_verdict
+
+P = ParamSpec("P")
+S = TypeVar("S")
+T = TypeVar("T")
+MOST_STEPS: Final = 2000
+"""Of one test: the last ones."""
+MOST_CHARS: Final = 300
+"""Of a step's name."""
+__tracebackhide__ = is_verdict
+
+
+class Step(NamedTuple):
+    begun_s: float
+    ended_s: float
+    verb: str
+    arguments: Sequence[object]
+    what: object
+    failure: str | None
+
+
+taken: deque[Step] = deque(maxlen=MOST_STEPS)
+"""Since the test began."""
+_thread = threading.local()
+
+
+def step(verb: str) -> Callable[[Callable[Concatenate[S, P], T]], Callable[Concatenate[S, P], T]]:
+    """Calls of this method are steps, unless they are part of another, such as each look of one that waits."""
+
+    def decorate(method: Callable[Concatenate[S, P], T]) -> Callable[Concatenate[S, P], T]:
+        @functools.wraps(method)
+        def call(self: S, /, *arguments: P.args, **named: P.kwargs) -> T:
+            if getattr(_thread, "is_in_step", False):
+                return method(self, *arguments, **named)
+            _thread.is_in_step, begun_s, failure = True, RealClock.now(), None
+            try:
+                return method(self, *arguments, **named)
+            except BaseException as error:
+                failure = str(error) or type(error).__name__
+                raise
+            finally:
+                _thread.is_in_step = False
+                taken.append(Step(begun_s, RealClock.now(), verb, arguments, named.get("what"), failure))
+
+        return call
+
+    return decorate
+
+
+def lines(parent: str) -> Iterator[JsonObject]:
+    """Of a recording."""
+    for number, item in enumerate(list(taken), start=1):
+        words = [str(item.what)] if item.what else map(_word, item.arguments)
+        name = " ".join([item.verb, *words])[:MOST_CHARS]
+        line = {"type": "step", "id": f"{parent}.{number}", "parent": parent, "name": name}
+        yield {**line, "t": item.begun_s, "state": "begun"}
+        outcome = {"state": "passed"} if item.failure is None else {"state": "failed", "message": item.failure}
+        yield {**line, "t": item.ended_s, **outcome}
+
+
+def _word(argument: Any) -> str:
+    """An object by its name only: it may be a Secret."""
+    if isinstance(argument, Mapping):
+        metadata = argument.get("metadata")
+        name = metadata.get("name", "") if isinstance(metadata, Mapping) else ""
+        return f"{str(argument.get('kind', '')).lower()}/{name}"
+    if code := getattr(argument, "__code__", None):
+        place = f"{os.path.basename(code.co_filename)}:{code.co_firstlineno}"
+        return place if code.co_name == "<lambda>" else str(code.co_name)
+    return shlex.quote(os.fspath(argument)) if isinstance(argument, str | os.PathLike) else type(argument).__name__
