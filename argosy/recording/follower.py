@@ -40,6 +40,10 @@ class _Merge:
         self._others: list[Line] = []
         self._heard_s: dict[str, float] = {}
         """When a part last wrote."""
+        self._logged_s: dict[tuple[str, str, int], float] = {}
+        """The time of each log's last line,"""
+        self._repeated_s: dict[tuple[str, str, int], float] = {}
+        """and what it was when the supervisor started again, which then reads the logs' ends once more."""
         self._standing: dict[tuple[str, str], Line] = {}
         """The last line of each process and fault: every segment repeats them."""
 
@@ -63,19 +67,32 @@ class _Merge:
         if line["type"] == "segment" and part not in _WHAT:
             self._revisions.begin_segment(part, continues=line["continues"])
         elif line["type"] == "segment":
-            if not line["continues"] and (line["lost"] or part in self._heard_s):
-                text = "they made room for later ones" if line["lost"] else "the supervisor did not record"
-                gap = {"since": self._heard_s.get(part, self.settings.begun_s), "what": _WHAT[part]}
-                self._others.append(
-                    {"type": "gap", "t": line["t"], **gap, "text": f"{_WHAT[part]} are missing: {text}"}
-                )
+            if not line["continues"]:
+                self._resume(part, line)
         elif line["type"] in revisions.TYPES:
             self._revisions.add(part, line)
         elif line["type"] == "output":
-            self._others += container_logs.lines(line)
+            whose = line["uid"], line["container"], line["restart"]
+            for log in container_logs.lines(line):
+                if log["t"] > self._repeated_s.get(whose, 0.0):
+                    self._others.append(log)
+                    self._logged_s[whose] = log["t"]
         else:
             self._others.append(line)
         self._heard_s[part] = line.get("t") or self._heard_s[part]
+
+    def _resume(self, part: str, segment: Line) -> None:
+        """A part of the supervisor's begins anew."""
+        if segment["lost"] or segment["failed"]:
+            cause = "they made room for later ones" if segment["lost"] else "they could not be written"
+            text = f"{_WHAT[part]} are missing: {cause}"
+        elif part == folder.MACHINE and part in self._heard_s:
+            text = "no supervisor ran: processes, faults and some logs of this time are missing"
+        else:
+            self._repeated_s = dict(self._logged_s)
+            return
+        since_s = self._heard_s.get(part, self.settings.begun_s)
+        self._others.append({"type": "gap", "t": segment["t"], "since": since_s, "what": _WHAT[part], "text": text})
 
     def _is_news(self, line: Line) -> bool:
         if line["type"] not in ("process", "fault") or line["state"] == "struck":

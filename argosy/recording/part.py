@@ -49,6 +49,7 @@ class Part:
         self._waiting: list[bytes] = []
         self._waiting_bytes = 0
         self._timer: asyncio.TimerHandle | None = None
+        self._has_failed = False
         self._retry_at_s = 0.0
 
     @property
@@ -99,7 +100,7 @@ class Part:
     def close(self) -> None:
         self._write_waiting()
         self._close_file()
-        self._settings = None
+        self._settings, self._has_failed = None, False
 
     def _write_waiting(self) -> None:
         if self._timer is not None:
@@ -121,6 +122,7 @@ class Part:
         assert self._settings is not None
         self._close_file()
         head = {"type": "segment", "t": self.clock.now(), "of": self._settings.begun_s, "continues": continues}
+        head["failed"], self._has_failed = self._has_failed, False
         data = b"".join((encode(head), *self.state()))
         share_bytes = self._settings.share_bytes(self.name)
         self._size_bytes = len(data)
@@ -146,6 +148,7 @@ class Part:
     def _fail(self, error: OSError) -> None:
         log.error("cannot write the recording", part=self.name, error=error)
         self._close_file()
+        self._has_failed = True
         self._retry_at_s = self.clock.monotonic() + RETRY_S
 
     def _close_file(self) -> None:

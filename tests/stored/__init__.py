@@ -9,3 +9,5 @@ USERS = tuple(sorted(Path(__file__).parent.glob("users-*.tar.xz")))
 """Of a store member that has users."""
 MEMBERS = tuple(sorted(Path(__file__).parent.glob("members-*.tar.xz")))
 """Of a store whose members have changed."""
+RECORDINGS = tuple(sorted(Path(__file__).parent.glob("recording-*.tar.xz")))
+"""A cluster's folder `recording`, and what `argosy record save` made of it: a pod `web` says hello and is deleted."""

@@ -100,10 +100,7 @@ def test_a_day_of_a_user(user: User) -> None:
     user.kubectl("delete", "deployment", "web")
     user.argosy("record", "save", str(saved := user.home / "day.jsonl"))
     web = [line for line in file.read(saved) if line.get("key") == "deployments.apps/default/web" and "op" in line]
-    assert [(line["op"], line["manager"]) for line in (web[0], web[-1])] == [
-        ("create", "kubectl-create"),
-        ("delete", "kubectl"),
-    ]
+    assert [line["op"] for line in web if line["user"] == "kubernetes-admin"] == ["create", "delete"]
 
     user.argosy("down")
     left = {str(path.relative_to(user.home)) for path in user.home.rglob("*") if "/cache" not in str(path)}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gzip
 import os
+import subprocess
 import zlib
 from pathlib import Path
 
@@ -13,6 +14,8 @@ from hypothesis import strategies as st
 
 from argosy.recording import file
 from argosy.recording.file import RecordingError
+from argosy.recording.history import History
+from tests.stored import RECORDINGS
 
 FIRST = {"type": "recording", "t": 1.0, "version": 1}
 LOGS = st.lists(st.builds(lambda text: {"type": "log", "t": 2.0, "text": text}, st.text(max_size=20)), max_size=4)
@@ -76,3 +79,15 @@ def test_what_is_no_recording_is_refused(tmp_path: Path, content: bytes, said: s
     (tmp_path / "r").write_bytes(content)
     with pytest.raises(RecordingError, match=said):
         list(file.read(tmp_path / "r"))
+
+
+@pytest.mark.parametrize("name", ["recording", "recording.jsonl"])
+@pytest.mark.parametrize("archive", RECORDINGS, ids=lambda path: path.name)
+def test_what_a_release_recorded_is_read(archive: Path, name: str, tmp_path: Path) -> None:
+    subprocess.run(["tar", "-xf", archive, "-C", tmp_path], check=True)
+    history = History(file.read(tmp_path / name))
+    deleted = history.lines_of("pods/default/web")[-1]
+    pod = history.object("pods/default/web", deleted["t"] - 1e-5)
+    assert (deleted["op"], deleted["user"]) == ("delete", "system:node:node-1")
+    assert pod is not None and [line["text"] for line in history.log(pod, "web", history.end_s)] == ["hello"]
+    assert {"refusal", "process", "fault", "usage", "end"} <= {line["type"] for line in history.lines}

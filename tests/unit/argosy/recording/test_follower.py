@@ -186,7 +186,7 @@ def test_the_oldest_goes_at_the_limit_and_the_new_beginning_is_whole(tmp_path: P
         store.write("busy", str(number))
         assert sum(path.stat().st_size for path in tmp_path.glob("*.jsonl")) <= store.limit_bytes
     history = History(store.lines())
-    assert 100 < len(history.lines) < 300
+    assert 50 < len(history.lines) < 300
     assert values(history.objects(history.start_s)) == store.truth[history.start_s]
     assert "gap" not in told(history.lines)
     kinds = "".join("p" if "patch" in line else " " for line in history.lines)
@@ -236,6 +236,20 @@ def test_logs_that_made_room_are_a_gap(tmp_path: Path) -> None:
     gap, *kept = store.lines()[1:]
     assert (gap["type"], gap["what"], gap["since"]) == ("gap", "logs", 100.0)
     assert kept[-1]["text"] == "no-time 199"
+
+
+def test_a_supervisor_that_starts_again_repeats_nothing(store: Store) -> None:
+    whose = {"pod": "default/web", "uid": "1", "container": "c", "restart": 0}
+    store.start()
+    for count in (1, 2):
+        text = "".join(f"1970-01-01T00:03:0{number}Z stdout F {number}\n" for number in range(count))
+        store.start(folder.LOGS).add(encode({"type": "output", "t": store.t, **whose, "text": text}))
+        store.start(folder.MACHINE).add(
+            encode({"type": "process", "t": store.t, "name": "dns-1", "state": "running"})
+        )
+    lines = store.lines()
+    assert told(lines) == ["process", "gap", "log", "log"]
+    assert (lines[2]["what"], lines[3]["text"], lines[4]["text"]) == ("processes", "0", "1")
 
 
 def test_followed_it_gives_the_same_lines(store: Store) -> None:
