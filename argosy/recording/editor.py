@@ -16,7 +16,6 @@ MAX_PATCHES: Final = 32
 """In a row: so many a reader applies at most to have an object."""
 EARLIER_LOG_LINES: Final = 20
 """Of each container, from before the beginning."""
-_NEVER_SECRET: Final = ("key", "name", "pod")
 
 
 class Editor:
@@ -30,7 +29,7 @@ class Editor:
             if line["type"] in ("object", "change"):
                 edited = self._of_object(line)
             elif redaction.is_suspect(encode(line)):
-                edited = {**redaction.scrub(line), **{name: line[name] for name in _NEVER_SECRET if name in line}}
+                edited = redaction.scrub(line)
             else:
                 edited = dict(line)
             if edited is None:
@@ -97,10 +96,11 @@ def cut(lines: Iterable[Line], since_s: float) -> Iterator[Line]:
                 standing["fault", line["id"]] = line
             case "fault":
                 standing.pop(("fault", line["id"]), None)
-            case "log":
-                earlier_logs.setdefault((line["pod"], line["container"]), deque(maxlen=EARLIER_LOG_LINES)).append(
-                    line
-                )
+            case "log" if "pod" in line:
+                whose = line["pod"], line["container"]
+                earlier_logs.setdefault(whose, deque(maxlen=EARLIER_LOG_LINES)).append(line)
+            case "log" | "step":
+                first.append(line)  # a test's, which may have begun before its cluster
     yield from standing.values()
     for (pod, _), end in earlier_logs.items():
         if ("object", f"/registry/pods/{pod}") in standing:
