@@ -1,4 +1,4 @@
-"""The page with 1,000 nodes and 10,000 pods in Chromium, without a graphics card: opening it, and dragging its time."""
+"""Opening the page of 1,000 nodes and 10,000 pods, and dragging its time: in Chromium, without a graphics card."""
 
 from __future__ import annotations
 
@@ -28,7 +28,8 @@ DRAG = """async (moves) => {
   await frame();
   for (let move = 0; move < moves; move++) {
     const began = performance.now();
-    track.dispatchEvent(new PointerEvent("pointermove", { pointerId: 1, clientX: left + width * (1 - move / moves) }));
+    const clientX = left + width * (1 - move / moves);
+    track.dispatchEvent(new PointerEvent("pointermove", { pointerId: 1, clientX }));
     await frame();
     frames.push(performance.now() - began);
   }

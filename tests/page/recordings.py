@@ -18,12 +18,10 @@ CRASHING = {
     "conditions": [{"type": "Ready", "status": "False"}],
     "containerStatuses": [
         {
-            **{
-                "name": "app",
-                "ready": False,
-                "restartCount": 3,
-                "state": {"waiting": {"reason": "CrashLoopBackOff"}},
-            },
+            "name": "app",
+            "ready": False,
+            "restartCount": 3,
+            "state": {"waiting": {"reason": "CrashLoopBackOff"}},
             "lastState": {"terminated": {"exitCode": 3, "reason": "Error"}},
         }
     ],

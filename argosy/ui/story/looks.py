@@ -14,6 +14,7 @@ from argosy.kinds.pod.summary import summarise
 from argosy.objects import conditions, meta, quantity
 from argosy.objects.endpoint_slice import SERVICE_LABEL
 from argosy.objects.types import JsonObject
+from argosy.ui.story.edits import quoted
 from argosy.ui.story.tracks import Track, Tracks
 
 _STARTING: Final = ("Pending", "ContainerCreating", "PodInitializing", "SchedulingGated", "Terminating")
@@ -27,7 +28,7 @@ Look = JsonObject
 
 
 def look_of(track: Track, obj: JsonObject, tracks: Tracks) -> Look:
-    rule = _any if track.is_custom else _RULES.get(track.kind, _any)
+    rule = _custom if track.is_custom else _RULES.get(track.kind, _any)
     look: Look = {"tone": "none", "word": "", **rule(obj, tracks)}
     if meta.is_deleting(obj) and track.kind != "Pod":
         look |= {"tone": "busy", "word": "Terminating", "count": ""}
@@ -137,6 +138,15 @@ def _any(obj: JsonObject, _tracks: Tracks) -> Look:
             return {"tone": "busy", "word": str(condition.get("reason") or f"Not {name.lower()}")}
     phase = columns.text_at(obj, "status", "phase")
     return {"tone": _PHASES.get(phase, "none"), "word": phase}
+
+
+def _custom(obj: JsonObject, tracks: Tracks) -> Look:
+    status = obj["status"] if isinstance(obj.get("status"), dict) else {}
+    plain = {name: value for name, value in status.items() if not isinstance(value, dict | list)}
+    told = [
+        f"{name}: {quoted(value)}" for name, value in plain.items() if name not in ("phase", "observedGeneration")
+    ]
+    return {**_any(obj, tracks), "note": " · ".join(told[:3])}
 
 
 _RULES: Final[Mapping[str, Callable[[JsonObject, Tracks], Look]]] = {

@@ -6,12 +6,16 @@ sent to the page again, and takes the place of the one with its id.
 
 from __future__ import annotations
 
+import re
 from typing import Any, Final
 
 from argosy.objects.types import JsonObject
 from argosy.recording.file import Line
 
 GROUPS: Final = ("steps", "faults", "processes", "gaps")
+_TOLD: Final = ("message", "place", "details")
+_OWN_CLASS: Final = re.compile(r"^argosy\.[\w.]+: ")
+"""The name of one of our exceptions tells a reader nothing."""
 
 Span = JsonObject
 
@@ -72,6 +76,7 @@ class Spans:
             path.append(last)
         lines = [self._failures[step["id"]] for step in path]
         told = {name: next(filter(None, (line.get(name) for line in lines)), "") for name in _TOLD}
+        told["message"] = _OWN_CLASS.sub("", told["message"])
         return {"t": path[-1]["until"], "since": test["t"], **told}
 
     def _last_within(self, parent: Span) -> Span | None:
@@ -87,6 +92,3 @@ class Spans:
         if span is not None and span["until"] is None:
             span.update(fields, until=t)
             self._news[group][span["id"]] = span
-
-
-_TOLD: Final = ("message", "place", "details")

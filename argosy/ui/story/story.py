@@ -9,6 +9,7 @@ import bisect
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
+from http import HTTPStatus
 from operator import attrgetter, itemgetter
 from typing import Any, Final
 
@@ -22,7 +23,7 @@ from argosy.ui.story import causes, edits, packs, waits
 from argosy.ui.story.looks import Look, look_of
 from argosy.ui.story.spans import Spans
 from argosy.ui.story.suspects import Past
-from argosy.ui.story.tracks import Change, Track, Tracks, writer_of
+from argosy.ui.story.tracks import Change, Track, Tracks, is_built_in, writer_of
 
 TICK_S: Final = 1e-6
 LIVE_WINDOW_S: Final = 60.0
@@ -148,13 +149,24 @@ class Story:
         self._part["logs"].append({"t": t, "object": pod and pod.id, "source": source, "text": text})
 
     def _take_refusal(self, t: float, line: Line) -> None:
-        key, user = line.get("key", ""), line.get("user", "")
+        key, user, code = line.get("key", ""), line.get("user", ""), line.get("code")
+        is_usual = code in (HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT)
+        if is_usual and is_built_in(user):
+            return
         track = self._tracks.by_key.get(key)
         resource = "/".join(filter(None, (key.partition("/")[0], line.get("subresource"))))
-        what = f"{line.get('verb', 'write')} {resource}"
-        entry = {"t": t, "op": "refused", "object": track and track.id, "key": key, "what": what, "user": user}
-        told = f"{what}: {line.get('code')} {line.get('message', '')}"
-        self._part["refusals"].append({**entry, "writer": writer_of(line), "code": line.get("code"), "summary": told})
+        entry = {
+            "t": t,
+            "object": track and track.id,
+            "key": key,
+            "what": f"{line.get('verb', 'write')} {resource}",
+            "writer": writer_of(line),
+            "user": user,
+            "code": code,
+            "usual": is_usual,
+            "message": line.get("message", ""),
+        }
+        self._part["refusals"].append(entry)
 
     def _look_at_waits(self, t: float) -> None:
         found = waits.waiting(self._history.snapshot(self._about["began"] + t + TICK_S), self._tracks)

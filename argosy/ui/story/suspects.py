@@ -16,7 +16,7 @@ from typing import Any, Final, NamedTuple, TypeVar
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.ui.story.edits import Edit, quoted, summary
-from argosy.ui.story.tracks import Change, Track, Tracks
+from argosy.ui.story.tracks import Change, Track, Tracks, is_built_in
 
 T = TypeVar("T")
 Undoing = tuple[tuple[Change, Edit], tuple[Change, Edit]]
@@ -31,13 +31,6 @@ PATIENCE_S: Final = 1.0
 RECENT_S: Final = 30.0
 MAX_EVIDENCE: Final = 4
 _ERROR: Final = re.compile(r"(error|exception)\b|\b(panic|fatal|forbidden|failed)\b|^E\d{4} ", re.IGNORECASE)
-_BUILT_IN: Final = (
-    "system:kube-",
-    "system:node:",
-    "system:serviceaccount:kube-system:",
-    "system:apiserver",
-    "system:argosy",
-)
 
 
 class Clue(NamedTuple):
@@ -74,14 +67,13 @@ class Past:
 def refusals(past: Past, least: int = 1) -> Iterator[Suspect]:
     """Controllers meet conflicts and missing objects every day, so these count only if they go on and on."""
     written = {(change.writer, change.track.key): change.t for change in past.changes}
-    for same in _grouped(past.refusals, lambda each: (each["writer"], each["what"], each["code"])):
+    lasting = (each for each in past.refusals if each["t"] > written.get((each["writer"], each["key"]), -1.0))
+    for same in _grouped(lasting, lambda each: (each["writer"], each["what"], each["code"])):
         last = same[-1]
-        is_overcome = written.get((last["writer"], last["key"]), -1.0) > last["t"]
-        is_usual = len(same) < (2 * REPEATED if last["code"] in (404, 409) else least)
-        if not is_overcome and not is_usual and not last["user"].startswith(_BUILT_IN):
+        if len(same) >= (2 * REPEATED if last["usual"] else least) and not is_built_in(last["user"]):
             title = f"The API refuses to let {last['writer']} {last['what']}"
-            text = f"It was refused {_times(len(same))}, and never succeeded afterwards."
-            yield Suspect(title, text, last["object"], [Clue(last["t"], last["summary"], last["object"])])
+            text = f"It was refused {_times(len(same))} with {last['code']}, and never succeeded afterwards."
+            yield Suspect(title, text, last["object"], [Clue(last["t"], last["message"], last["object"])])
 
 
 def fights(past: Past) -> Iterator[Suspect]:
@@ -97,7 +89,7 @@ def fights(past: Past) -> Iterator[Suspect]:
 def reverts(past: Past) -> Iterator[Suspect]:
     for undone in _undoings(past):
         (first, _), (second, edit) = undone[-1]
-        if len(undone) < REPEATED and not first.user.startswith(_BUILT_IN):
+        if len(undone) < REPEATED and not is_built_in(first.user):
             title = f"{second.writer} undid what {first.writer} wrote to {edit.field}"
             text = f"It was put back after {second.t - first.t:.2f} s."
             yield Suspect(title, text, second.track.id, [_clue(*each) for each in undone[-1]])
@@ -112,7 +104,7 @@ def _undoings(past: Past) -> list[list[Undoing]]:
             (one, other)
             for one, other in pairwise(same)
             if one[0].writer != other[0].writer and other[1].new == one[1].old
-            if not (other[0].user.startswith(_BUILT_IN) and other[1].path[0] == "metadata")
+            if not (is_built_in(other[0].user) and other[1].path[0] == "metadata")
         ]
         if undone:
             found.setdefault(same[0][0].track, undone)
@@ -135,7 +127,7 @@ def churn(past: Past) -> Iterator[Suspect]:
             text = f"{len(again)} times in {made.t - again[0][0].t:.1f} s."
             clues = [Clue(each.t, f"{each.op} by {each.writer or 'nobody known'}", each.track.id) for each in same]
             yield Suspect(title, text, gone.track.id, clues)
-        elif len(same) >= LOOP_WRITES and not again and same[-1].op == "created" and not _is_built_in(same[-1]):
+        elif len(same) >= LOOP_WRITES and not again and same[-1].op == "created" and not is_built_in(same[-1].user):
             last = same[-1]
             title = f"{last.writer} keeps creating {last.track.kind} {_stem(last)}"
             clues = [Clue(each.t, f"created {each.track.name}", each.track.id) for each in same]
@@ -149,7 +141,7 @@ def _stem(change: Change) -> str:
 
 
 def hot_loops(past: Past) -> Iterator[Suspect]:
-    updates = (change for change in past.changes if change.op == "changed" and not _is_built_in(change))
+    updates = (change for change in past.changes if change.op == "changed" and not is_built_in(change.user))
     for same in _grouped(updates, lambda change: (change.track, change.writer)):
         last, lasted_s = same[-1], same[-1].t - same[0].t
         if len(same) >= LOOP_WRITES and len(same) >= LOOP_PER_S * lasted_s:
@@ -179,8 +171,8 @@ def unfollowed(past: Past) -> Iterator[Suspect]:
         if found := next(stale, None):
             edit, other, field = found
             title = f"{other.track.kind} {other.track.name} did not follow a change of {track.kind} {track.name}"
-            text = f"Its {field} is still {quoted(edit.old)}, {past.t - change.t:.1f} s after the change."
-            last = Clue(other.t, f"{other.track.kind} last {other.op} by {other.writer}", other.track.id)
+            text = f"Its {field} is still “{quoted(edit.old)}”, {past.t - change.t:.1f} s after the change."
+            last = Clue(other.t, f"{other.writer} last wrote the {other.track.kind}", other.track.id)
             first = Clue(change.t, f"{change.writer} changed the {track.kind}: {edit}", track.id)
             yield Suspect(title, text, other.track.id, sorted([first, last]), "yaml")
         elif family[-1] is change:
@@ -235,10 +227,6 @@ def _grouped(items: Iterable[T], key: Callable[[T], Hashable]) -> list[list[T]]:
     for item in items:
         groups[key(item)].append(item)
     return sorted(groups.values(), key=len, reverse=True)
-
-
-def _is_built_in(change: Change) -> bool:
-    return change.user.startswith(_BUILT_IN)
 
 
 def _clue(change: Change, edit: Edit) -> Clue:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass, field
 from typing import Final, Literal
 
@@ -13,6 +14,13 @@ from argosy.ui.story import edits
 from argosy.ui.story.edits import Edit
 
 Op = Literal["found", "created", "changed", "deleted"]
+_BUILT_IN: Final = (
+    "system:kube-",
+    "system:node:",
+    "system:serviceaccount:kube-system:",
+    "system:apiserver",
+    "system:argosy",
+)
 _OPS: Final[dict[str, Op]] = {"create": "created", "update": "changed", "delete": "deleted"}
 
 
@@ -61,7 +69,12 @@ class Change:
 def writer_of(line: Line) -> str:
     """The field manager, which tells programs of one user apart, or else the user."""
     manager: str = line.get("manager", "")
-    return manager if manager not in ("", "unknown") else line.get("user", "")
+    return manager if manager not in ("", "unknown") else re.sub("^system:(?=kube-)", "", line.get("user", ""))
+
+
+def is_built_in(user: str) -> bool:
+    """One of the cluster's own components."""
+    return user.startswith(_BUILT_IN)
 
 
 class Tracks:

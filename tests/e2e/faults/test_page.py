@@ -48,7 +48,9 @@ def play_through(page: Page) -> None:
     expect(slider(page)).to_have_attribute("aria-valuenow", slider(page).get_attribute("aria-valuemax"))
 
 
-def test_a_rolling_update_and_a_node_crash_live_and_afterwards(cluster: Cluster, browser: Browser, tmp_path: Path) -> None:
+def test_a_rolling_update_and_a_node_crash_live_and_afterwards(
+    cluster: Cluster, browser: Browser, tmp_path: Path
+) -> None:
     space, context = ("-n", NAMESPACE), f"--context argosy-{cluster.name}"
     cluster.kubectl("create", "namespace", NAMESPACE)
     serve = ("sh", "-c", "trap exit TERM; echo serving; sleep 999 & wait")

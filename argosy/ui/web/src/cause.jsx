@@ -1,11 +1,12 @@
 // The left pane: the likely cause, the failed assertion, what waits at this moment, and the test's steps.
 
-import { useEffect, useMemo, useRef } from "preact/hooks";
+import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import { Journal } from "./lists/journal.jsx";
 import { usePage } from "./model/place.js";
 import { lastUntil } from "./model/story.js";
 import { clock, duration } from "./model/words.js";
 import { Icon } from "./parts/icon.jsx";
+import { reveal } from "./parts/measure.js";
 import { ObjectLink, TimeLink } from "./parts/links.jsx";
 import { Section, Some } from "./parts/section.jsx";
 
@@ -65,14 +66,16 @@ function Finding({ finding, isFirst }) {
 }
 
 function Failure({ failure }) {
+  const [first, ...more] = failure.message.split("\n\n");
+  const details = failure.details || more.join("\n\n");
   return (
     <Section title="The test failed" aside={<TimeLink t={failure.t} />}>
       <div class="failure">
-        <pre tabIndex={0}>{failure.message}</pre>
-        {failure.details ? (
+        <pre tabIndex={0}>{first}</pre>
+        {details ? (
           <details>
             <summary>{failure.place || "Details"}</summary>
-            <pre tabIndex={0}>{failure.details}</pre>
+            <pre tabIndex={0}>{details}</pre>
           </details>
         ) : (
           <p class="faint">{failure.place}</p>
@@ -94,7 +97,7 @@ function Waiting() {
   const waits = useWaits();
   const items = waits.items.filter((item) => passes(story.objects[item.object], item.text));
   return (
-    <Section title="Waiting" aside={items.length > 0 && `since ${clock(waits.t)}`}>
+    <Section title="Waiting" aside={items.length > 0 && `as of ${clock(waits.t)}`}>
       {!items.length && <p class="empty">Nothing is waiting at this moment.</p>}
       <Some items={items} limit={6}>
         {(item) => (
@@ -111,15 +114,18 @@ function Waiting() {
 
 function Steps() {
   const { story, t, go } = usePage();
-  const { steps } = story.spans;
+  // The header names the test, if there is only one.
+  const inner = story.spans.steps.filter((step) => step.depth > 0);
+  const skipped = inner.length && inner.length === story.spans.steps.length - 1 ? 1 : 0;
+  const steps = skipped ? inner : story.spans.steps;
   const current = lastUntil(steps, t);
   const row = useRef();
-  useEffect(() => row.current?.scrollIntoView({ block: "nearest" }), [current]);
+  useLayoutEffect(() => reveal(row.current), [current]);
   return (
     <Section title="Test steps" class="steps">
       <ol class="scroll">
         {steps.map((step) => (
-          <li key={step.id} class={step.t > t ? "later" : ""} style={{ "--depth": step.depth }}>
+          <li key={step.id} class={step.t > t ? "later" : ""} style={{ "--depth": step.depth - skipped }}>
             <button
               ref={step === current ? row : null}
               aria-current={step === current}

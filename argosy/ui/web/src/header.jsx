@@ -30,7 +30,7 @@ export function Header() {
   return (
     <header>
       <span class="brand">Argosy</span>
-      <h1 title={story.about.title}>{story.about.title}</h1>
+      <h1 title={story.about.title}>{story.about.title.replace(/^\S+?\.py::/, "")}</h1>
       <Outcome />
       <div class="tools">
         {story.about.live && <Actions about="cluster" />}

@@ -48,5 +48,7 @@ def test_it_is_made_without_the_cluster_extra(tmp_path: Path) -> None:
     file.write(tmp_path / "run.jsonl", Run().lines)
     program = f"import sys; sys.modules.update(dict.fromkeys({extra.MODULES})); import argosy.cli; argosy.cli.main()"
     line = [sys.executable, "-c", program, "ui", "run.jsonl", "--html", "page.html"]
-    assert subprocess.run(line, cwd=tmp_path, capture_output=True, text=True, check=True).stdout == "Wrote page.html.\n"
+    assert (
+        subprocess.run(line, cwd=tmp_path, capture_output=True, text=True, check=True).stdout == "Wrote page.html.\n"
+    )
     assert 'id="story"' in (tmp_path / "page.html").read_text()

@@ -78,7 +78,7 @@ function useFocusHandover(object) {
 function Facts({ object, look }) {
   const { story, moment } = usePage();
   const [owner, node] = [story.objects[look.owner], story.objects[look.node]];
-  const wait = useWaits().items.find((item) => item.object === object.id);
+  const wait = useWaits().items.find((item) => [item.object, item.culprit].includes(object.id));
   return (
     <>
       <p class="line">

@@ -73,8 +73,10 @@ export function Version({ object, isBrief }) {
   );
 }
 
-/** The revision differs every time, and the line above has it. */
+/** In brief, without what only repeats the change: counters, and kubectl's copy of the manifest. */
 function shown(version, isBrief) {
-  if (!version) return undefined;
-  return isBrief ? { ...version, metadata: { ...version.metadata, resourceVersion: undefined } } : version;
+  if (!version || !isBrief) return version ?? undefined;
+  const { resourceVersion, generation, annotations, ...metadata } = version.metadata;
+  const { "kubectl.kubernetes.io/last-applied-configuration": copy, ...others } = annotations ?? {};
+  return { ...version, metadata: Object.keys(others).length ? { ...metadata, annotations: others } : metadata };
 }

@@ -6,6 +6,7 @@ import { usePage } from "../model/place.js";
 import { countUntil } from "../model/story.js";
 import { number } from "../model/words.js";
 import { TimeLink } from "../parts/links.jsx";
+import { reveal } from "../parts/measure.js";
 
 const REACH = 60;
 
@@ -19,14 +20,7 @@ export function Journal({ entries, name, empty, class: kind, children: draw }) {
   const widen = (more) => redraw({ ...Object.assign(drawn, more) });
 
   const pane = useRef();
-  useLayoutEffect(() => {
-    const row = pane.current?.querySelector("[aria-current=true].entry");
-    if (!row) return;
-    const { scrollTop, clientHeight } = pane.current;
-    const bottom = row.offsetTop + row.offsetHeight;
-    if (row.offsetTop < scrollTop || bottom > scrollTop + clientHeight)
-      pane.current.scrollTop = bottom - clientHeight * 0.8;
-  }, [entries[now - 1]]);
+  useLayoutEffect(() => reveal(pane.current?.querySelector(".entry[aria-current=true]")), [entries[now - 1]?.t]);
 
   if (!entries.length) return <p class="empty padded">{empty}</p>;
   return (

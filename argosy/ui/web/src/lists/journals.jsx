@@ -22,7 +22,7 @@ export function Changes({ object }) {
     const changes = object?.changes ?? story.changes.filter((each) => each.op !== "found" && !each.object.routine);
     return [...changes, ...story.refusals].sort((a, b) => a.t - b.t);
   };
-  const entries = useEntries(object, all, (entry) => `${entry.writer} ${entry.summary}`);
+  const entries = useEntries(object, all, (entry) => `${entry.writer} ${entry.summary ?? entry.message}`);
   return (
     <Journal entries={entries} name="Changes" empty="No changes." class="changes">
       {(entry) => (
@@ -31,11 +31,22 @@ export function Changes({ object }) {
             {entry.writer}
           </span>
           {!object && <span class="about clip">{entry.object && <ObjectLink object={entry.object} />}</span>}
-          <span class={entry.op === "refused" ? "what bad" : "what"}>
-            {entry.op === "refused" && <Icon name="bad" />}
-            {entry.op !== "changed" && <b>{entry.op === "found" ? "already there" : entry.op} </b>}
-            {entry.summary}
-          </span>
+          {entry.op ? (
+            <span class="what">
+              {entry.op !== "changed" && <b>{entry.op === "found" ? "already there" : entry.op} </b>}
+              {entry.summary}
+            </span>
+          ) : (
+            <span class="what">
+              <b class={entry.usual ? "faint" : "bad"}>
+                {!entry.usual && <Icon name="bad" />}
+                refused with {entry.code}: {entry.what}
+              </b>
+              <span class="faint reason" title={entry.message}>
+                {entry.message}
+              </span>
+            </span>
+          )}
         </>
       )}
     </Journal>

@@ -32,7 +32,6 @@ function fields(before, after, indent, brief, naming) {
   const keys = new Set([...Object.keys(after ?? {}), ...Object.keys(before ?? {})]);
   const leading = (indent ? [naming] : FIRST).filter((key) => keys.has(key));
   return [...new Set([...leading, ...keys])].flatMap((key) => {
-    if (own(before, key) === undefined && own(after, key) === undefined) return [];
     const lines = entry(`${scalar(key)}:`, own(before, key), own(after, key), indent, brief);
     return brief && key !== naming && lines.every((line) => line.mark === " ") ? [] : lines;
   });

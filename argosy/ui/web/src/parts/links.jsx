@@ -4,6 +4,9 @@ import { usePage } from "../model/place.js";
 import { clock, status } from "../model/words.js";
 import { Icon } from "./icon.jsx";
 
+/** The end of a generated name is what tells it from its siblings, so a chip that is too narrow cuts the middle. */
+const TAIL = 5;
+
 export function ObjectLink({ object, tab, isBare }) {
   const { go, chosen } = usePage();
   return (
@@ -43,7 +46,8 @@ export function Chip({ object, prefix = "", instead }) {
   const { moment, go, chosen } = usePage();
   const look = { ...(moment.look(object) ?? { tone: "bad", word: "missing" }), ...instead };
   const label = `${object.kind} ${object.name}, ${status(look)}`;
-  const name = prefix && object.name.startsWith(prefix) ? object.name.slice(prefix.length) : object.name;
+  const isGenerated = object.name.startsWith(prefix) && object.name.length >= prefix.length + TAIL;
+  const name = isGenerated ? object.name.slice(prefix.length) : object.name;
   return (
     <button
       class={`chip ${look.tone}`}
@@ -53,7 +57,10 @@ export function Chip({ object, prefix = "", instead }) {
       onClick={() => go({ object: object.key })}
     >
       <Icon name={look.tone} />
-      <span class="clip">{name.length < 4 ? object.name : name}</span>
+      <span class="name">
+        <span class="clip">{name.slice(0, -TAIL)}</span>
+        {name.slice(-TAIL)}
+      </span>
       {look.tone !== "ok" && <span class="word">{look.word}</span>}
       {look.restarts > 0 && (
         <span class="word">

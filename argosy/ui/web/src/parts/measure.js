@@ -26,3 +26,12 @@ export function useWidth() {
   }, []);
   return [element, width];
 }
+
+/** Scrolls a row's own list to it if it is out of sight; `scrollIntoView` would move every pane around it. */
+export function reveal(row) {
+  const list = row?.closest(".scroll");
+  if (!list) return;
+  const bottom = row.offsetTop + row.offsetHeight;
+  const isHidden = row.offsetTop < list.scrollTop || bottom > list.scrollTop + list.clientHeight;
+  if (isHidden) list.scrollTop = bottom - list.clientHeight * 0.8;
+}

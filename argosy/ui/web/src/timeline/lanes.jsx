@@ -17,18 +17,19 @@ export function lanesOf(story, chosen, scale) {
   const parents = new Set(steps.map((step) => step.parent));
   const leaves = steps.filter((step) => !parents.has(step.id));
   const warnings = story.events.filter((event) => event.warning);
+  const refusals = story.refusals.filter((refusal) => !refusal.usual);
   const writes = story.changes.filter((change) => change.op !== "found" && !change.object.routine);
-  const tell = (entry) => [entry.object?.name, entry.text ?? entry.summary].filter(Boolean).join(": ");
+  const tell = (entry) => [entry.object?.name, entry.text ?? entry.message].filter(Boolean).join(": ");
   const lanes = [
     ["axis", "", true, () => ticks(scale)],
     ["steps", "Test", steps.length, () => bars(leaves, scale, story.end)],
     ["faults", "Faults", faults.length, () => bars(faults, scale, story.end, "fault")],
     ["gaps", "Not recorded", gaps.length, () => bars(gaps, scale, story.end)],
     ["restarts", "Restarts", story.restarts.length, () => marks(story.restarts, scale, "restart", tell)],
-    ["refusals", "Refused", story.refusals.length, () => marks(story.refusals, scale, "bad", tell)],
+    ["refusals", "Refused", refusals.length, () => marks(refusals, scale, "bad", tell)],
     ["events", "Events", true, () => [marks(story.events, scale, "none", tell), marks(warnings, scale, "bad", tell)]],
     ["changes", "Changes", true, () => histogram(writes, scale)],
-    ["chosen", chosen?.name, true, () => chosen && [bars(states(chosen), scale, story.end), notches(chosen, scale)]],
+    ["chosen", chosen?.kind, true, () => chosen && [bars(states(chosen), scale, story.end), notches(chosen, scale)]],
   ];
   return lanes
     .filter(([, , isShown]) => isShown)
@@ -125,7 +126,7 @@ function states(object) {
   const spans = [];
   for (const { t, look } of object.changes) {
     const last = spans.at(-1);
-    const text = look && (status(look) || "exists");
+    const text = look && (status(look) || object.name);
     if (last?.until === null && last.text === text) continue;
     if (last?.until === null) last.until = t;
     if (look) spans.push({ t, until: null, text, tone: look.tone });

@@ -90,13 +90,13 @@ export function Timeline() {
           </span>
         </span>
         {story.failure && (
-          <button class="button" onClick={() => seek(story.failure.t)}>
-            <Icon name="bad" /> Failure
+          <button class="button" aria-label="Go to the failure" onClick={() => seek(story.failure.t)}>
+            <Icon name="bad" /> <span class="wide">Failure</span>
           </button>
         )}
         {story.about.live && (
           <button class="button" aria-pressed={isLive} onClick={() => seek(story.end)}>
-            {isLive ? "Following" : "Back to now"}
+            {isLive ? "Live" : "To now"}
           </button>
         )}
         <IconButton icon="minus" label="Zoom out" disabled={!isZoomed} onClick={() => zoom(1 / ZOOM)} />
