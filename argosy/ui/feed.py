@@ -49,31 +49,36 @@ class Feed:
             parts = [] if anew else [msgspec.Raw(part) for part in self._parts[max(0, start - self._first) :]]
             return {"parts": parts, "next": self._first + len(self._parts), "anew": anew, "trouble": self._trouble}
 
-    def follow(self, read: Callable[[], list[Line]], clock: Clock, stop: threading.Event) -> str:
-        """Until `stop` is set or the recording ends; gives why it ended. `read` gives the lines that are new."""
+    def follow(self, read: Callable[[], list[Line]], clock: Clock, stop: threading.Event) -> None:
+        """Until `stop` is set or the recording ends; pages are told why. `read` gives the lines that are new."""
+        trouble = "argosy ui has stopped following the cluster; its terminal says why."
+        try:
+            self._follow(read, clock, stop)
+            trouble = "The cluster, or its recording, was stopped. What happened until then is still here."
+        except (OSError, UserError) as error:
+            trouble = f"The cluster's recording cannot be read: {error}"
+        finally:
+            with self._news:
+                self._trouble = trouble
+                self._news.notify_all()
+
+    def _follow(self, read: Callable[[], list[Line]], clock: Clock, stop: threading.Event) -> None:
         story, size, pause_s = Story(is_live=True), 0, 0.0
         standing: dict[tuple[str, object], Line] = {}
         objects: dict[str, JsonObject] = {}
         while not stop.wait(pause_s):
             began_s = clock.monotonic()
-            try:
-                lines = list(resolved(read(), objects))
-            except (OSError, UserError) as error:
-                return self._end(f"The cluster's recording cannot be read: {error}")
+            lines = list(resolved(read(), objects))
+            has_ended, now_s = any(line["type"] == "end" for line in lines), clock.now() - SETTLE_S
             _keep_standing(standing, lines)
-            is_full = size > MAX_BYTES
-            if is_full:
+            if size > MAX_BYTES:
                 story, size = Story(is_live=True), 0
-                now_s = clock.now() - SETTLE_S
-                told = [{**line, "t": now_s} for line in standing.values()]
-            if standing:
-                size += self._add(story.tell(told if is_full else lines, clock.now() - SETTLE_S), is_first=is_full)
-            if any(line["type"] == "end" for line in lines):
-                return self._end(
-                    "The cluster, or its recording, was stopped. What happened until then is still here."
-                )
+                self._add(story.tell({**line, "t": now_s} for line in standing.values()), is_first=True)
+            elif standing:
+                size += self._add(story.tell(lines, now_s))
+            if has_ended:
+                return
             pause_s = max(PAUSE_S, REST_FACTOR * (clock.monotonic() - began_s))
-        return ""
 
     def _add(self, part: JsonObject, *, is_first: bool = False) -> int:
         """How many bytes it counts for."""
@@ -84,12 +89,6 @@ class Feed:
             self._parts.append(encoded)
             self._news.notify_all()
             return len(encoded) if len(self._parts) > 1 else 0
-
-    def _end(self, trouble: str) -> str:
-        with self._news:
-            self._trouble = trouble
-            self._news.notify_all()
-        return trouble
 
 
 def _keep_standing(standing: dict[tuple[str, object], Line], lines: Iterable[Line]) -> None:

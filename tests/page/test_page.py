@@ -217,7 +217,7 @@ def test_many_nodes_are_a_map_that_opens_by_mouse_and_by_keys(browser: Browser, 
     with opened(browser, url_of(large(20, 100), tmp_path)) as page:
         expect(page.get_by_role("main")).to_contain_text("1 node NotReady19 nodes Ready1 pod CrashLoopBackOff")
         tiles = page.get_by_role("application", name="Map of 20 nodes")
-        tiles.click(position={"x": 5, "y": 5})
+        tiles.click(position={"x": 8, "y": 8})
         expect(inspector(page).get_by_role("heading")).to_have_text("Pod shop-0-00000")
         tiles.press("ArrowRight")
         tiles.press("ArrowRight")

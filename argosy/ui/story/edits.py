@@ -11,7 +11,7 @@ ABSENT: Final = object()
 MAX_VALUE_CHARS: Final = 60
 MAX_TOLD: Final = 2
 _BOOKKEEPING: Final = re.compile(
-    r"metadata\.(resourceVersion|generation|annotations.*last-applied-configuration)$"
+    r"metadata\.(resourceVersion|generation|annotations.*last-(applied-configuration|change-trigger-time))$"
     r"|status\..*(observedGeneration|last(Transition|Update|Heartbeat|Probe)Time)$"
 )
 
@@ -42,7 +42,7 @@ class Edit(NamedTuple):
 
 
 def between(old: Any, new: Any, path: Path = (), field: str = "") -> Iterator[Edit]:
-    """A list whose length has changed is one edit."""
+    """A list whose items are no longer the same ones in the same order is one edit."""
     if old is new:
         return
     if isinstance(old, dict) and isinstance(new, dict):
@@ -50,9 +50,8 @@ def between(old: Any, new: Any, path: Path = (), field: str = "") -> Iterator[Ed
             before, after = old.get(key, ABSENT), new.get(key, ABSENT)
             if before is not after:
                 yield from between(before, after, (*path, key), f"{field}.{key}" if field else key)
-    elif isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
-        for at, (before, after) in enumerate(zip(old, new, strict=True)):
-            name = isinstance(after, dict) and (after.get("name") or after.get("type"))
+    elif isinstance(old, list) and isinstance(new, list) and _names(old) == _names(new):
+        for at, (before, after, name) in enumerate(zip(old, new, _names(new), strict=True)):
             yield from between(before, after, (*path, at), f"{field}[{name or at}]")
     elif old != new or type(old) is not type(new):  # Python takes true for 1
         yield Edit(path, field, old, new)
@@ -62,7 +61,7 @@ def summary(edits: Sequence[Edit]) -> str:
     """A line an edit, such as `spec.replicas: 2 → 5`; what was asked for before what was observed."""
     told = [edit for edit in edits if not edit.is_bookkeeping]
     told = told or [edit for edit in edits if edit.field != "metadata.resourceVersion"]
-    told.sort(key=lambda edit: edit.path[0] != "spec")
+    told.sort(key=lambda edit: (edit.path[0] != "spec", edit.path[0] == "metadata"))
     more = f" (+{len(told) - MAX_TOLD} more)" if len(told) > MAX_TOLD else ""
     return "\n".join(map(str, told[:MAX_TOLD])) + more
 
@@ -73,6 +72,10 @@ def quoted(value: Any) -> str:
     is_word = isinstance(value, str) and value.isprintable() and value and " " not in value
     text: str = value if is_word else json.dumps(value, ensure_ascii=False)
     return text if len(text) <= MAX_VALUE_CHARS else f"{text[:MAX_VALUE_CHARS]}…"
+
+
+def _names(items: list[Any]) -> list[Any]:
+    return [(item.get("name") or item.get("type")) if isinstance(item, dict) else None for item in items]
 
 
 def _is_nested(value: Any) -> bool:

@@ -70,7 +70,9 @@ class Story:
         for _, line in timed:
             if "object" in line and not _is_event(line):
                 self._tracks.introduce(line["key"], line["object"])
-        moments = waits.moments(sorted({t for t, line in timed if _may_matter(line)}), len(self._tracks.all))
+        times = sorted({t for t, line in timed if _may_matter(line)})
+        # Later parts are a fraction of a second each.
+        moments = set(times[-1:]) if known else waits.moments(times, len(self._tracks.all))
         moments |= {t for t, line in timed if line["type"] == "step" and line["state"] == "failed"}
         for at, (t, line) in enumerate(timed, start=1):
             self._take(t, line)
@@ -127,8 +129,8 @@ class Story:
 
     def _take_event(self, t: float, line: Line) -> None:
         event = line.get("object")
-        # Those that were there at the beginning happened before it.
-        if event is None or (line["type"] == "object" and t == 0):
+        # Those that were there at the beginning are earlier tests', but a live cluster's own past.
+        if event is None or (line["type"] == "object" and t == 0 and not self._about["live"]):
             return
         about = self._tracks.referred_to(event.get("involvedObject") or {})
         entry = {

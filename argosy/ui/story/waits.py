@@ -32,8 +32,8 @@ class Wait:
         return f"{where}{cause}" if where else cause[:1].upper() + cause[1:]
 
     def as_json(self) -> JsonObject:
-        advice = "\n".join(self.finding.evidence)
-        return {"object": self.track.id, "culprit": self.culprit.id, "text": self.text, "advice": advice}
+        evidence = "\n".join(self.finding.evidence)
+        return {"object": self.track.id, "culprit": self.culprit.id, "text": self.text, "evidence": evidence}
 
 
 def moments(times: Sequence[float], objects: int) -> set[float]:

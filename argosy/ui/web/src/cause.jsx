@@ -103,7 +103,8 @@ function Waiting() {
         {(item) => (
           <article class="finding" key={item.object}>
             <ObjectLink object={story.objects[item.object]} />
-            <p>{item.text}</p>
+            <p class="said">{item.text}</p>
+            <p class="reason">{item.evidence}</p>
           </article>
         )}
       </Some>
@@ -161,7 +162,7 @@ function Highlights() {
         {({ icon, object, text }) => (
           <span class="what">
             {icon && <Icon name={icon} />}
-            {object && <ObjectLink object={object} />} {text}
+            {object && <ObjectLink object={object} />} <span class={object && "faint"}>{text}</span>
           </span>
         )}
       </Journal>

@@ -95,7 +95,7 @@ function Facts({ object, look }) {
           </span>
         )}
       </p>
-      {wait && <p class="why">{[wait.text, wait.advice].filter(Boolean).join("\n")}</p>}
+      {wait && <p class="why">{[wait.text, wait.evidence].filter(Boolean).join("\n")}</p>}
       {["Service", "Ingress"].includes(object.kind) && <Targets object={object} />}
       {object.kind === "Node" && <Pods pods={moment.podsOn(object)} />}
     </>

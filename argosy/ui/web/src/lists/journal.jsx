@@ -8,7 +8,7 @@ import { number } from "../model/words.js";
 import { TimeLink } from "../parts/links.jsx";
 import { reveal } from "../parts/measure.js";
 
-const REACH = 60;
+const REACH = 40;
 
 export function Journal({ entries, name, empty, class: kind, children: draw }) {
   const { t } = usePage();

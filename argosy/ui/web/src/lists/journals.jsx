@@ -28,7 +28,7 @@ export function Changes({ object }) {
       {(entry) => (
         <>
           <span class="who clip" title={entry.user}>
-            {entry.writer}
+            {entry.writer || (entry.op === "found" ? "before the recording" : "unknown writer")}
           </span>
           {!object && <span class="about clip">{entry.object && <ObjectLink object={entry.object} />}</span>}
           {entry.op ? (

@@ -1,4 +1,4 @@
-// Every object of this moment, by kind. Kinds that changed during the run come first.
+// Every object of this moment, by kind. Kinds that changed during the run come first, the cluster's own last.
 
 import { useMemo } from "preact/hooks";
 import { usePage } from "../model/place.js";
@@ -15,7 +15,9 @@ export function Objects() {
   const kinds = useMemo(() => {
     const shown = moment.objects.filter((object) => passes(object, status(moment.look(object))));
     const groups = [...Map.groupBy(shown, (object) => object.kind)];
-    return groups.sort(([a], [b]) => changed.has(b) - changed.has(a) || a.localeCompare(b));
+    const interest = ([kind, objects]) =>
+      2 * changed.has(kind) + objects.some((each) => each.custom || each.namespace);
+    return groups.sort((a, b) => interest(b) - interest(a) || a[0].localeCompare(b[0]));
   }, [moment, passes]);
   return (
     <div class="scroll objects">

@@ -1,7 +1,5 @@
 // The cluster at one moment: which objects exist, how they look, and what belongs to what.
 
-import { lastUntil } from "./story.js";
-
 const NONE = [];
 
 export class Moment {
@@ -12,7 +10,7 @@ export class Moment {
 
   constructor(story, t) {
     this.story = story;
-    this.#looks = story.objects.map((object) => lastUntil(object.changes, t)?.look);
+    this.#looks = story.looksAt(t);
     /** The objects that exist, sorted. */
     this.objects = story.sorted.filter((object) => this.#looks[object.id]);
     for (const object of this.objects) {

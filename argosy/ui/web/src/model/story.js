@@ -25,12 +25,30 @@ export class Story {
   #looks = [];
   #texts = [];
   #packs = [];
+  /** How the objects look after the first `#applied` changes. */
+  #current = [];
+  #applied = 0;
 
   add(part) {
-    for (const object of part.objects) {
-      const order = `${object.namespace} ${object.name}`.replace(/\d+/g, (digits) => digits.padStart(8, "0"));
-      Object.assign(object, { id: this.objects.length, order, changes: [], events: [], logs: [] });
+    for (const { key, kind, namespace, name, custom, routine, system } of part.objects) {
+      const order = `${namespace} ${name}`.replace(/\d+/g, (digits) => digits.padStart(8, "0"));
+      const id = this.objects.length;
+      const object = {
+        id,
+        key,
+        kind,
+        namespace,
+        name,
+        custom,
+        routine,
+        system,
+        order,
+        changes: [],
+        events: [],
+        logs: [],
+      };
       this.objects.push(object);
+      this.#current.push(undefined);
       this.byKey.set(object.key, object);
     }
     if (part.objects.length) this.sorted = this.objects.toSorted((a, b) => (a.order < b.order ? -1 : 1));
@@ -69,10 +87,22 @@ export class Story {
       user: texts[user],
       summary: texts[summary],
       look: this.#looks[look],
+      lookBefore: object.changes.at(-1)?.look,
       pack,
     };
     object.changes.push(change);
     this.changes.push(change);
+  }
+
+  /** How each object looks at `t`. Only the changes between that and the moment last asked for are gone through. */
+  looksAt(t) {
+    const wanted = countUntil(this.changes, t);
+    while (this.#applied !== wanted) {
+      const isForward = this.#applied < wanted;
+      const change = this.changes[isForward ? this.#applied++ : --this.#applied];
+      this.#current[change.object.id] = isForward ? change.look : change.lookBefore;
+    }
+    return this.#current.slice();
   }
 
   /** The object after each of its changes; null where it was deleted. Only its own packs are opened. */

@@ -1,35 +1,31 @@
 // Many nodes as a map: a tile for each node, a mark for each pod. A canvas, as 10,000 elements would not keep up.
 
-import { useLayoutEffect, useState } from "preact/hooks";
+import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { usePage } from "../model/place.js";
 import { count, status } from "../model/words.js";
 import { useMedia, useWidth } from "../parts/measure.js";
 import { unwellFirst } from "../parts/section.jsx";
+import { Pixels, pixelOf } from "./pixels.js";
 
+const COLOURS = ["sunken", "mark", "busy", "bad", "faint", "accent"];
 const PADDING = 2;
 const GAP = 2;
 /** Pods in a row of a tile, at most. */
 const MAX_SIDE = 11;
 
 export function NodeMap({ tiles }) {
-  const { moment, go, chosen } = usePage();
+  const { moment, go, chosen, passes } = usePage();
   const [canvas, width] = useWidth();
   const [pointed, setPointed] = useState(null);
-  const [theme, setTheme] = useState();
-  const isDark = useMedia("(prefers-color-scheme: dark)");
+  const colours = useColours();
   const grid = gridOf(tiles, width, moment.story);
-
-  useLayoutEffect(() => {
-    addEventListener("themechange", setTheme);
-    return () => removeEventListener("themechange", setTheme);
-  }, []);
-  const { place } = usePage();
   useLayoutEffect(
-    () => draw(canvas.current, grid, tiles, moment, chosen),
-    [moment, place.search, place.namespace, width, chosen, theme, isDark],
+    () => draw(canvas.current, grid, tiles, moment, chosen, colours),
+    [moment, passes, width, grid.height, chosen, colours],
   );
 
-  const objectAt = ({ offsetX: x, offsetY: y }) => {
+  const objectAt = (event) => {
+    const [x, y] = [event.offsetX - GAP, event.offsetY - GAP];
     const column = Math.floor(x / grid.stepX);
     const tile = column < grid.columns && tiles[Math.floor(y / grid.stepY) * grid.columns + column];
     if (!tile) return null;
@@ -50,6 +46,8 @@ export function NodeMap({ tiles }) {
     <canvas
       ref={canvas}
       class="map"
+      width={grid.width}
+      height={grid.height}
       style={{ height: `${grid.height}px` }}
       tabIndex={0}
       role="application"
@@ -69,8 +67,8 @@ function gridOf(tiles, width, story) {
   const rows = Math.min(Math.ceil(room / side), MAX_SIDE);
   const cell = tiles.length * room > 3000 ? 5 : 10;
   const [stepX, stepY] = [side, rows].map((marks) => marks * cell - 1 + 2 * PADDING + GAP);
-  const columns = Math.max(1, Math.floor((width + GAP) / stepX));
-  return { side, rows, cell, stepX, stepY, columns, width, height: Math.ceil(tiles.length / columns) * stepY };
+  const columns = Math.max(1, Math.floor((width - GAP) / stepX));
+  return { side, rows, cell, stepX, stepY, columns, width, height: Math.ceil(tiles.length / columns) * stepY + GAP };
 }
 
 function marksOf({ pods }, { side, rows }, moment) {
@@ -78,49 +76,47 @@ function marksOf({ pods }, { side, rows }, moment) {
   return unwellFirst(pods, (pod) => moment.look(pod).tone).slice(0, side * rows);
 }
 
-function draw(canvas, grid, tiles, moment, chosen) {
-  const scale = Math.min(Math.ceil(devicePixelRatio), 2);
-  [canvas.width, canvas.height] = [grid.width * scale, grid.height * scale];
-  const pen = canvas.getContext("2d");
-  pen.scale(scale, scale);
-  const style = getComputedStyle(canvas);
-  const [tileFill, accent, ...tones] = ["sunken", "accent", "mark", "busy", "bad", "faint"].map((name) =>
-    style.getPropertyValue(`--${name}`),
-  );
-  const colours = { ok: tones[0], busy: tones[1], bad: tones[2], idle: tones[3] };
-  const [wide, high, mark] = [grid.stepX - GAP, grid.stepY - GAP, grid.cell - 1];
-  const corner = (at) => [(at % grid.columns) * grid.stepX, Math.floor(at / grid.columns) * grid.stepY];
-  const outline = (colour, x, y, w, h) => {
-    pen.strokeStyle = colour;
-    pen.strokeRect(x + 0.5, y + 0.5, w - 1, h - 1);
-  };
-
-  pen.fillStyle = tileFill;
-  tiles.forEach((_, at) => pen.fillRect(...corner(at), wide, high));
-  pen.fillStyle = colours.ok;
+function draw(canvas, grid, tiles, moment, chosen, colours) {
+  if (!grid.width) return;
+  const pixels = new Pixels(grid.width, grid.height);
+  const [wide, high, size] = [grid.stepX - GAP, grid.stepY - GAP, grid.cell - 1];
+  const stressed = [];
   tiles.forEach((tile, at) => {
-    const [left, top] = corner(at);
+    const left = GAP + (at % grid.columns) * grid.stepX;
+    const top = GAP + Math.floor(at / grid.columns) * grid.stepY;
+    pixels.fill(colours.sunken, left, top, wide, high);
     marksOf(tile, grid, moment).forEach((pod, slot) => {
       const x = left + PADDING + (slot % grid.side) * grid.cell;
       const y = top + PADDING + Math.floor(slot / grid.side) * grid.cell;
       const { tone } = moment.look(pod);
-      if (tone === "ok") pen.fillRect(x, y, mark, mark);
-      else if (tone === "busy") outline(colours.busy, x, y, mark, mark);
-      else if (tone === "bad") cross(pen, colours.bad, x, y, mark, mark);
-      else outline(colours.idle, x, y + mark / 2 - 1, mark, 2);
-      if (pod === chosen) outline(accent, x - 2, y - 2, mark + 4, mark + 4);
+      if (tone === "ok") pixels.fill(colours.mark, x, y, size, size);
+      else if (tone === "busy") pixels.outline(colours.busy, x, y, size, size);
+      else if (tone === "idle") pixels.fill(colours.faint, x, y + (size >> 1), size, 1);
+      else stressed.push(() => pixels.cross(colours.bad, x - 2, y - 2, size + 4, size + 4));
+      if (pod === chosen) stressed.push(() => pixels.outline(colours.accent, x - 2, y - 2, size + 4, size + 4));
     });
     const { tone } = moment.look(tile.node);
-    if (tone !== "ok") outline(colours[tone], left, top, wide, high);
-    if (tone === "bad") cross(pen, colours.bad, left, top, wide, high);
-    if (tile.node === chosen)
-      for (const out of [0, 1]) outline(accent, left - out, top - out, wide + 2 * out, high + 2 * out);
+    if (tone !== "ok") pixels.outline(colours[tone], left, top, wide, high);
+    if (tone === "bad") pixels.cross(colours.bad, left, top, wide, high);
+    if (tile.node === chosen) {
+      for (const by of [1, 2]) pixels.outline(colours.accent, left - by, top - by, wide + 2 * by, high + 2 * by);
+    }
   });
+  // These are larger than their cells, and go on top of their neighbours.
+  for (const stress of stressed) stress();
+  canvas.getContext("2d").putImageData(pixels.image, 0, 0);
 }
 
-function cross(pen, colour, x, y, wide, high) {
-  pen.strokeStyle = colour;
-  pen.lineWidth = 1.5;
-  pen.stroke(new Path2D(`M${x} ${y}l${wide} ${high}M${x + wide} ${y}l${-wide} ${high}`));
-  pen.lineWidth = 1;
+/** The theme's colours, as pixels. */
+function useColours() {
+  const [switched, setSwitched] = useState();
+  useLayoutEffect(() => {
+    addEventListener("themechange", setSwitched);
+    return () => removeEventListener("themechange", setSwitched);
+  }, []);
+  const isDark = useMedia("(prefers-color-scheme: dark)");
+  return useMemo(() => {
+    const style = getComputedStyle(document.documentElement);
+    return Object.fromEntries(COLOURS.map((name) => [name, pixelOf(style.getPropertyValue(`--${name}`))]));
+  }, [switched, isDark]);
 }

@@ -43,8 +43,8 @@ export function Targets({ object }) {
           target ? (
             <Chip key={target.id} object={target} instead={ready ? null : NOT_READY} />
           ) : (
-            <span key={address} class="chip">
-              {address} {!ready && <span class="word">{NOT_READY.word}</span>}
+            <span key={address} class={ready ? "chip" : "chip busy"}>
+              {address} {!ready && <span class="word">{object.kind === "Ingress" ? "missing" : NOT_READY.word}</span>}
             </span>
           )
         }

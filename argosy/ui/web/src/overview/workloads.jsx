@@ -78,13 +78,15 @@ export function Row({ object, showsNamespace, isBare }) {
   );
 }
 
-export function Pods({ pods, prefix, limit = 12 }) {
+export function Pods({ pods, prefix, limit = 8 }) {
   const { moment } = usePage();
   if (!pods.length) return null;
+  // Which of many are shown changes with every moment; their elements are then kept for whichever comes next.
+  const keyOf = (pod, at) => (pods.length > limit ? at : pod.id);
   return (
     <div class="chips">
       <Some items={pods} limit={limit} toneOf={(pod) => moment.look(pod).tone}>
-        {(pod) => <Chip key={pod.id} object={pod} prefix={prefix} />}
+        {(pod, at) => <Chip key={keyOf(pod, at)} object={pod} prefix={prefix} />}
       </Some>
     </div>
   );

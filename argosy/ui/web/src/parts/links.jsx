@@ -1,7 +1,7 @@
 // The ways an object or a moment is named on the page; each leads to it.
 
 import { usePage } from "../model/place.js";
-import { clock, status } from "../model/words.js";
+import { clock, count, status } from "../model/words.js";
 import { Icon } from "./icon.jsx";
 
 /** The end of a generated name is what tells it from its siblings, so a chip that is too narrow cuts the middle. */
@@ -45,7 +45,9 @@ export function Status({ look }) {
 export function Chip({ object, prefix = "", instead }) {
   const { moment, go, chosen } = usePage();
   const look = { ...(moment.look(object) ?? { tone: "bad", word: "missing" }), ...instead };
-  const label = `${object.kind} ${object.name}, ${status(look)}`;
+  const label = [`${object.kind} ${object.name}`, status(look), look.restarts && count(look.restarts, "restart")]
+    .filter(Boolean)
+    .join(", ");
   const isGenerated = object.name.startsWith(prefix) && object.name.length >= prefix.length + TAIL;
   const name = isGenerated ? object.name.slice(prefix.length) : object.name;
   return (
@@ -61,11 +63,10 @@ export function Chip({ object, prefix = "", instead }) {
         <span class="clip">{name.slice(0, -TAIL)}</span>
         {name.slice(-TAIL)}
       </span>
-      {look.tone !== "ok" && <span class="word">{look.word}</span>}
+      {look.tone !== "ok" && <span class="word"> {look.word} </span>}
       {look.restarts > 0 && (
         <span class="word">
-          <Icon name="restart" />
-          {look.restarts}
+          <Icon name="restart" /> {look.restarts}
         </span>
       )}
     </button>

@@ -58,6 +58,13 @@ def test_changes_of_one_instant_can_be_told_apart() -> None:
     assert [row[0] for row in told(run)["changes"]] == [1, 1.000001, 1.000002]
 
 
+def test_conditions_that_change_places_are_not_told_as_changed_types() -> None:
+    run = Run()
+    both = [{"type": "Ready"}, {"type": "Synced"}]
+    run.patch(2, run.create(1, "Widget", "w", status={"conditions": both}), status={"conditions": both[::-1]})
+    assert told(run)["texts"][-1].startswith("status.conditions: ")
+
+
 def test_restarts_of_containers_and_of_processes() -> None:
     run = Run()
     run.add(0, "process", name="etcd-1", state="running", pid=1)
