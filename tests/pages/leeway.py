@@ -5,6 +5,7 @@ without groups is found need not be printed at all.
 """
 
 LEEWAY: dict[str, tuple[str, ...]] = {
+    "recordings": (r"s +(\d+) +deployments",),
     "sdk": (r"state: (.*)", r"pod/hello-\w+-\w+( and 1 more like it): ", r"test_a_website_answers-(\w+)"),
 }
 """By the page's name, without `.md`."""
