@@ -39,6 +39,7 @@ LEEWAY: dict[str, tuple[str, ...]] = {
         r"created  /registry/(?:endpoints|discovery)",
         r"changed  \S+  status$",
     ),
+    "why": (r"state: (.*)",),
     "workloads": (
         r"^ResizeCompleted( ResizeCompleted)",
         r"^(Warning): ignoring DaemonSet",
