@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import islice
 from typing import Final
 
@@ -14,35 +14,36 @@ from argosy.why import Reason
 
 MAX_OF_A_RULE: Final = 2
 MAX_CAUSES: Final = 5
-_SYMPTOMS: Final = (Reason.NO_CONTROLLER, Reason.CONDITION, Reason.NO_ENDPOINTS, Reason.SUSPENDED, Reason.IN_PROGRESS)
+_SYMPTOMS: Final = {Reason.NO_CONTROLLER, Reason.CONDITION, Reason.NO_ENDPOINTS, Reason.SUSPENDED}
 """They say that something is not done, and hardly why."""
+_CAUSES: Final = set(Reason) - _SYMPTOMS - {Reason.IN_PROGRESS}
 
 
 def of_failure(past: Past, waits: Sequence[Wait], unwell_before: Collection[Track]) -> list[Suspect]:
-    """What can make objects unwell stands before these. Those unwell before the test began are hardly its trouble."""
+    """What can make objects unwell stands before them. Those unwell before the test may be another test's."""
     fresh = [wait for wait in waits if wait.track not in unwell_before]
-    return _first(
+    older = [wait for wait in waits if wait.track in unwell_before]
+    found = _first(
         suspects.refusals(past, suspects.REPEATED),
         suspects.fights(past),
         suspects.churn(past),
         suspects.faults(past),
-        _waiting(fresh, lambda reason: reason not in _SYMPTOMS),
+        _waiting(fresh, _CAUSES),
         suspects.hot_loops(past),
         suspects.refusals(past),
         suspects.logged_errors(past),
         suspects.reverts(past),
         suspects.unfollowed(past),
-    ) or _first(_waiting([*fresh, *waits][:1], lambda _: True))
+        _waiting(fresh, _SYMPTOMS),
+        _waiting(older, _CAUSES, "It was unwell before the test began."),
+    )
+    return found or _first(_waiting(waits, {Reason.IN_PROGRESS}))
 
 
 def without_failure(past: Past) -> list[Suspect]:
     """Only what is wrong whatever was meant to happen."""
-    return _first(
-        suspects.refusals(past, suspects.REPEATED),
-        suspects.fights(past),
-        suspects.churn(past),
-        suspects.hot_loops(past),
-    )
+    refusals = suspects.refusals(past, suspects.REPEATED)
+    return _first(refusals, suspects.fights(past), suspects.churn(past), suspects.hot_loops(past))
 
 
 def _first(*rules: Iterable[Suspect]) -> list[Suspect]:
@@ -54,14 +55,9 @@ def _first(*rules: Iterable[Suspect]) -> list[Suspect]:
     return list(found.values())[:MAX_CAUSES]
 
 
-def _waiting(waits: Sequence[Wait], counts: Callable[[Reason], bool]) -> Iterator[Suspect]:
+def _waiting(waits: Sequence[Wait], reasons: Collection[Reason], *remarks: str) -> Iterator[Suspect]:
     for wait in waits:
-        finding = wait.finding
-        if counts(finding.reason):
-            cause = finding.cause.removesuffix(" (see above)")
-            if cause.startswith("it "):
-                cause = f"{finding.subject}{cause.removeprefix('it')}"
-            else:
-                cause = cause[:1].upper() + cause[1:]
-            tab = "logs" if finding.reason is Reason.CRASH else "yaml"
-            yield Suspect(cause, "\n".join(finding.evidence), wait.culprit.id, tab=tab)
+        if wait.finding.reason in reasons:
+            text = "\n".join([*remarks, *wait.finding.evidence])
+            tab = "logs" if wait.finding.reason is Reason.CRASH else "yaml"
+            yield Suspect(wait.title, text, wait.culprit.id, tab=tab)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
@@ -26,23 +27,28 @@ class Wait:
     finding: why.Finding
 
     @property
-    def text(self) -> str:
-        where = "" if self.culprit is self.track else f"{self.finding.subject}: "
-        cause = self.finding.cause.removesuffix(" (see above)")
-        return f"{where}{cause}" if where else cause[:1].upper() + cause[1:]
+    def cause(self) -> str:
+        """As `why` words it, of the culprit."""
+        return self.finding.cause.removesuffix(" (see above)")
+
+    @property
+    def title(self) -> str:
+        """The cause for a reader who has no object in mind."""
+        return _sentence(re.sub(r"^it\b", lambda _: f"{self.culprit.kind} {self.culprit.name}", self.cause))
 
     def as_json(self) -> JsonObject:
+        text = _sentence(self.cause) if self.culprit is self.track else f"{self.finding.subject}: {self.cause}"
         evidence = "\n".join(self.finding.evidence)
-        return {"object": self.track.id, "culprit": self.culprit.id, "text": self.text, "evidence": evidence}
+        return {"object": self.track.id, "culprit": self.culprit.id, "text": text, "evidence": evidence}
 
 
 def moments(times: Sequence[float], objects: int) -> set[float]:
-    """Which of the times of changes to look at: the last of each equal stretch, and all if there are few."""
+    """Which of the times of changes to look at: the first, and the last of each equal stretch; all if few."""
     most = max(4, min(MAX_MOMENTS, BUDGET // max(objects, 1)))
     if len(times) <= most:
         return set(times)
     stretch = (times[-1] - times[0]) / most or 1.0
-    return set({math.floor(t / stretch): t for t in times}.values())
+    return {times[0], *{math.floor(t / stretch): t for t in times}.values()}
 
 
 def waiting(snapshot: why.Snapshot, tracks: Tracks) -> list[Wait]:
@@ -58,3 +64,7 @@ def waiting(snapshot: why.Snapshot, tracks: Tracks) -> list[Wait]:
             culprit = named.get((each.namespace, first.subject)) or named.get(("", first.subject))
             found.append(Wait(track, culprit or track, first))
     return found
+
+
+def _sentence(text: str) -> str:
+    return text[:1].upper() + text[1:]

@@ -89,7 +89,11 @@ function Failure({ failure }) {
 export function useWaits() {
   const { story, moment, t } = usePage();
   const sample = lastUntil(story.waits, t) ?? { t: 0, items: [], more: 0 };
-  return { ...sample, items: sample.items.filter((item) => moment.look(story.objects[item.object])) };
+  const isOver = ({ object, culprit }) => {
+    const [own, other] = [object, culprit].map((id) => moment.look(story.objects[id]));
+    return !own || (story.objects[culprit].kind === "Pod" && (!other || other.tone === "ok"));
+  };
+  return { ...sample, items: sample.items.filter((item) => !isOver(item)) };
 }
 
 function Waiting() {

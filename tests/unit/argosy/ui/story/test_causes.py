@@ -101,13 +101,21 @@ def test_nobody_reacts_and_the_log_says_why() -> None:
     assert causes(run) == ["stderr logged an error once", "Nothing reacted when Widget w was created"]
 
 
-def test_what_was_unwell_before_the_test_is_not_its_cause() -> None:
+def test_what_was_unwell_before_the_test_comes_last() -> None:
     run = Run()
     run.node("node-1")
     run.pod(0, "leftover", status=CRASHING)
     run.begin()
     run.create(1, "Widget", "w", spec={})
-    assert causes(run) == ["Nothing reacted when Widget w was created"]
+    assert causes(run) == ["Nothing reacted when Widget w was created", "Container app crashes with exit code 3"]
+
+
+def test_a_custom_resources_own_complaint_comes_after_what_explains_it() -> None:
+    run = begun()
+    refuse(run, 1, 422)
+    complaint = {"conditions": [{"type": "Ready", "status": "False", "reason": "NoCertificate"}]}
+    run.patch(3, run.create(2, "Widget", "w", spec={}), "operator", status=complaint)
+    assert causes(run) == ["The API refuses to let operator create secrets", "Ready is False: NoCertificate"]
 
 
 def test_a_rollout_and_a_leader_election_are_no_suspects() -> None:
