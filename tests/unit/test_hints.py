@@ -19,6 +19,7 @@ NAMED = re.compile(r"--name|\{(\w+\.)?(_?which|its_flag)\b")
 OF_NO_CLUSTER = {
     "argosy/cli/clusters/clusters.py": "there is none",
     "argosy/cli/machines/setup.py": "there is none",
+    "argosy/ui/actions.py": "adds the name to every command that it spells",
     "argosy/why/snapshot.py": "names the context, as kubectl does",
     "deploy/machine/preflight.py": "there is none",
     "deploy/lifecycle/backup/archive.py": "says what makes backups",

@@ -27,6 +27,7 @@ def register(app: typer.Typer) -> None:
 
 
 def ui(
+    context: typer.Context,
     recording: Annotated[str, typer.Argument(help="A recording; without one, the cluster.", metavar="[FILE]")] = "",
     port: Annotated[int, typer.Option(min=0, max=65535, help="On 127.0.0.1; 0: any that is free.")] = 0,
     browser: Annotated[bool, typer.Option(help="Open a browser, if there is a desktop and this is not root.")] = True,
@@ -40,7 +41,11 @@ def ui(
     from argosy.ui import page
     from argosy.ui.feed import Feed
 
+    if recording and getattr(context.get_parameter_source("name"), "name", "") == "COMMANDLINE":
+        raise ValueError("either a recording or --name, for a running cluster")
     if html:
+        if port:
+            raise ValueError("either --html or --port: a file needs no server")
         if not recording:
             raise ValueError("--html needs a recording: `argosy record save FILE` writes one")
         if os.path.exists(html) and os.path.samefile(html, recording):

@@ -1,4 +1,4 @@
-/* Made by `make page`; do not edit. Sources: caaf9122134296f06ce109ef07a870cce66d91fc245bb14983e3dc79c599659c */
+/* Made by `make page`; do not edit. Sources: 67349fa0c490ebb79b26e0a672211b2736e672c38794f2f91d42d2a0880a6f1c */
 /* Includes Preact.
 
 The MIT License (MIT)
@@ -175,11 +175,11 @@ r.object)}),n.more>0&&s("p",{class:"empty",children:["And ",n.more," more; Objec
 filter(l=>l.depth>0),r=o.length&&o.length===t.spans.steps.length-1?1:0,i=r?o:t.spans.steps,a=se(i,e),c=$();return N(()=>Ie(c.current),[a]),s(L,{title:"Test step\
 s",class:"steps",children:s("ol",{class:"scroll",children:i.map(l=>s("li",{class:l.t>e?"later":"",style:{"--depth":l.depth-r},children:s("button",{ref:l===a?c:null,
 "aria-current":l===a,title:l.text,onClick:()=>n({t:l.until??l.t}),children:[s(P,{name:l.tone,label:{ok:"passed",bad:"failed",busy:"unfinished"}[l.tone]}),s("spa\
-n",{class:"clip",children:l.text}),s("span",{class:"faint",children:l.until!==null&&tn(l.until-l.t)})]})},l.id))})})}function Yn(){let{story:t}=v(),e=O(()=>{let n=({
-user:a,object:c})=>a&&!a.startsWith("system:")&&!c.routine,o=t.changes.filter(n).map(a=>({...a,text:a.summary||a.op})),r=t.spans.faults.map(a=>({...a,icon:"faul\
-t"})),i=t.restarts.map(a=>({...a,icon:"restart"}));return[...o,...r,...i].sort((a,c)=>a.t-c.t)},[t.edition]);return s(L,{title:"Highlights",class:"steps highlig\
-hts",children:s(ae,{entries:e,name:"Highlights",empty:"No writes by users, faults or restarts so far.",class:"",children:({icon:n,object:o,text:r})=>s("span",{class:"\
-what",children:[n&&s(P,{name:n}),o&&s(I,{object:o})," ",s("span",{class:o&&"faint",children:r})]})})})}function De({title:t,onClose:e,children:n}){let o=$();return N(()=>o.current.showModal(),[]),s("dialog",{ref:o,"aria-label":t,onClose:e,children:[s("div",{class:"\
+n",{class:"clip",children:l.text}),s("span",{class:"faint",children:l.until!==null&&tn(l.until-l.t)})]})},l.id))})})}function Yn(){let{story:t}=v(),e=O(()=>{let n=new Set(
+t.spans.processes.map(c=>c.name)),o=({user:c,writer:l,object:p})=>c&&!c.startsWith("system:")&&!n.has(l)&&!p.routine,r=t.changes.filter(o).map(c=>({...c,text:c.
+summary||c.op})),i=t.spans.faults.map(c=>({...c,icon:"fault"})),a=t.restarts.map(c=>({...c,icon:"restart"}));return[...r,...i,...a].sort((c,l)=>c.t-l.t)},[t.edition]);
+return s(L,{title:"Highlights",class:"steps highlights",children:s(ae,{entries:e,name:"Highlights",empty:"No writes by users, faults or restarts so far.",class:"",
+children:({icon:n,object:o,text:r})=>s("span",{class:"what",children:[n&&s(P,{name:n}),o&&s(I,{object:o})," ",s("span",{class:o&&"faint",children:r})]})})})}function De({title:t,onClose:e,children:n}){let o=$();return N(()=>o.current.showModal(),[]),s("dialog",{ref:o,"aria-label":t,onClose:e,children:[s("div",{class:"\
 title",children:[s("h2",{children:t}),s(E,{icon:"close",label:"Close",onClick:()=>o.current.close()})]}),n]})}function Be({about:t,object:e}){let{server:n}=v(),[o,r]=C(null),i=n.actions.filter(c=>c.about.includes(t)),a=[...new Set(i.map(c=>c.button))];return s(M,{children:[
 a.map(c=>s("button",{class:"button",disabled:!!n.trouble,onClick:()=>r(c),children:[c,"\u2026"]})),o&&s(De,{title:e?`${o}: ${e.kind} ${e.name}`:o,onClose:()=>r(
 null),children:s(Jn,{actions:i.filter(c=>c.button===o),object:e})})]})}function Jn({actions:t,object:e}){let[n,o]=C(0);return s(M,{children:[t.length>1&&s("labe\

@@ -11,7 +11,9 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, Page, expect
 
+from argosy.recording import file
 from argosy.testing import Cluster
+from argosy.ui import page as pages
 from tests.page.browser import WIDTHS, argosy_ui, chromium, inspector, now, opened, side, slider, view
 from tests.root import ROOT
 
@@ -79,7 +81,7 @@ def test_a_rolling_update_and_a_node_crash_live_and_afterwards(
         cluster.argosy("record save", str(tmp_path / "run.jsonl.gz"))
     cluster.delete("namespace", NAMESPACE, "--wait=false")
 
-    cluster.argosy("ui", str(tmp_path / "run.jsonl.gz"), "--html", str(tmp_path / "run.html"))
+    pages.write(file.read(tmp_path / "run.jsonl.gz"), tmp_path / "run.html")
     for width in WIDTHS:
         with opened(browser, f"{(tmp_path / 'run.html').as_uri()}#namespace={NAMESPACE}&t={lost}", width) as page:
             expect(side(page)).to_contain_text("stopped reporting")

@@ -152,7 +152,9 @@ function Steps() {
 function Highlights() {
   const { story } = usePage();
   const entries = useMemo(() => {
-    const isByPerson = ({ user, object }) => user && !user.startsWith("system:") && !object.routine;
+    const own = new Set(story.spans.processes.map((process) => process.name));
+    const isByPerson = ({ user, writer, object }) =>
+      user && !user.startsWith("system:") && !own.has(writer) && !object.routine;
     const writes = story.changes
       .filter(isByPerson)
       .map((change) => ({ ...change, text: change.summary || change.op }));

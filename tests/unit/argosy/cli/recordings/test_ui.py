@@ -1,0 +1,52 @@
+"""What `argosy ui` refuses; tests/page has it at work."""
+
+from __future__ import annotations
+
+import signal
+import socket
+from pathlib import Path
+
+import pytest
+
+from argosy.cli.app import app_of
+from argosy.recording import file
+from tests.page.recordings import Run
+
+
+@pytest.fixture(autouse=True)
+def recording(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(signal, "signal", lambda *_: None)
+    file.write("run.jsonl", Run().lines)
+
+
+def ui(*arguments: str) -> None:
+    app_of(["ui"])(["ui", *arguments], standalone_mode=False)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "said"),
+    [
+        ("--html page.html", "--html needs a recording"),
+        ("run.jsonl --html ./run.jsonl", "is the recording itself"),
+        ("run.jsonl --html page.html --port 80", "either --html or --port"),
+        ("run.jsonl --name mine", "either a recording or --name"),
+    ],
+)
+def test_flags_that_do_not_go_together(arguments: str, said: str) -> None:
+    with pytest.raises(ValueError, match=said):
+        ui(*arguments.split())
+
+
+def test_a_cluster_named_by_the_environment_is_not_in_a_recordings_way(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("ARGOSY_CLUSTER", "mine")
+    ui("run.jsonl", "--html", "page.html")
+    assert Path("page.html").exists()
+
+
+def test_a_port_that_is_taken() -> None:
+    with (
+        socket.create_server(("127.0.0.1", 0)) as taken,
+        pytest.raises(ValueError, match="without --port a free one"),
+    ):
+        ui("run.jsonl", "--port", str(taken.getsockname()[1]))
