@@ -37,7 +37,7 @@ def is_apart(item: pytest.Item) -> bool:
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     # The shared cluster starts when it is needed. Whatever a crash leaves behind shall not be the others' trouble.
-    items.sort(key=lambda item: (shares(item), item.path.name == "test_crashes.py"))
+    items.sort(key=lambda item: (shares(item), item.path.name in ("test_crashes.py", "test_page.py")))
     for item in items:
         if "/e2e/" in str(item.path):
             item.add_marker(pytest.mark.e2e)

@@ -30,4 +30,4 @@ def test_upgrade(cluster):
     cluster.kubectl("expose", "deployment", "checkout", "--port=80", "--target-port=8080")
     cluster.wait("deployment/checkout", "jsonpath={.status.readyReplicas}=3")
     cluster.kubectl("set", "env", "deployment/checkout", "RELEASE=2.0")
-    cluster.wait("deployment/checkout", "jsonpath={.status.updatedReplicas}=3", timeout_s=8)
+    cluster.kubectl("rollout", "status", "deployment/checkout", "--timeout=8s")

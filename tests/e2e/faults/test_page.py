@@ -32,6 +32,14 @@ def browser() -> Iterator[Browser]:
         yield started
 
 
+@pytest.fixture
+def unrecorded(cluster: Cluster) -> Iterator[None]:
+    """So `argosy ui` starts a recording of its own, without all that earlier tests did."""
+    cluster.argosy("record stop")
+    yield
+    cluster.argosy("record start")
+
+
 def act(page: Page, button: str, command: str, **fields: str) -> None:
     inspector(page).get_by_role("button", name=button).click()
     dialog = page.get_by_role("dialog")
@@ -50,6 +58,7 @@ def play_through(page: Page) -> None:
     expect(slider(page)).to_have_attribute("aria-valuenow", slider(page).get_attribute("aria-valuemax"))
 
 
+@pytest.mark.usefixtures("unrecorded")
 def test_a_rolling_update_and_a_node_crash_live_and_afterwards(
     cluster: Cluster, browser: Browser, tmp_path: Path
 ) -> None:
@@ -78,7 +87,8 @@ def test_a_rolling_update_and_a_node_crash_live_and_afterwards(
         finally:
             cluster.chaos.heal()
         expect(node.locator(".status").first).to_have_text("Ready")
-        cluster.argosy("record save", str(tmp_path / "run.jsonl.gz"))
+    assert "is not being recorded" in cluster.argosy("record stop")
+    cluster.argosy("record save", str(tmp_path / "run.jsonl.gz"))
     cluster.delete("namespace", NAMESPACE, "--wait=false")
 
     pages.write(file.read(tmp_path / "run.jsonl.gz"), tmp_path / "run.html")
