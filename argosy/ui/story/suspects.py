@@ -156,11 +156,14 @@ def hot_loops(past: Past) -> Iterator[Suspect]:
 def unfollowed(past: Past) -> Iterator[Suspect]:
     """A custom resource's spec changed, and what it owns still has the old value; or nobody reacted at all."""
     asked = {change.track: change for change in past.changes if change.track.is_custom and _sets_spec(change)}
+    families: dict[Track | None, list[Change]] = defaultdict(list)
+    for each in past.changes:
+        for head in (each.track, past.tracks.owner_of(each.body)):
+            families[head].append(each)
     for track, change in reversed(asked.items()):
         if past.t - change.t < PATIENCE_S:
             continue
-        family = [each for each in past.changes if track in (each.track, past.tracks.owner_of(each.body))]
-        latest = {each.track: each for each in family}
+        latest = {each.track: each for each in families[track]}
         stale = (
             (edit, other, field)
             for edit in change.edits
@@ -175,12 +178,11 @@ def unfollowed(past: Past) -> Iterator[Suspect]:
             last = Clue(other.t, f"{other.writer} last wrote the {other.track.kind}", other.track.id)
             first = Clue(change.t, f"{change.writer} changed the {track.kind}: {edit}", track.id)
             yield Suspect(title, text, other.track.id, sorted([first, last]), "yaml")
-        elif family[-1] is change:
+        elif families[track][-1] is change:
             title = f"Nothing reacted when {track.kind} {track.name} was {change.op}"
             text = f"Neither it nor anything that it owns was written in the {past.t - change.t:.1f} s afterwards."
-            yield Suspect(
-                title, text, track.id, [Clue(change.t, f"{change.writer}: {summary(change.edits) or change.op}")]
-            )
+            clue = Clue(change.t, f"{change.writer}: {summary(change.edits) or change.op}")
+            yield Suspect(title, text, track.id, [clue])
 
 
 def _sets_spec(change: Change) -> bool:
