@@ -20,7 +20,7 @@ from argosy.recording.folder import Settings
 
 FLUSH_S: Final = 0.1
 """So long lines wait for others: a system call for each would cost more than all the rest."""
-BUFFER_BYTES: Final = 1 << 20
+MOST_WAITING: Final = 256
 SEGMENTS: Final = 4
 """Of a part's share."""
 RETRY_S: Final = 5.0
@@ -46,8 +46,7 @@ class Part:
         self._file: File | None = None
         self._size_bytes = 0
         self._full_bytes = 0
-        self._waiting: list[bytes] = []
-        self._waiting_bytes = 0
+        self._waiting: list[bytes | Callable[[], bytes]] = []
         self._timer: asyncio.TimerHandle | None = None
         self._has_failed = False
         self._retry_at_s = 0.0
@@ -76,11 +75,10 @@ class Part:
             self.begin_anew()
         return found is not None
 
-    def add(self, lines: bytes) -> None:
-        """Whole lines, with their ends."""
+    def add(self, lines: bytes | Callable[[], bytes]) -> None:
+        """Whole lines with their ends, or what makes them when they are written: many in a row cost far less."""
         self._waiting.append(lines)
-        self._waiting_bytes += len(lines)
-        if not self._flush_s or self._waiting_bytes > BUFFER_BYTES:
+        if not self._flush_s or len(self._waiting) >= MOST_WAITING:
             self.flush()
         elif self._timer is None:
             self._timer = asyncio.get_running_loop().call_later(self._flush_s, self.flush)
@@ -106,9 +104,8 @@ class Part:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
-        data = b"".join(self._waiting)
-        self._waiting.clear()
-        self._waiting_bytes = 0
+        waiting, self._waiting = self._waiting, []
+        data = b"".join([lines if isinstance(lines, bytes) else lines() for lines in waiting])
         if self._file is None or not data:
             return
         try:

@@ -72,7 +72,8 @@ class ApiServer:
         self.pipeline = self.parts.pipeline
         self._grpc = GrpcApi(self.parts, config, trusted)
         part = part or (Part(config.recording_part) if config.recording_part else None)
-        self._recorder = None if part is None else Recorder(self.pipeline, part)
+        is_sealed = bool(config.encryption_provider_config)
+        self._recorder = None if part is None else Recorder(self.pipeline, part, is_sealed=is_sealed)
         self._switch: asyncio.Server | None = None
         self.ready = asyncio.Event()
         self._stopping = asyncio.Event()

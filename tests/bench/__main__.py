@@ -9,10 +9,10 @@
     hpa        the horizontal autoscaler's reaction, with default periods
     rpc        rates of the API server over gRPC
     watch      events per second to 1 and to 100 watchers
-    recording  what a recording adds to a cluster's processor time
     store      the store beside etcd: PEERS' one, or Debian's etcd-server
     api        reads, writes and memory of the API server over REST, beside kube-apiserver where PEERS names it
     api_only   `argosy up --api-only` beside kube-apiserver and etcd, where PEERS names them
+    recording  what a recording adds to a cluster's processor time
     scheduler  pods bound per second
     ingress    requests/s through the ingress beside a plain nginx before the same pods
     proxy      the service rules of 1,000 services
@@ -35,11 +35,11 @@ from tests.bench.bench import Bench, CannotMeasure
 from tests.bench.table import Table, machine
 
 NAMES = (
-    *("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch", "recording"),
-    *("store", "api", "api_only", "scheduler", "ingress", "proxy", "chain"),
+    *("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch"),
+    *("store", "api", "api_only", "recording", "scheduler", "ingress", "proxy", "chain"),
 )
 """In this order: the cluster is young for `idle`, and gone before `store` and what follows."""
-ON_THE_CLUSTER = ("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch", "recording")
+ON_THE_CLUSTER = ("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch")
 
 
 def main() -> int:

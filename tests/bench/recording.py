@@ -1,80 +1,89 @@
 """What a recording adds to a cluster's processor time (aim: at most 3 %).
 
-The same work is done with and without it in short turns, so that a slow moment meets both. Processor time is the
-kernel's own count in nanoseconds, of all that `argosy status` lists but containerd.
+Two like clusters do the same work at the same time, and take turns at being recorded: so whatever else the machine
+does meets both. Processor time is the kernel's count in nanoseconds, of all that `argosy status` lists but
+containerd.
 """
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
 import os
 import statistics
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 
 from argosy.deploy.lifecycle import recording
 from argosy.deploy.spec.layout import Layout
 from argosy.recording.part import FLUSH_S
 from argosy.testing import Cluster
-from tests.bench import usage
 from tests.bench.bench import Bench
 from tests.bench.table import Table
 
 AIM_PERCENT = 3.0
-NAMESPACE = "recording"
 WRITES = 120
 """Of each turn; a third each creates, updates and deletes."""
+REST_S = 2.0
 CHATTER = ("sh", "-c", "trap exit TERM; while sleep 1 & wait; do echo a line of a log; done")
 
 
 def measure(bench: Bench) -> Iterator[Table]:
-    table = Table(
-        "processor time with a recording", ("cluster", "work", "turns", "ms without", "ms with", "% more", "± (95 %)")
-    )
-    api_only = Cluster(f"{bench.name}-api", bench.folder / "api-only" / "kubeconfig", "kubectl")
-    api_only.argosy("up", "--api-only", "--in-memory")
-    try:
-        api_only.kubectl("create", "namespace", NAMESPACE)
+    with _twins(api_only=True) as twins:
+        table = _table("the API only, in memory")
         for clients in (1, 8):
-            work = partial(_write, api_only, clients)
-            table.add("API only, in memory", f"writes, {clients} at once", *_compare(api_only, work, 40))
-    finally:
-        api_only.argosy("down")
-    cluster = bench.cluster()
-    kubectl = partial(cluster.kubectl, "-n", NAMESPACE)
-    kubectl("create", "namespace", NAMESPACE)
-    try:
-        kubectl("create", "deployment", "web", "--image=busybox:1.35", "--replicas=6", "--", *CHATTER)
-        kubectl("rollout", "status", "deployment/web")
-        table.add("3 nodes", "writes, 8 at once", *_compare(cluster, partial(_write, cluster, 8), 20))
-        table.add("3 nodes", "2 s at rest, 6 pods logging", *_compare(cluster, partial(time.sleep, 2.0), 10))
-    finally:
-        kubectl("delete", "namespace", NAMESPACE, timeout_s=120.0)
-    table.notes.append(f"aim: at most {AIM_PERCENT:g} % more")
-    yield table
+            table.add(f"writes, {clients} at once", *_compare(twins, partial(_write, twins, clients), 30))
+        yield table
+    bench.need_root()
+    with _twins(api_only=False) as twins:
+        table = _table("3 nodes and 3 store members")
+        for cluster in twins:
+            cluster.kubectl("create", "deployment", "web", "--image=busybox:1.35", "--replicas=6", "--", *CHATTER)
+            cluster.kubectl("rollout", "status", "deployment/web")
+        table.add("writes, 8 at once", *_compare(twins, partial(_write, twins, 8), 15))
+        table.add(f"{REST_S:g} s at rest, 6 pods that log", *_compare(twins, partial(time.sleep, REST_S), 10))
+        yield table
 
 
-def _compare(cluster: Cluster, work: Callable[[], None], turns: int) -> tuple[int, float, float, float, float]:
-    """Turns, the means of a turn without and with, and the difference with its margin."""
-    layout, processes = Layout(cluster.name), cluster.processes()
-    root = (processes.get("supervisor") or processes["control-plane"]).pid
-    own = {process.pid for process in processes.values() if "containerd" not in process.name}
-    pids = [pid for pid in usage.tree(root) if pid in own]
-    taken: dict[bool, list[float]] = {False: [], True: []}
+def _table(subject: str) -> Table:
+    columns = ("work", "ms without", "ms with", "% more", "± (95 %)")
+    return Table(
+        f"processor time with a recording: {subject}", columns, notes=[f"aim: at most {AIM_PERCENT:g} % more"]
+    )
+
+
+@contextlib.contextmanager
+def _twins(*, api_only: bool) -> Iterator[list[Cluster]]:
+    with contextlib.ExitStack() as stack:
+        twins = []
+        for name in (f"bench-{os.getpid()}-1", f"bench-{os.getpid()}-2"):
+            twins.append(Cluster.start(name, nodes=0 if api_only else 3, api_only=api_only))
+            stack.callback(twins[-1].stop)
+        yield twins
+
+
+def _compare(twins: Sequence[Cluster], work: Callable[[], None], rounds: int) -> tuple[float, float, float, float]:
+    """A turn's mean without and with, and how much more that is, with its margin. In a round each is recorded once."""
+    pids = [[item.pid for item in twin.processes().values() if "containerd" not in item.name] for twin in twins]
+    without_ms, with_ms = [], []
     work()
-    for turn in range(turns):
-        for is_on in (turn % 2 == 0, turn % 2 == 1):
-            (recording.start if is_on else recording.stop)(layout)
-            before_ms = _cpu_ms(pids)
+    for _ in range(rounds):
+        taken_ms = {False: 0.0, True: 0.0}
+        for chosen in twins:
+            for twin in twins:
+                (recording.start if twin is chosen else recording.stop)(Layout(twin.name))
+            before_ms = list(map(_cpu_ms, pids))
             work()
             time.sleep(1.2 * FLUSH_S)  # the last lines are written
-            taken[is_on].append(_cpu_ms(pids) - before_ms)
-    recording.stop(layout)
-    without_ms, with_ms = statistics.mean(taken[False]), statistics.mean(taken[True])
-    spread_ms = statistics.stdev(one - other for one, other in zip(taken[True], taken[False], strict=True))
-    return turns, without_ms, with_ms, 100 * (with_ms / without_ms - 1), 100 * 2 * spread_ms / turns**0.5 / without_ms
+            for twin, own, begun_ms in zip(twins, pids, before_ms, strict=True):
+                taken_ms[twin is chosen] += (_cpu_ms(own) - begun_ms) / 2
+        without_ms.append(taken_ms[False])
+        with_ms.append(taken_ms[True])
+    more = [100 * (one / other - 1) for one, other in zip(with_ms, without_ms, strict=True)]
+    margin = 2 * statistics.stdev(more) / math.sqrt(rounds)
+    return statistics.mean(without_ms), statistics.mean(with_ms), statistics.mean(more), margin
 
 
 def _cpu_ms(pids: list[int]) -> float:
@@ -86,18 +95,20 @@ def _cpu_ms(pids: list[int]) -> float:
     return total_ns / 1e6
 
 
-def _write(cluster: Cluster, clients: int) -> None:
+def _write(twins: Sequence[Cluster], clients: int) -> None:
+    """Each write to both at once, so that neither runs ahead."""
+
     async def write() -> None:
-        async with cluster.client() as api:
-            maps = api.resource("", "v1", "configmaps")
+        async with twins[0].client() as one, twins[1].client() as other:
+            both = one.configmaps, other.configmaps
 
-            async def one(client: int) -> None:
-                metadata = {"name": f"map-{client}", "namespace": NAMESPACE}
+            async def client(name: str) -> None:
                 for _ in range(WRITES // 3 // clients):
-                    made = await maps.create({"metadata": metadata, "data": {"key": "v" * 256}})
-                    await maps.update({**made, "data": {"key": "w" * 256}})
-                    await maps.delete(metadata["name"], namespace=NAMESPACE)
+                    body = {"metadata": {"name": name, "namespace": "default"}, "data": {"key": "v" * 256}}
+                    await asyncio.gather(*(maps.create(body) for maps in both))
+                    await asyncio.gather(*(maps.update({**body, "data": {"key": "w" * 256}}) for maps in both))
+                    await asyncio.gather(*(maps.delete(name, namespace="default") for maps in both))
 
-            await asyncio.gather(*map(one, range(clients)))
+            await asyncio.gather(*(client(f"map-{number}") for number in range(clients)))
 
     asyncio.run(write())

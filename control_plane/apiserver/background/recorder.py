@@ -10,6 +10,7 @@ import asyncio
 import contextlib
 from collections.abc import Awaitable, Iterator, Sequence
 from contextvars import ContextVar
+from functools import partial
 from typing import Final
 
 import orjson
@@ -37,7 +38,9 @@ _request: ContextVar[Request | None] = ContextVar("recorded request", default=No
 class Recorder:
     """`look` begins or ends it, as the part's folder says; the caches must be loaded by then."""
 
-    def __init__(self, pipeline: Pipeline, part: Part) -> None:
+    def __init__(self, pipeline: Pipeline, part: Part, *, is_sealed: bool) -> None:
+        """`is_sealed`: values in the store may be encrypted."""
+        self._is_sealed = is_sealed
         self._pipeline = pipeline
         self._feeder = pipeline.context.feeder
         self._store = pipeline.context.store
@@ -81,16 +84,23 @@ class Recorder:
         self.part.begin_anew()
 
     def changed(self, events: Sequence[pb.Event]) -> None:
-        now, lines = orjson.dumps(self.part.clock.now()), []
+        # Decrypting notes which key a value has at present, so that cannot wait.
+        make = partial(self._change_lines, self.part.clock.now(), events)
+        self.part.add(make() if self._is_sealed else make)
+
+    def _change_lines(self, t: float, events: Sequence[pb.Event]) -> bytes:
+        now, lines = orjson.dumps(t), []
         for event in events:
             kv = event.kv
             key = orjson.dumps(kv.key.decode())
             if event.type == _DELETE:
+                if self._is_sealed:
+                    self._store.forget(kv.key.decode())  # once more: a change before it was decrypted just now
                 lines.append(b'{"type":"change","t":%b,"key":%b,"rev":%d}\n' % (now, key, kv.mod_revision))
             elif (value := self._value(kv)) is not None:
                 line = b'{"type":"change","t":%b,"key":%b,"rev":%d,"object":%b}\n'
                 lines.append(line % (now, key, kv.mod_revision, value))
-        self.part.add(b"".join(lines))
+        return b"".join(lines)
 
     def _value(self, kv: pb.KeyValue) -> bytes | None:
         """None for what is no JSON, as a node port's claim, or cannot be read, which no client can then."""
@@ -123,16 +133,7 @@ class Recorder:
         """Its line comes before or after that of the change, and maybe in another server's part."""
         request = _request.get()
         if request is not None:
-            line = {
-                "type": "author",
-                "t": self.part.clock.now(),
-                "rev": revision,
-                "user": request.user.name,
-                "manager": manager_of(request),
-                "verb": request.verb,
-                "subresource": request.subresource,
-            }
-            self.part.add(orjson.dumps(line, option=orjson.OPT_APPEND_NEWLINE))
+            self.part.add(partial(_author_line, self.part.clock.now(), revision, request))
 
     def _refused(self, request: Request, error: ApiError) -> None:
         served = request.served
@@ -153,6 +154,11 @@ class Recorder:
             "message": redaction.LEFT_OUT if may_quote and not is_plain else error.message[:MAX_MESSAGE],
         }
         self.part.add(encode(line))
+
+
+def _author_line(t: float, revision: int, request: Request) -> bytes:
+    line = {"type": "author", "t": t, "rev": revision, "user": request.user.name, "manager": manager_of(request)}
+    return encode({**line, "verb": request.verb, "subresource": request.subresource})
 
 
 def _one_line(value: bytes) -> bytes:
