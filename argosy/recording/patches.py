@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+import msgspec
+
 from argosy.objects.types import JsonObject
 
 
@@ -12,15 +14,17 @@ def between(old: JsonObject, new: JsonObject) -> JsonObject | None:
     patch: JsonObject = dict.fromkeys(key for key in old if key not in new)
     for key, value in new.items():
         before = old.get(key)
+        if key in old and _is_same(before, value):
+            continue
         if isinstance(value, dict):
             inner = between(before if isinstance(before, dict) else {}, value)
             if inner is None:
                 return None
             if inner or not isinstance(before, dict):
                 patch[key] = inner
-        elif key not in old or not _is_same(before, value):
-            if value is None:
-                return None
+        elif value is None:
+            return None
+        else:
             patch[key] = value
     return patch
 
@@ -38,4 +42,4 @@ def apply(old: Any, patch: JsonObject) -> JsonObject:
 
 def _is_same(one: Any, other: Any) -> bool:
     """Python takes true for 1."""
-    return bool(one == other) and (isinstance(one, str) or repr(one) == repr(other))
+    return bool(one == other) and (isinstance(one, str) or msgspec.json.encode(one) == msgspec.json.encode(other))

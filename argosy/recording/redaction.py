@@ -32,9 +32,8 @@ _CONTENT: Final = re.compile(
     r"""(--from-literal[= ]'?[\w.-]+=|--docker-password[= ]|(?<!\w)(?:-p|--patch)[= '"]).*"""
 )
 """In a command of kubectl that writes a Secret, up to the end of its line: nobody knows how it was quoted."""
-_SUSPECT: Final = re.compile(
-    rb'eyJ|secret|\.[a-z0-9]{16}(?![\w-])|PRIVATE KEY|client-key-data|Secret\\*"|kind: Secret'
-)
+_SUSPECT_WORDS: Final = (b".eyJ", b"Secret", b"PRIVATE KEY", b"client-key-data")
+_SUSPECT_TOKEN: Final = re.compile(rb"\.[a-z0-9]{16}(?![\w-])")
 _SECRET_AS_YAML: Final = re.compile(r"^\s*kind: Secret\s*$", re.MULTILINE)
 _DATA_AS_YAML: Final = re.compile(r"^([ \t]*)(data|stringData):.*(?:\n(?:\1[ \t].*|[ \t\r]*$))*", re.MULTILINE)
 
@@ -69,7 +68,9 @@ def _repeats(name: str, text: str, values: list[str]) -> bool:
 
 def is_suspect(encoded: bytes) -> bool:
     """Whether `scrub` could find anything in this JSON; much quicker than that."""
-    return _SUSPECT.search(encoded) is not None
+    if b"secret" in encoded and (b"create" in encoded or b"patch" in encoded):
+        return True
+    return any(word in encoded for word in _SUSPECT_WORDS) or _SUSPECT_TOKEN.search(encoded) is not None
 
 
 def scrub(value: Any) -> Any:

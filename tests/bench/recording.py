@@ -65,7 +65,7 @@ def _twins(*, api_only: bool) -> Iterator[list[Cluster]]:
 
 
 def _compare(twins: Sequence[Cluster], work: Callable[[], None], rounds: int) -> tuple[float, float, float, float]:
-    """A turn's mean without and with, and how much more that is, with its margin. In a round each is recorded once."""
+    """A turn's mean without and with, and how much more that is, with its margin. A round records each once."""
     pids = [[item.pid for item in twin.processes().values() if "containerd" not in item.name] for twin in twins]
     without_ms, with_ms = [], []
     work()
