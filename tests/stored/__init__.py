@@ -11,3 +11,5 @@ MEMBERS = tuple(sorted(Path(__file__).parent.glob("members-*.tar.xz")))
 """Of a store whose members have changed."""
 RECORDINGS = tuple(sorted(Path(__file__).parent.glob("recording-*.tar.xz")))
 """A cluster's folder `recording`, and what `argosy record save` made of it: a pod `web` says hello and is deleted."""
+PLANES = tuple(sorted(Path(__file__).parent.glob("planes-*.tar.xz")))
+"""Of a cluster with several control planes."""
