@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from argosy.deploy.spec import cluster
+from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import HOLLOW_LABEL, Layout
 from argosy.host import RealClock
 from argosy.places import which
@@ -59,7 +60,7 @@ def stop(layout: Layout) -> bool:
 
 def lines(layout: Layout, *, since_s: float = 0.0, title: str = "", further: Iterable[Line] = ()) -> Iterator[Line]:
     """All up to now, or from a moment on, with `further` lines in their places. Raises UserError, OSError."""
-    cluster.current(layout)
+    config = cluster.current(layout)
     settings = folder.settings(layout.recording)
     if settings is None:
         start_it = f"`argosy record start{which(layout.name)}` begins it"
@@ -67,7 +68,7 @@ def lines(layout: Layout, *, since_s: float = 0.0, title: str = "", further: Ite
     if settings.ended_s is None:
         missing_s = _missing_since(layout)
         settings = replace(settings, ended_s=RealClock().now(), missing_s=missing_s)
-    return _with_other_machines(follower.whole(layout.recording, settings, since_s, title, further))
+    return _with_other_machines(follower.whole(layout.recording, settings, since_s, title, further), config)
 
 
 def save(layout: Layout, path: file.Path) -> None:
@@ -88,8 +89,8 @@ def _missing_since(layout: Layout) -> float | None:
     return max(map(os.path.getmtime, paths), default=0.0)
 
 
-def _with_other_machines(recorded: Iterator[Line]) -> Iterator[Line]:
-    """Say before the end of which nodes nothing but their objects is known."""
+def _with_other_machines(recorded: Iterator[Line], config: ClusterConfig) -> Iterator[Line]:
+    """Say before the end what only other machines know."""
     begun_s, here, nodes = 0.0, set(), set()
     for line in recorded:
         if line["type"] == "recording":
@@ -102,4 +103,7 @@ def _with_other_machines(recorded: Iterator[Line]) -> Iterator[Line]:
         elif line["type"] == "end" and here and (others := sorted(nodes - here)):
             text = f"logs and processes are missing of nodes that do not run on this machine: {', '.join(others)}"
             yield {"type": "gap", "t": line["t"], "since": begun_s, "what": "logs", "text": text}
+        if line["type"] == "end" and config.endpoint is not None:
+            text = "authors and refusals are missing of requests that API servers on other machines answered"
+            yield {"type": "gap", "t": line["t"], "since": begun_s, "what": "authors", "text": text}
         yield line

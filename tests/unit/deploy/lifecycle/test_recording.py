@@ -1,0 +1,69 @@
+"""Starting and saving where processes do not answer, and what the supervisor adds. Needs root."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from argosy.deploy.lifecycle import recording
+from argosy.deploy.spec import cluster
+from argosy.deploy.spec.cluster import ClusterConfig, Endpoint
+from argosy.deploy.spec.layout import Layout
+from argosy.deploy.supervisor.recorder import Recorder
+from argosy.host import RealClock
+from argosy.recording import folder
+from argosy.recording.file import RecordingError, encode
+from argosy.recording.part import Part
+
+
+def begin(layout: Layout, *nodes: str) -> None:
+    """As an API server leaves it that knew these nodes, and is dead."""
+    folder.begin(layout.recording, folder.Settings(layout.name, RealClock.now()))
+    part = Part(f"{layout.recording}/apiserver-1", flush_s=0)
+    node = {"type": "object", "rev": 1, "object": {"apiVersion": "v1", "metadata": {}}}
+    state = [{"type": "state", "t": RealClock.now(), "rev": 1}]
+    part.state = lambda: map(encode, [*state, *({**node, "key": f"/registry/nodes/{name}"} for name in nodes)])
+    part.look()
+    part.close()
+
+
+@pytest.mark.usefixtures("config")
+def test_a_cluster_that_does_not_run_is_not_recorded(layout: Layout) -> None:
+    with pytest.raises(RecordingError, match=f"no API server .* `argosy start --name {layout.name}` starts it"):
+        recording.start(layout)
+    with pytest.raises(RecordingError, match=f"has no recording; `argosy record start --name {layout.name}`"):
+        recording.save(layout, f"{layout.state}/file")
+    assert not recording.stop(layout) and not os.path.exists(f"{layout.state}/file")
+
+
+def test_a_crash_of_a_node_and_all_that_nobody_here_knows(layout: Layout, config: ClusterConfig) -> None:
+    node = SimpleNamespace(name="node-1", pid=1 << 23, exit="")
+    configs = [config]
+
+    async def supervise() -> None:
+        recorder = Recorder(layout, {node.name: node}, lambda: configs[-1])  # type: ignore[dict-item]
+        running = asyncio.create_task(recorder.run())
+        await asyncio.sleep(0)
+        for is_crashed, node.pid, node.exit in ((True, 0, "signal SIGKILL"), (False, 1 << 24, "signal SIGKILL")):
+            configs.append(config.with_node(replace(config.node("node-1"), crashed=is_crashed)))
+            recorder.note_units()
+        running.cancel()
+
+    begin(layout, "node-1", "elsewhere")
+    asyncio.run(supervise())
+    cluster.save(replace(config, endpoint=Endpoint("api.example", 6443)), layout)
+    lines = list(recording.lines(layout))
+    assert [(line["type"], line["state"]) for line in lines if "state" in line] == [
+        ("process", "running"),
+        ("fault", "begun"),
+        ("process", "ended"),
+        ("fault", "healed"),
+        ("process", "running"),
+    ]
+    gaps = {line["what"]: line["text"] for line in lines if line["type"] == "gap"}
+    assert list(gaps) == ["objects", "logs", "authors"]
+    assert gaps["logs"].endswith("do not run on this machine: elsewhere")
