@@ -52,8 +52,8 @@ unit: deps
 # whose disk lies; a machine that joins again; `up` after whatever ends a cluster, and with a process that cannot run;
 # each process killed by itself, where here all of a kind die at once; one that keeps dying; CronJobs over several
 # minutes; an API server that is away for one; a rollout of the demo that is undone; a DaemonSet on a node that joins
-# and leaves; a database that shrinks and grows; and the SDK's examples once more. Other seeds: make soak
-# SEEDS=1000-3000
+# and leaves; a database that shrinks and grows; the pages of two more faulty operators; and the SDK's examples once
+# more. Other seeds: make soak SEEDS=1000-3000
 SEEDS ?= 0-999
 soak: deps
 	SOAK=1 $(BIN)/pytest tests/unit --timeout=3600 -m "hypothesis or seeds"

@@ -34,12 +34,12 @@ class Wait:
     @property
     def title(self) -> str:
         """The cause for a reader who has no object in mind."""
-        return _sentence(re.sub(r"^it\b", lambda _: f"{self.culprit.kind} {self.culprit.name}", self.cause))
+        named = re.sub(r"^it\b", lambda _: f"{self.culprit.kind} {self.culprit.name}", self.cause)
+        return named[:1].upper() + named[1:]
 
     def as_json(self) -> JsonObject:
-        text = _sentence(self.cause) if self.culprit is self.track else f"{self.finding.subject}: {self.cause}"
-        evidence = "\n".join(self.finding.evidence)
-        return {"object": self.track.id, "culprit": self.culprit.id, "text": text, "evidence": evidence}
+        told = {"subject": self.finding.subject, "cause": self.cause, "evidence": "\n".join(self.finding.evidence)}
+        return {"object": self.track.id, "culprit": self.culprit.id, **told}
 
 
 def moments(times: Sequence[float], objects: int) -> set[float]:
@@ -64,7 +64,3 @@ def waiting(snapshot: why.Snapshot, tracks: Tracks) -> list[Wait]:
             culprit = named.get((each.namespace, first.subject)) or named.get(("", first.subject))
             found.append(Wait(track, culprit or track, first))
     return found
-
-
-def _sentence(text: str) -> str:
-    return text[:1].upper() + text[1:]

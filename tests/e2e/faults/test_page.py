@@ -116,19 +116,22 @@ def follow_the_rollout(page: Page) -> None:
     expect(view(page, "Overview")).to_contain_text("0/0 ready")
 
 
-def test_the_page_of_a_failed_test_names_its_operators_fault(browser: Browser, tmp_path: Path) -> None:
-    files = [str(ROOT / "tests/page/operators" / f"{name}.py") for name in OPERATORS]
-    line = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "--argosy-cluster=api", *files]
-    done = subprocess.run([*line, f"--argosy-results={tmp_path}"], capture_output=True, text=True, check=False)
-    assert "3 failed" in done.stdout, done.stdout
-    for name, (cause, culprit, seen) in OPERATORS.items():
-        (html,) = tmp_path.glob(f"*{name}*/recording.html")
-        for width in WIDTHS:
-            with opened(browser, html.as_uri(), width) as page:
-                first = page.get_by_role("article").first
-                expect(first.get_by_role("heading")).to_contain_text(cause)
-                expect(side(page)).to_contain_text("not so after")
-                first.get_by_role("button", name=culprit).click()
-                expect(inspector(page)).to_contain_text(seen)
-                view(page, "Overview")
-                play_through(page)
+@pytest.mark.parametrize(
+    "name", ["capacity", *(pytest.param(name, marks=pytest.mark.soak) for name in ("banner", "readiness"))]
+)
+def test_the_page_of_a_failed_test_names_its_operators_fault(browser: Browser, tmp_path: Path, name: str) -> None:
+    line = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "--argosy-cluster=api"]
+    line += [f"--argosy-results={tmp_path}", f"tests/page/operators/{name}.py"]
+    done = subprocess.run(line, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert "1 failed" in done.stdout, done.stdout
+    (html,) = tmp_path.glob("*/recording.html")
+    cause, culprit, seen = OPERATORS[name]
+    for width in WIDTHS:
+        with opened(browser, html.as_uri(), width) as page:
+            first = page.get_by_role("article").first
+            expect(first.get_by_role("heading")).to_contain_text(cause)
+            expect(side(page)).to_contain_text("not so after")
+            first.get_by_role("button", name=culprit).click()
+            expect(inspector(page)).to_contain_text(seen)
+            view(page, "Overview")
+            play_through(page)

@@ -5,6 +5,7 @@ import { Journal } from "./lists/journal.jsx";
 import { usePage } from "./model/place.js";
 import { lastUntil } from "./model/story.js";
 import { clock, duration } from "./model/words.js";
+import { Evidence } from "./parts/evidence.jsx";
 import { Icon } from "./parts/icon.jsx";
 import { reveal } from "./parts/measure.js";
 import { ObjectLink, TimeLink } from "./parts/links.jsx";
@@ -50,7 +51,7 @@ function Finding({ finding, isFirst }) {
     <article class={isFirst ? "finding first" : "finding"}>
       <h3>{finding.title}</h3>
       {object && <ObjectLink object={object} tab={finding.tab} />}
-      {finding.text && <p>{finding.text}</p>}
+      <Evidence text={finding.text} />
       {finding.evidence.length > 0 && (
         <ul class="evidence">
           {finding.evidence.slice(isFirst ? 0 : -1).map((item) => (
@@ -96,10 +97,15 @@ export function useWaits() {
   return { ...sample, items: sample.items.filter((item) => !isOver(item)) };
 }
 
+/** The cause of a wait, for a reader who looks at `object`. */
+export function causeOf({ culprit, subject, cause }, object) {
+  return culprit === object.id ? cause[0].toUpperCase() + cause.slice(1) : `${subject}: ${cause}`;
+}
+
 function Waiting() {
   const { story, passes } = usePage();
   const waits = useWaits();
-  const items = waits.items.filter((item) => passes(story.objects[item.object], item.text));
+  const items = waits.items.filter((item) => passes(story.objects[item.object], item.cause));
   return (
     <Section title="Waiting" aside={items.length > 0 && `as of ${clock(waits.t)}`}>
       {!items.length && <p class="empty">Nothing is waiting at this moment.</p>}
@@ -107,7 +113,7 @@ function Waiting() {
         {(item) => (
           <article class="finding" key={item.object}>
             <ObjectLink object={story.objects[item.object]} />
-            <p class="said">{item.text}</p>
+            <p class="said">{causeOf(item, story.objects[item.object])}</p>
             <p class="reason">{item.evidence}</p>
           </article>
         )}

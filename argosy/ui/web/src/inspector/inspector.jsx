@@ -2,12 +2,13 @@
 
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { Actions } from "../actions.jsx";
-import { useWaits } from "../cause.jsx";
+import { causeOf, useWaits } from "../cause.jsx";
 import { Changes, Events, Logs } from "../lists/journals.jsx";
 import { usePage } from "../model/place.js";
 import { lastUntil } from "../model/story.js";
 import { Targets } from "../overview/services.jsx";
 import { Pods } from "../overview/workloads.jsx";
+import { Evidence } from "../parts/evidence.jsx";
 import { IconButton } from "../parts/icon.jsx";
 import { useKeys } from "../parts/keys.js";
 import { ObjectLink, Status, TimeLink } from "../parts/links.jsx";
@@ -78,6 +79,8 @@ function useFocusHandover(object) {
 function Facts({ object, look }) {
   const { story, moment } = usePage();
   const [owner, node] = [story.objects[look.owner], story.objects[look.node]];
+  // Its evidence is on the left already.
+  const isLikelyCause = story.failure && story.findings[0]?.object === object.id;
   const wait = useWaits().items.find((item) => [item.object, item.culprit].includes(object.id));
   return (
     <>
@@ -95,7 +98,12 @@ function Facts({ object, look }) {
           </span>
         )}
       </p>
-      {wait && <p class="why">{[wait.text, wait.evidence].filter(Boolean).join("\n")}</p>}
+      {wait && (
+        <div class="why">
+          <b>{causeOf(wait, object)}</b>
+          {!isLikelyCause && <Evidence text={wait.evidence} />}
+        </div>
+      )}
       {["Service", "Ingress"].includes(object.kind) && <Targets object={object} />}
       {object.kind === "Node" && <Pods pods={moment.podsOn(object)} />}
     </>
