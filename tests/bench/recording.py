@@ -27,6 +27,8 @@ AIM_PERCENT = 3.0
 WRITES = 120
 """Of each turn; a third each creates, updates and deletes."""
 REST_S = 2.0
+SETTLE_S = 0.1
+"""After a start the supervisor reads all logs once, which is no part of what a recording costs while it goes on."""
 CHATTER = ("sh", "-c", "trap exit TERM; while sleep 1 & wait; do echo a line of a log; done")
 
 
@@ -74,6 +76,7 @@ def _compare(twins: Sequence[Cluster], work: Callable[[], None], rounds: int) ->
         for chosen in twins:
             for twin in twins:
                 (recording.start if twin is chosen else recording.stop)(Layout(twin.name))
+            time.sleep(SETTLE_S)
             before_ms = list(map(_cpu_ms, pids))
             work()
             time.sleep(1.2 * FLUSH_S)  # the last lines are written

@@ -10,7 +10,7 @@ import asyncio
 import contextlib
 from collections.abc import Awaitable, Iterator, Sequence
 from contextvars import ContextVar
-from functools import partial
+from functools import lru_cache
 from typing import Final
 
 import orjson
@@ -30,7 +30,10 @@ SECRETS: Final = f"{ROOT}secrets/"
 CATCH_UP_S: Final = 1.0
 MAX_MESSAGE: Final = 2000
 _READS: Final = ("get", "list", "watch")
-_SECRETS: Final = SECRETS.encode()
+_DELETION: Final = b'{"type":"change","t":%de-6,"key":%b,"rev":%d}\n'
+_CHANGE: Final = b'{"type":"change","t":%de-6,"key":%b,"rev":%d,"object":%b}\n'
+_AUTHOR: Final = b'{"type":"author","t":%de-6,"rev":%d,%b}\n'
+"""Times in microseconds with an exponent: an integer is written several times as fast as a fraction."""
 _DELETE: Final = pb.Event.DELETE
 _request: ContextVar[Request | None] = ContextVar("recorded request", default=None)
 
@@ -46,6 +49,10 @@ class Recorder:
         self._store = pipeline.context.store
         self.part = part
         part.state = self._state
+        self._now = part.clock.now
+        self._changes: list[tuple[float, Sequence[pb.Event]]] = []
+        self._authors: list[tuple[float, int, bytes]] = []
+        """Both with their times. Their lines are made when the part writes, ten times a second."""
 
     def look(self) -> None:
         if self.part.is_on:
@@ -84,25 +91,29 @@ class Recorder:
         self.part.begin_anew()
 
     def changed(self, events: Sequence[pb.Event]) -> None:
-        # Decrypting notes which key a value has at present, so that cannot wait.
-        make = partial(self._change_lines, self.part.clock.now(), events)
-        self.part.add(make() if self._is_sealed else make)
+        self._changes.append((self._now(), events))
+        if self._is_sealed:
+            self.part.add(self._noted_lines())  # decrypting notes which key a value has at present, so it cannot wait
+        elif len(self._changes) == 1:
+            self.part.add(self._noted_lines)
 
-    def _change_lines(self, t: float, events: Sequence[pb.Event]) -> bytes:
-        now, lines = orjson.dumps(t), []
-        for event in events:
-            kv = event.kv
-            key = orjson.dumps(kv.key.decode())
-            if event.type == _DELETE:
-                if self._is_sealed:
-                    self._store.forget(kv.key.decode())  # once more: a change before it was decrypted just now
-                lines.append(b'{"type":"change","t":%b,"key":%b,"rev":%d}\n' % (now, key, kv.mod_revision))
-            elif (value := self._value(kv)) is not None:
-                line = b'{"type":"change","t":%b,"key":%b,"rev":%d,"object":%b}\n'
-                lines.append(line % (now, key, kv.mod_revision, value))
+    def _noted_lines(self) -> bytes:
+        lines = []
+        for t, events in self._changes:
+            for event in events:
+                kv = event.kv
+                key, revision = kv.key.decode(), kv.mod_revision
+                if event.type == _DELETE:
+                    lines.append(_DELETION % (t * 1e6, orjson.dumps(key), revision))
+                    if self._is_sealed:
+                        self._store.forget(key)  # once more: a change before it was decrypted just now
+                elif (value := self._value(kv, key)) is not None:
+                    lines.append(_CHANGE % (t * 1e6, orjson.dumps(key), revision, value))
+        lines += [_AUTHOR % (t * 1e6, revision, author) for t, revision, author in self._authors]
+        self._changes, self._authors = [], []
         return b"".join(lines)
 
-    def _value(self, kv: pb.KeyValue) -> bytes | None:
+    def _value(self, kv: pb.KeyValue, key: str) -> bytes | None:
         """None for what is no JSON, as a node port's claim, or cannot be read, which no client can then."""
         value = kv.value
         try:
@@ -110,7 +121,7 @@ class Recorder:
                 value = self._store.stored(kv).value
             if not value.startswith(b"{"):
                 return None
-            if kv.key.startswith(_SECRETS):
+            if key.startswith(SECRETS):
                 return orjson.dumps(redaction.secret(orjson.loads(value)))
         except ValueError:
             return None
@@ -133,7 +144,10 @@ class Recorder:
         """Its line comes before or after that of the change, and maybe in another server's part."""
         request = _request.get()
         if request is not None:
-            self.part.add(partial(_author_line, self.part.clock.now(), revision, request))
+            author = _fields_of_author(request.user.name, manager_of(request), request.verb, request.subresource)
+            self._authors.append((self._now(), revision, author))
+            if len(self._authors) == 1:
+                self.part.add(self._noted_lines)
 
     def _refused(self, request: Request, error: ApiError) -> None:
         served = request.served
@@ -156,9 +170,9 @@ class Recorder:
         self.part.add(encode(line))
 
 
-def _author_line(t: float, revision: int, request: Request) -> bytes:
-    line = {"type": "author", "t": t, "rev": revision, "user": request.user.name, "manager": manager_of(request)}
-    return encode({**line, "verb": request.verb, "subresource": request.subresource})
+@lru_cache(maxsize=1024)
+def _fields_of_author(user: str, manager: str, verb: str, subresource: str) -> bytes:
+    return orjson.dumps({"user": user, "manager": manager, "verb": verb, "subresource": subresource})[1:-1]
 
 
 def _one_line(value: bytes) -> bytes:
