@@ -1,8 +1,8 @@
 """What a recording adds to a cluster's processor time (aim: at most 3 %).
 
 Two like clusters do the same work at the same time, and take turns at being recorded: so whatever else the machine
-does meets both. Processor time is the kernel's count in nanoseconds, of all that `argosy status` lists but
-containerd.
+does meets both. Processor time is the kernel's count in nanoseconds, of all that `argosy status` lists. The
+difference is taken of the processes that record, as the others would only add their noise to it.
 """
 
 from __future__ import annotations
@@ -24,6 +24,7 @@ from tests.bench.bench import Bench
 from tests.bench.table import Table
 
 AIM_PERCENT = 3.0
+WRITERS = ("supervisor", "apiserver-1", "control-plane")
 WRITES = 120
 """Of each turn; a third each creates, updates and deletes."""
 REST_S = 2.0
@@ -36,7 +37,7 @@ def measure(bench: Bench) -> Iterator[Table]:
     with _twins(api_only=True) as twins:
         table = _table("the API only, in memory")
         for clients in (1, 8):
-            table.add(f"writes, {clients} at once", *_compare(twins, partial(_write, twins, clients), 30))
+            table.add(f"writes, {clients} at once", *_compare(twins, partial(_write, twins, clients), 40))
         yield table
     bench.need_root()
     with _twins(api_only=False) as twins:
@@ -50,7 +51,7 @@ def measure(bench: Bench) -> Iterator[Table]:
 
 
 def _table(subject: str) -> Table:
-    columns = ("work", "ms without", "ms with", "% more", "± (95 %)")
+    columns = ("work", "ms a turn", "ms more", "% more", "± (95 %)")
     return Table(
         f"processor time with a recording: {subject}", columns, notes=[f"aim: at most {AIM_PERCENT:g} % more"]
     )
@@ -67,34 +68,35 @@ def _twins(*, api_only: bool) -> Iterator[list[Cluster]]:
 
 
 def _compare(twins: Sequence[Cluster], work: Callable[[], None], rounds: int) -> tuple[float, float, float, float]:
-    """A turn's mean without and with, and how much more that is, with its margin. A round records each once."""
-    pids = [[item.pid for item in twin.processes().values() if "containerd" not in item.name] for twin in twins]
-    without_ms, with_ms = [], []
+    """What a turn takes and what a recording adds, then that in percent with its margin. A round records each once."""
+    pids = {twin: {name: item.pid for name, item in twin.processes().items()} for twin in twins}
+    whole_ms, added_ms = [], []
     work()
     for _ in range(rounds):
-        taken_ms = {False: 0.0, True: 0.0}
+        added_ms.append(0.0)
         for chosen in twins:
             for twin in twins:
                 (recording.start if twin is chosen else recording.stop)(Layout(twin.name))
             time.sleep(SETTLE_S)
-            before_ms = list(map(_cpu_ms, pids))
+            before = {twin: {name: _cpu_ms(pid) for name, pid in own.items()} for twin, own in pids.items()}
             work()
             time.sleep(1.2 * FLUSH_S)  # the last lines are written
-            for twin, own, begun_ms in zip(twins, pids, before_ms, strict=True):
-                taken_ms[twin is chosen] += (_cpu_ms(own) - begun_ms) / 2
-        without_ms.append(taken_ms[False])
-        with_ms.append(taken_ms[True])
-    more = [100 * (one / other - 1) for one, other in zip(with_ms, without_ms, strict=True)]
-    margin = 2 * statistics.stdev(more) / math.sqrt(rounds)
-    return statistics.mean(without_ms), statistics.mean(with_ms), statistics.mean(more), margin
+            for twin, own in pids.items():
+                taken_ms = {name: _cpu_ms(pid) - before[twin][name] for name, pid in own.items()}
+                writers_ms = sum(taken_ms.get(name, 0.0) for name in WRITERS)
+                added_ms[-1] += (writers_ms if twin is chosen else -writers_ms) / 2
+                if twin is not chosen:
+                    whole_ms.append(sum(taken_ms.values()))
+    turn_ms, more_ms = statistics.mean(whole_ms), statistics.mean(added_ms)
+    margin_ms = 2 * statistics.stdev(added_ms) / math.sqrt(rounds)
+    return turn_ms, more_ms, 100 * more_ms / turn_ms, 100 * margin_ms / turn_ms
 
 
-def _cpu_ms(pids: list[int]) -> float:
+def _cpu_ms(pid: int) -> float:
     total_ns = 0
-    for pid in pids:
-        for thread in os.listdir(f"/proc/{pid}/task"):
-            with contextlib.suppress(OSError), open(f"/proc/{pid}/task/{thread}/schedstat", encoding="ascii") as file:
-                total_ns += int(file.read().split()[0])
+    for thread in os.listdir(f"/proc/{pid}/task"):
+        with contextlib.suppress(OSError), open(f"/proc/{pid}/task/{thread}/schedstat", encoding="ascii") as file:
+            total_ns += int(file.read().split()[0])
     return total_ns / 1e6
 
 
