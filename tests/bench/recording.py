@@ -68,7 +68,7 @@ def _twins(*, api_only: bool) -> Iterator[list[Cluster]]:
 
 
 def _compare(twins: Sequence[Cluster], work: Callable[[], None], rounds: int) -> tuple[float, float, float, float]:
-    """What a turn takes and what a recording adds, then that in percent with its margin. A round records each once."""
+    """What a turn takes, what a recording adds, and that in percent with its margin. A round records each once."""
     pids = {twin: {name: item.pid for name, item in twin.processes().items()} for twin in twins}
     whole_ms, added_ms = [], []
     work()
