@@ -4,7 +4,7 @@ PYTHON ?= /usr/bin/python3
 VENV := .venv
 BIN := $(VENV)/bin
 
-.PHONY: up down test check lint types imports unit soak proto docs bench spike deps clean
+.PHONY: up down test check lint types imports unit soak proto docs page picture bench spike deps clean
 
 # What tests need; `up` and `down` need less.
 deps:
@@ -52,8 +52,8 @@ unit: deps
 # whose disk lies; a machine that joins again; `up` after whatever ends a cluster, and with a process that cannot run;
 # each process killed by itself, where here all of a kind die at once; one that keeps dying; CronJobs over several
 # minutes; an API server that is away for one; a rollout of the demo that is undone; a DaemonSet on a node that joins
-# and leaves; a database that shrinks and grows; and the SDK's examples once more. Other seeds: make soak
-# SEEDS=1000-3000
+# and leaves; a database that shrinks and grows; the pages of two more faulty operators; and the SDK's examples once
+# more. Other seeds: make soak SEEDS=1000-3000
 SEEDS ?= 0-999
 soak: deps
 	SOAK=1 $(BIN)/pytest tests/unit --timeout=3600 -m "hypothesis or seeds"
@@ -73,6 +73,14 @@ spike: deps
 docs: deps
 	$(BIN)/python deploy/tools/commands.py
 	$(BIN)/python -m argosy.deploy.config.reference docs/configuration.md
+
+# argosy/ui/built/, from argosy/ui/web/. This alone needs Node.js.
+page:
+	cd argosy/ui/web && npm ci --ignore-scripts --no-audit --no-fund && npm run build
+
+# docs/page.png, the picture in README, from a test that fails on a real cluster.
+picture: deps
+	$(BIN)/python -m tests.page.picture docs/page.png
 
 proto: deps
 	$(BIN)/python deploy/tools/protos.py

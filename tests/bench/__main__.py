@@ -12,10 +12,12 @@
     store      the store beside etcd: PEERS' one, or Debian's etcd-server
     api        reads, writes and memory of the API server over REST, beside kube-apiserver where PEERS names it
     api_only   `argosy up --api-only` beside kube-apiserver and etcd, where PEERS names them
+    recording  what a recording adds to a cluster's processor time
     scheduler  pods bound per second
     ingress    requests/s through the ingress beside a plain nginx before the same pods
     proxy      the service rules of 1,000 services
     chain      load, more pods, a further node, and back: the steps of `tests.spike --hpa`
+    page       opening and dragging the page of 1,000 nodes and 10,000 pods
 
 One that cannot run here says why, and the others go on. Everything it started is gone at the end.
 """
@@ -35,7 +37,7 @@ from tests.bench.table import Table, machine
 
 NAMES = (
     *("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch"),
-    *("store", "api", "api_only", "scheduler", "ingress", "proxy", "chain"),
+    *("store", "api", "api_only", "recording", "scheduler", "ingress", "proxy", "chain", "page"),
 )
 """In this order: the cluster is young for `idle`, and gone before `store` and what follows."""
 ON_THE_CLUSTER = ("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch")

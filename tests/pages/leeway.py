@@ -24,6 +24,7 @@ LEEWAY: dict[str, tuple[str, ...]] = {
     "images": (r"MiB +(node-1)$",),
     "ingress": (_APPLIED,),
     "networking": (_APPLIED,),
+    "recordings": (r"s +(\d+) +deployments",),
     "scale": (r"CrashLoopBackOff +(\d.*\))",),
     "sdk": (r"state: (.*)", r"pod/hello-\w+-\w+( and 1 more like it): ", r"test_a_website_answers-(\w+)"),
     "storage": (r"^pod/scratch (configured)",),

@@ -1,0 +1,121 @@
+"""A recording in memory, asked what there was at a moment."""
+
+from __future__ import annotations
+
+import bisect
+from collections.abc import Iterable, Iterator
+from operator import itemgetter
+from typing import Final
+
+from argosy import kinds, places
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+from argosy.recording import patches
+from argosy.recording.file import Line
+from argosy.why.snapshot import EVERY_KIND, LogKey, Snapshot, kind_name
+
+DEFINITIONS: Final = "customresourcedefinitions.apiextensions.k8s.io"
+LOG_LINES: Final = 100
+"""Of each log, for who explains."""
+_TIME: Final = itemgetter("t")
+
+
+def resolved(lines: Iterable[Line], objects: dict[str, JsonObject] | None = None) -> Iterator[Line]:
+    """The same lines, with a whole `object` beside each `patch`. `objects` carries the state from call to call."""
+    objects = {} if objects is None else objects
+    for line in lines:
+        if "patch" in line:
+            line = {**line, "object": patches.apply(objects.get(line["key"]), line["patch"])}
+        if "object" in line:
+            objects[line["key"]] = line["object"]
+        elif line["type"] == "change":
+            objects.pop(line["key"], None)
+        yield line
+
+
+class History:
+    """Moments are Unix seconds; what happened at one is part of it. What it gives must not be changed."""
+
+    def __init__(self, lines: Iterable[Line] = ()) -> None:
+        self.lines: list[Line] = []
+        self._by_key: dict[str, list[Line]] = {}
+        self._logs: dict[tuple[str, str, int], list[Line]] = {}
+        """By a pod's uid, container and restart."""
+        for line in lines:
+            self.add(line)
+
+    def add(self, line: Line) -> None:
+        self.lines.append(line)
+        if line["type"] in ("object", "change"):
+            self._by_key.setdefault(line["key"], []).append(line)
+        elif line["type"] == "log" and "pod" in line:
+            self._logs.setdefault((line["uid"], line["container"], line["restart"]), []).append(line)
+
+    @property
+    def start_s(self) -> float:
+        return float(self.lines[0]["t"])
+
+    @property
+    def end_s(self) -> float:
+        return float(self.lines[-1]["t"])
+
+    def all_keys(self) -> Iterable[str]:
+        """Of every object that there ever was."""
+        return self._by_key.keys()
+
+    def lines_of(self, key: str) -> list[Line]:
+        return self._by_key.get(key, [])
+
+    def between(self, after_s: float, until_s: float) -> list[Line]:
+        return self.lines[
+            bisect.bisect(self.lines, after_s, key=_TIME) : bisect.bisect(self.lines, until_s, key=_TIME)
+        ]
+
+    def object(self, key: str, t: float) -> JsonObject | None:
+        lines = self.lines_of(key)
+        end = first = bisect.bisect(lines, t, key=_TIME)
+        while first and "patch" in lines[first - 1]:
+            first -= 1
+        obj: JsonObject | None = lines[first - 1].get("object") if first else None
+        for line in lines[first:end]:
+            obj = patches.apply(obj, line["patch"])
+        return obj
+
+    def objects(self, t: float, resource: str = "") -> dict[str, JsonObject]:
+        """By their keys; all, or those of a resource such as `deployments.apps`."""
+        prefix = resource and f"{resource}/"
+        found = ((key, self.object(key, t)) for key in self._by_key if key.startswith(prefix))
+        return {key: obj for key, obj in found if obj is not None}
+
+    def log(self, pod: JsonObject, container: str, t: float, *, previous: bool = False) -> list[Line]:
+        """Up to then, as `kubectl logs` would choose it: of the container's last start, or of the one before."""
+        status = meta.status(pod)
+        listed = [item for name in ("initContainerStatuses", "containerStatuses") for item in status.get(name) or ()]
+        found: JsonObject = next((item for item in listed if item.get("name") == container), {})
+        # Of one that waits to be started again, the last start is the previous one, too.
+        restart = found.get("restartCount", 0) - (previous and "waiting" not in found.get("state", {}))
+        lines = self._logs.get((meta.uid(pod), container, restart), [])
+        return lines[: bisect.bisect(lines, t, key=_TIME)]
+
+    def snapshot(self, t: float) -> Snapshot:
+        """What `argosy.why` needs to explain that moment."""
+        objects = self.objects(t)
+        logs = {
+            LogKey(meta.namespace(pod), meta.name(pod), container, previous): [
+                line["text"] for line in self.log(pod, container, t, previous=previous)[-LOG_LINES:]
+            ]
+            for key, pod in objects.items()
+            if key.startswith("pods/")
+            for container in containers(pod)
+            for previous in (False, True)
+        }
+        complete = [EVERY_KIND, *(kind_name(kind.api_version, kind.kind) for kind in kinds.ALL)]
+        for spec in map(meta.spec, self.objects(t, DEFINITIONS).values()):
+            complete.append(kind_name(f"{spec['group']}/", spec["names"]["kind"]))
+        cluster = self.lines[0].get("cluster") or places.DEFAULT_NAME
+        return Snapshot(objects.values(), now=t, logs=logs, complete=complete, cluster=cluster)
+
+
+def containers(pod: JsonObject) -> list[str]:
+    """Their names, in the order in which they start."""
+    return [item["name"] for name in ("initContainers", "containers") for item in meta.spec(pod).get(name) or ()]
