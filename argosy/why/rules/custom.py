@@ -69,7 +69,7 @@ def judge(snapshot: Snapshot, obj: JsonObject) -> Verdict:
     summary = listed(f"{each.get('type')}={each.get('status')}" for each in conditions) if conditions else phase
     if not status and "." in kind_of(obj):
         return _without_status(snapshot, obj)
-    return Verdict(summary or "it exists, and reports no trouble", found)
+    return Verdict(summary or ("" if found else "it exists, and reports no trouble"), found)
 
 
 def _without_status(snapshot: Snapshot, obj: JsonObject) -> Verdict:
