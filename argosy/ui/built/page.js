@@ -1,4 +1,4 @@
-/* Made by `make page`; do not edit. Sources: 97b5dd72e2d252411bdb3b10fcec4f9719b083797b791959db3c0ceaf4ee3184 */
+/* Made by `make page`; do not edit. Sources: c6d4c0005867c2cb843c140b00e604d2825382b53810877b8161d91a187d0dc6 */
 /* Includes Preact.
 
 The MIT License (MIT)

@@ -41,7 +41,7 @@ def unrecorded(cluster: Cluster) -> Iterator[None]:
 
 
 def act(page: Page, button: str, command: str, **fields: str) -> None:
-    inspector(page).get_by_role("button", name=button).click()
+    inspector(page).get_by_role("button", name=f"{button}…", exact=True).click()
     dialog = page.get_by_role("dialog")
     for label, value in fields.items():
         dialog.get_by_role("textbox", name=label).fill(value)
@@ -80,6 +80,9 @@ def test_a_rolling_update_and_a_node_crash_live_and_afterwards(
         node = page.get_by_role("group", name=f"Node {name}")
         node.get_by_role("button", name=name, exact=True).click()
         try:
+            for button, status in (("Cordon", "Cordoned"), ("Uncordon", "Ready")):
+                act(page, button, f"kubectl {button.lower()} {name} {context}")
+                expect(node.locator(".status")).to_have_text(status)
             act(page, "Faults", f"argosy chaos kill {name} --for=5m --name {cluster.name}", For="5m")
             expect(node).to_contain_text("Powered off")
             expect(side(page)).to_contain_text("stopped reporting")

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import os
+import queue
 import signal
 import socket
+import webbrowser
 from pathlib import Path
 
 import pytest
 
 from argosy.cli.app import app_of
+from argosy.cli.recordings.ui import _open_browser
 from argosy.recording import file
 from tests.page.recordings import Run
 
@@ -50,3 +54,13 @@ def test_a_port_that_is_taken() -> None:
         pytest.raises(ValueError, match="without --port a free one"),
     ):
         ui("run.jsonl", "--port", str(taken.getsockname()[1]))
+
+
+def test_the_token_is_not_on_the_browsers_command_line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    asked: queue.Queue[str] = queue.Queue()
+    monkeypatch.setenv("DISPLAY", ":0")
+    monkeypatch.setattr(os, "geteuid", lambda: 1000)
+    monkeypatch.setattr(webbrowser, "open", asked.put)
+    _open_browser("http://127.0.0.1:1/#token=secret", tmp_path)
+    assert asked.get(timeout=30) == (tmp_path / "open.html").as_uri()
+    assert "url=http://127.0.0.1:1/#token=secret" in (tmp_path / "open.html").read_text()
