@@ -16,7 +16,7 @@ WIDTHS = (400, 2000)
 TIMEOUT_MS = 30_000
 FLAGS = (
     *("--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking"),
-    *("--disable-component-update", "--disable-sync", "--disable-lcd-text"),
+    *("--disable-component-update", "--disable-sync"),
 )
 
 

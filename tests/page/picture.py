@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import io
 import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
+from PIL import Image
 from playwright.sync_api import expect
 
 from tests.page.browser import chromium, inspector, opened
@@ -23,7 +25,9 @@ def main(picture: str) -> None:
         with chromium() as browser, opened(browser, html.as_uri(), 1400, 860) as page:
             inspector(page).get_by_role("tab", name="History").click()
             expect(inspector(page).get_by_role("insertion").first).to_be_visible()
-            page.screenshot(path=picture)
+            shot = Image.open(io.BytesIO(page.screenshot())).convert("RGB")
+    # With a palette it is a third of the size.
+    shot.quantize(method=Image.Quantize.MAXCOVERAGE, dither=Image.Dither.NONE).save(picture, optimize=True)
 
 
 if __name__ == "__main__":

@@ -218,10 +218,10 @@ def test_many_nodes_are_a_map_that_opens_by_mouse_and_by_keys(browser: Browser, 
         expect(page.get_by_role("main")).to_contain_text("1 node NotReady19 nodes Ready1 pod CrashLoopBackOff")
         tiles = page.get_by_role("application", name="Map of 20 nodes")
         tiles.click(position={"x": 8, "y": 8})
-        expect(inspector(page).get_by_role("heading")).to_have_text("Pod shop-0-00000")
+        expect(inspector(page).get_by_role("heading", level=2)).to_have_text("Pod shop-0-00000")
         tiles.press("ArrowRight")
         tiles.press("ArrowRight")
-        expect(inspector(page).get_by_role("heading")).to_have_text("Node node-1")
+        expect(inspector(page).get_by_role("heading", level=2)).to_have_text("Node node-1")
 
 
 def test_a_recording_that_ends_with_its_first_line(browser: Browser, tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-/* Made by `make page`; do not edit. Sources: c6d4c0005867c2cb843c140b00e604d2825382b53810877b8161d91a187d0dc6 */
+/* Made by `make page`; do not edit. Sources: 78398438b837236a7faa0cfae54218026aab45e1b972fe78fb45b3f52a0415d2 */
 /* Includes Preact.
 
 The MIT License (MIT)
@@ -264,19 +264,19 @@ disabled:!f,onClick:()=>s({t:f.t})})]}),r("div",{class:"scroll yaml",tabIndex:0,
 children:({mark:m,indent:u,key:_,value:h})=>{let g=_o[m];return r(g,{class:"code",style:{"--indent":u.length},children:[u,r("span",{class:"key",children:_}),_&&
 h?` ${h}`:h]})}})})]}):null}function ho(t,e){if(!t||!e)return t??void 0;let{resourceVersion:n,generation:o,annotations:s,...i}=t.metadata,{"kubectl.kubernetes.i\
 o/last-applied-configuration":a,...c}=s??{};return{...t,metadata:Object.keys(c).length?{...i,annotations:c}:i}}function _n({object:t}){let{story:e,moment:n,place:o,go:s}=v(),i=n.look(t),a=go(t),c=()=>s({object:""});ce({Escape:c});let l=r(w,{children:[r(kt,{object:t,isBrief:!0}),
-r(Be,{object:t},t.id)]}),p=[{id:"history",name:"History",count:t.changes.length,body:l},{id:"yaml",name:"YAML",body:r(kt,{object:t})},{id:"events",name:"Events",
-count:t.events.length,body:r(He,{object:t},t.id)}];return t.kind==="Pod"&&p.push({id:"logs",name:"Logs",count:t.logs.length,body:r(Fe,{object:t},t.id)}),r("asid\
-e",{ref:a,class:"inspector","aria-label":"Object",tabIndex:-1,children:[r("div",{class:"title",children:[r("h2",{"aria-live":"polite",children:[r("span",{class:"\
-kind",children:t.kind})," ",t.name]}),r(A,{icon:"close",label:"Close the object",onClick:c})]}),r("div",{class:"facts",children:[i?r(vo,{object:t,look:i}):r(bo,
-{object:t}),i&&e.about.live&&r("div",{class:"chips",children:r(Ue,{about:t.kind,object:t},t.id)})]}),r(We,{name:"About the object",tabs:p,chosen:o.tab,onChoose:f=>s(
-{tab:f})})]})}function go(t){let e=$(),n=$();return T(()=>{let o=document.activeElement;o.tagName==="BUTTON"&&(e.current.contains(o)||(n.current=o),e.current.focus())},
-[t]),T(()=>()=>queueMicrotask(()=>n.current?.focus()),[]),e}function vo({object:t,look:e}){let{story:n,moment:o}=v(),[s,i]=[n.objects[e.owner],n.objects[e.node]],
-a=n.failure&&n.findings[0]?.object===t.id,c=_t().items.find(l=>[l.object,l.culprit].includes(t.id));return r(w,{children:[r("p",{class:"line",children:[r(V,{look:e}),
-t.namespace&&r("span",{class:"faint",children:["in ",t.namespace]}),i&&r("span",{children:[r("span",{class:"faint",children:"on"})," ",r(I,{object:i,isBare:!0})]}),
-s&&r("span",{children:[r("span",{class:"faint",children:"owned by"})," ",r(I,{object:s})]})]}),c&&r("div",{class:"why",children:[r("b",{children:ht(c,t)}),!a&&r(
-Re,{text:c.evidence})]}),["Service","Ingress"].includes(t.kind)&&r(vt,{object:t}),t.kind==="Node"&&r(re,{pods:o.podsOn(t)})]})}function bo({object:t}){let{t:e}=v(),
-n=se(t.changes,e),o=t.changes.find(s=>s.t>e);return r("p",{class:"line",children:[r(V,{look:{tone:"idle",word:n?"Deleted":"Does not exist"}}),o&&r("span",{children:[
-r("span",{class:"faint",children:"created at"})," ",r(J,{t:o.t})]})]})}function hn(){let{story:t,moment:e,passes:n}=v(),o=O(()=>{let i=t.changes.filter(a=>a.op!=="found"&&!a.object.routine);return new Set(i.map(a=>a.object.kind))},
+r("h3",{class:"divider",children:"All its changes"}),r(Be,{object:t},t.id)]}),p=[{id:"history",name:"History",count:t.changes.length,body:l},{id:"yaml",name:"YA\
+ML",body:r(kt,{object:t})},{id:"events",name:"Events",count:t.events.length,body:r(He,{object:t},t.id)}];return t.kind==="Pod"&&p.push({id:"logs",name:"Logs",count:t.
+logs.length,body:r(Fe,{object:t},t.id)}),r("aside",{ref:a,class:"inspector","aria-label":"Object",tabIndex:-1,children:[r("div",{class:"title",children:[r("h2",
+{"aria-live":"polite",children:[r("span",{class:"kind",children:t.kind})," ",t.name]}),r(A,{icon:"close",label:"Close the object",onClick:c})]}),r("div",{class:"\
+facts",children:[i?r(vo,{object:t,look:i}):r(bo,{object:t}),i&&e.about.live&&r("div",{class:"chips",children:r(Ue,{about:t.kind,object:t},t.id)})]}),r(We,{name:"\
+About the object",tabs:p,chosen:o.tab,onChoose:f=>s({tab:f})})]})}function go(t){let e=$(),n=$();return T(()=>{let o=document.activeElement;o.tagName==="BUTTON"&&
+(e.current.contains(o)||(n.current=o),e.current.focus())},[t]),T(()=>()=>queueMicrotask(()=>n.current?.focus()),[]),e}function vo({object:t,look:e}){let{story:n,
+moment:o}=v(),[s,i]=[n.objects[e.owner],n.objects[e.node]],a=n.failure&&n.findings[0]?.object===t.id,c=_t().items.find(l=>[l.object,l.culprit].includes(t.id));return r(
+w,{children:[r("p",{class:"line",children:[r(V,{look:e}),t.namespace&&r("span",{class:"faint",children:["in ",t.namespace]}),i&&r("span",{children:[r("span",{class:"\
+faint",children:"on"})," ",r(I,{object:i,isBare:!0})]}),s&&r("span",{children:[r("span",{class:"faint",children:"owned by"})," ",r(I,{object:s})]})]}),c&&r("div",
+{class:"why",children:[r("b",{children:ht(c,t)}),!a&&r(Re,{text:c.evidence})]}),["Service","Ingress"].includes(t.kind)&&r(vt,{object:t}),t.kind==="Node"&&r(re,{
+pods:o.podsOn(t)})]})}function bo({object:t}){let{t:e}=v(),n=se(t.changes,e),o=t.changes.find(s=>s.t>e);return r("p",{class:"line",children:[r(V,{look:{tone:"id\
+le",word:n?"Deleted":"Does not exist"}}),o&&r("span",{children:[r("span",{class:"faint",children:"created at"})," ",r(J,{t:o.t})]})]})}function hn(){let{story:t,moment:e,passes:n}=v(),o=O(()=>{let i=t.changes.filter(a=>a.op!=="found"&&!a.object.routine);return new Set(i.map(a=>a.object.kind))},
 [t.edition]),s=O(()=>{let i=e.objects.filter(l=>n(l,K(e.look(l)))),a=[...Map.groupBy(i,l=>l.kind)],c=([l,p])=>2*o.has(l)+p.some(f=>f.custom||f.namespace);return a.
 sort((l,p)=>c(p)-c(l)||l[0].localeCompare(p[0]))},[e,n]);return r("div",{class:"scroll objects",children:[!s.length&&r("p",{class:"empty padded",children:"No ob\
 ject matches at this moment."}),s.map(([i,a])=>r(N,{title:i,aside:z(a.length),children:r(D,{items:a,limit:o.has(i)?12:3,toneOf:c=>e.look(c).tone,children:c=>r(ve,

@@ -24,6 +24,7 @@ export function Inspector({ object }) {
   const history = (
     <>
       <Version object={object} isBrief />
+      <h3 class="divider">All its changes</h3>
       <Changes key={object.id} object={object} />
     </>
   );
