@@ -43,12 +43,13 @@ class Wait:
 
 
 def moments(times: Sequence[float], objects: int) -> set[float]:
-    """Which of the times of changes to look at: the first, and the last of each equal stretch; all if few."""
-    most = max(4, min(MAX_MOMENTS, BUDGET // max(objects, 1)))
-    if len(times) <= most:
+    """Which of the times of changes to look at. Half go by their number, for bursts; half are the last of equal
+    stretches of time, for the calm after each."""
+    half = max(3, min(MAX_MOMENTS, BUDGET // max(objects, 1)) // 2)
+    if len(times) <= 2 * half:
         return set(times)
-    stretch = (times[-1] - times[0]) / most or 1.0
-    return {times[0], *{math.floor(t / stretch): t for t in times}.values()}
+    stretch = (times[-1] - times[0]) / half
+    return {*times[:: math.ceil(len(times) / half)], *{math.floor(t / stretch): t for t in times}.values()}
 
 
 def waiting(snapshot: why.Snapshot, tracks: Tracks) -> list[Wait]:

@@ -187,6 +187,7 @@ def test_what_it_puts_beside_other_packages(wheel: Path, sdk: Path) -> None:
     assert {"argosy/py.typed", "argosy/pb/api_pb2.pyi", "argosy/deploy/examples/api-server.yaml"} <= set(
         contents(wheel)
     )
+    assert {"argosy/ui/built/page.js", "argosy/ui/built/page.css"} <= set(contents(wheel))
     (packages,) = sdk.parent.glob("lib/python*/site-packages")
     own = {path.name for path in packages.iterdir() if not path.is_symlink() and path.name != "__pycache__"}
     version = importlib.metadata.version("argosy")

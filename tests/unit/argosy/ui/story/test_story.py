@@ -92,3 +92,8 @@ def test_a_large_cluster_is_asked_what_waits_at_few_moments_and_at_its_last() ->
     assert waits.moments(times[:20], objects=100) == set(times[:20])
     few = waits.moments(times, objects=11_000)
     assert len(few) < 10 and times[-1] in few
+
+
+def test_a_burst_is_looked_at_more_than_once() -> None:
+    burst = [number / 1000 for number in range(1000)]
+    assert len(waits.moments([*burst, 3600.0], objects=300) & set(burst)) > 50
