@@ -136,7 +136,8 @@ def _judge(snapshot: Snapshot, obj: JsonObject, above: tuple[str, ...] = ()) -> 
     verdict = custom.judge(snapshot, obj)
     owned = snapshot.owned(obj) if "." in kind else []
     if below := _below(snapshot, obj, owned, above):
-        return Verdict(verdict.summary, [*below, *(() if verdict.may_be_meant else verdict.findings)])
+        summary = "the trouble is in what it owns" if verdict.summary == custom.SILENT else verdict.summary
+        return Verdict(summary, [*below, *(() if verdict.may_be_meant else verdict.findings)])
     return verdict
 
 

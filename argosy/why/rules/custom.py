@@ -31,6 +31,7 @@ _BAD: Final = (
     "Unavailable",
 )
 """And of those that ought not to be."""
+SILENT: Final = "it exists, and reports no trouble"
 _BAD_PHASES: Final = ("failed", "error", "degraded", "lost")
 
 
@@ -69,7 +70,7 @@ def judge(snapshot: Snapshot, obj: JsonObject) -> Verdict:
     summary = listed(f"{each.get('type')}={each.get('status')}" for each in conditions) if conditions else phase
     if not status and "." in kind_of(obj):
         return _without_status(snapshot, obj)
-    return Verdict(summary or ("" if found else "it exists, and reports no trouble"), found)
+    return Verdict(summary or SILENT, found)
 
 
 def _without_status(snapshot: Snapshot, obj: JsonObject) -> Verdict:

@@ -56,6 +56,8 @@ def test_the_cause_in_what_it_owns_comes_before_its_own_condition() -> None:
     objects = deployment(crashing(1))
     objects[0]["metadata"] = make("Deployment", "web", owner=database)["metadata"]
     assert [each.reason for each in told(database, *objects).findings] == [Reason.CRASH, Reason.CONDITION]
+    database["status"] = {"ready": 0}
+    assert told(database, *objects).summary == "the trouble is in what it owns"
 
 
 def test_owners_in_a_circle() -> None:
