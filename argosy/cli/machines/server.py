@@ -97,7 +97,7 @@ def _start(layout: Layout, options: Options, progress: Progress) -> ClusterConfi
         external_store.check(config.etcd_servers, files, uplink=True)
         config = replace(config, etcd_identity=bool(options.etcd_certificate))
     else:
-        _check_same(existing, options.advertise_address, stores=options.stores, port=options.port)
+        _check_same(existing, options)
         config = replace(existing, flags=process_flags.merged(existing.flags, process_flags.read(options.flag or [])))
     config = endpoint_flags.with_names(config, options.tls_san or ())
     config = endpoint_flags.with_endpoint(config, options.virtual_ip, options.endpoint)
@@ -165,7 +165,7 @@ def _new_config(
     )
 
 
-def _check_same(existing: ClusterConfig, address: str, *, stores: int | None, port: int | None) -> None:
+def _check_same(existing: ClusterConfig, options: Options) -> None:
     """A control plane that is there keeps its address, port and store. Raises ValueError saying how it can be."""
     its_flag = which(existing.name)
     if existing.is_on_lan:
@@ -177,13 +177,17 @@ def _check_same(existing: ClusterConfig, address: str, *, stores: int | None, po
             f"this machine is node {existing.nodes[0].name} of a cluster that it calls {existing.name!r}; "
             f"another --name makes a new one, and `argosy down{its_flag}` makes it leave that one"
         )
-    asked = {"advertise-address": address or None, "stores": stores, "port": port}
-    there = {"advertise-address": existing.address, "stores": existing.stores, "port": existing.port}
-    for key, value in asked.items():
-        if value is not None and value != there[key]:
+    asked_and_there = {
+        "advertise-address": (options.advertise_address or None, existing.address),
+        "etcd-servers": (options.etcd_servers.strip(",") or None, ",".join(existing.etcd_servers) or "of its own"),
+        "stores": (options.stores, existing.stores),
+        "port": (options.port, existing.port),
+    }
+    for key, (value, there) in asked_and_there.items():
+        if value is not None and value != there:
             change = f"`argosy store add|remove{its_flag}` changes it"
             how = change if key == "stores" else f"`argosy down{its_flag}` deletes it with all its data"
             raise ValueError(
-                f"cluster {existing.name!r} is there with --{key} {there[key]}, not {value}; {how}, "
+                f"cluster {existing.name!r} is there with --{key} {there}, not {value}; {how}, "
                 "and another --name makes a new one"
             )

@@ -1,0 +1,25 @@
+"""`argosy server` on a machine that has a control plane."""
+
+from typing import Any
+
+import pytest
+
+from argosy.cli.machines import server
+from argosy.deploy.spec.cluster import ClusterConfig
+
+THERE = ClusterConfig("unit", stores=1, port=6443, address="192.0.2.10")
+
+
+@pytest.mark.parametrize(
+    ("asked", "said"),
+    [
+        ({"advertise_address": "192.0.2.11"}, "--advertise-address 192.0.2.10, not 192.0.2.11"),
+        ({"etcd_servers": "http://192.0.2.9:2379"}, "--etcd-servers of its own, not http://192.0.2.9:2379"),
+        ({"stores": 3}, "--stores 1, not 3"),
+        ({"port": 7443}, "--port 6443, not 7443"),
+    ],
+)
+def test_what_it_keeps_for_good_is_refused_by_name(asked: dict[str, Any], said: str) -> None:
+    server._check_same(THERE, server.Options(advertise_address="192.0.2.10", stores=1, port=6443))
+    with pytest.raises(ValueError, match=f"is there with {said};"):
+        server._check_same(THERE, server.Options(**asked))
