@@ -27,6 +27,7 @@ def register(app: typer.Typer) -> None:
 
 
 def ui(
+    context: typer.Context,
     recording: Annotated[str, typer.Argument(help="A recording; without one, the cluster.", metavar="[FILE]")] = "",
     port: Annotated[int, typer.Option(min=0, max=65535, help="On 127.0.0.1; 0: any that is free.")] = 0,
     browser: Annotated[bool, typer.Option(help="Open a browser, if there is a desktop and this is not root.")] = True,
@@ -40,7 +41,11 @@ def ui(
     from argosy.ui import page
     from argosy.ui.feed import Feed
 
+    if recording and getattr(context.get_parameter_source("name"), "name", "") == "COMMANDLINE":
+        raise ValueError("either a recording or --name, for a running cluster")
     if html:
+        if port:
+            raise ValueError("either --html or --port: a file needs no server")
         if not recording:
             raise ValueError("--html needs a recording: `argosy record save FILE` writes one")
         if os.path.exists(html) and os.path.samefile(html, recording):
@@ -48,14 +53,12 @@ def ui(
         page.write(file.read(recording), html)
         print(f"Wrote {html}.")
         return
-    # Both end it in order, so that a recording that it started is stopped.
+    # Each ends it in order, so that a recording that it started is stopped.
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.default_int_handler)
+    source = contextlib.nullcontext((Feed.of(file.read(recording)), None)) if recording else _live(name)
     with (
-        contextlib.nullcontext((Feed.of(file.read(recording)), None)) if recording else _live(name) as (
-            feed,
-            actions,
-        ),
+        source as (feed, actions),
         _listen(port, feed, actions) as server,
         tempfile.TemporaryDirectory(prefix="argosy-ui-") as folder,
         contextlib.suppress(KeyboardInterrupt),

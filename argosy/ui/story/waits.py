@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
@@ -26,23 +27,29 @@ class Wait:
     finding: why.Finding
 
     @property
-    def text(self) -> str:
-        where = "" if self.culprit is self.track else f"{self.finding.subject}: "
-        cause = self.finding.cause.removesuffix(" (see above)")
-        return f"{where}{cause}" if where else cause[:1].upper() + cause[1:]
+    def cause(self) -> str:
+        """As `why` words it, of the culprit."""
+        return self.finding.cause.removesuffix(" (see above)")
+
+    @property
+    def title(self) -> str:
+        """The cause for a reader who has no object in mind."""
+        named = re.sub(r"^it\b", lambda _: f"{self.culprit.kind} {self.culprit.name}", self.cause)
+        return named[:1].upper() + named[1:]
 
     def as_json(self) -> JsonObject:
-        advice = "\n".join(self.finding.evidence)
-        return {"object": self.track.id, "culprit": self.culprit.id, "text": self.text, "advice": advice}
+        told = {"subject": self.finding.subject, "cause": self.cause, "evidence": "\n".join(self.finding.evidence)}
+        return {"object": self.track.id, "culprit": self.culprit.id, **told}
 
 
 def moments(times: Sequence[float], objects: int) -> set[float]:
-    """Which of the times of changes to look at: the last of each equal stretch, and all if there are few."""
-    most = max(4, min(MAX_MOMENTS, BUDGET // max(objects, 1)))
-    if len(times) <= most:
+    """Which of the times of changes to look at. Half go by their number, for bursts; half are the last of equal
+    stretches of time, for the calm after each."""
+    half = max(3, min(MAX_MOMENTS, BUDGET // max(objects, 1)) // 2)
+    if len(times) <= 2 * half:
         return set(times)
-    stretch = (times[-1] - times[0]) / most or 1.0
-    return set({math.floor(t / stretch): t for t in times}.values())
+    stretch = (times[-1] - times[0]) / half
+    return {*times[:: math.ceil(len(times) / half)], *{math.floor(t / stretch): t for t in times}.values()}
 
 
 def waiting(snapshot: why.Snapshot, tracks: Tracks) -> list[Wait]:

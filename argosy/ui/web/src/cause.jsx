@@ -1,11 +1,13 @@
 // The left pane: the likely cause, the failed assertion, what waits at this moment, and the test's steps.
 
-import { useEffect, useMemo, useRef } from "preact/hooks";
+import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import { Journal } from "./lists/journal.jsx";
 import { usePage } from "./model/place.js";
 import { lastUntil } from "./model/story.js";
 import { clock, duration } from "./model/words.js";
+import { Evidence } from "./parts/evidence.jsx";
 import { Icon } from "./parts/icon.jsx";
+import { reveal } from "./parts/measure.js";
 import { ObjectLink, TimeLink } from "./parts/links.jsx";
 import { Section, Some } from "./parts/section.jsx";
 
@@ -49,7 +51,7 @@ function Finding({ finding, isFirst }) {
     <article class={isFirst ? "finding first" : "finding"}>
       <h3>{finding.title}</h3>
       {object && <ObjectLink object={object} tab={finding.tab} />}
-      {finding.text && <p>{finding.text}</p>}
+      <Evidence text={finding.text} />
       {finding.evidence.length > 0 && (
         <ul class="evidence">
           {finding.evidence.slice(isFirst ? 0 : -1).map((item) => (
@@ -65,14 +67,16 @@ function Finding({ finding, isFirst }) {
 }
 
 function Failure({ failure }) {
+  const [first, ...more] = failure.message.split("\n\n");
+  const details = failure.details || more.join("\n\n");
   return (
     <Section title="The test failed" aside={<TimeLink t={failure.t} />}>
       <div class="failure">
-        <pre tabIndex={0}>{failure.message}</pre>
-        {failure.details ? (
+        <pre tabIndex={0}>{first}</pre>
+        {details ? (
           <details>
             <summary>{failure.place || "Details"}</summary>
-            <pre tabIndex={0}>{failure.details}</pre>
+            <pre tabIndex={0}>{details}</pre>
           </details>
         ) : (
           <p class="faint">{failure.place}</p>
@@ -86,21 +90,31 @@ function Failure({ failure }) {
 export function useWaits() {
   const { story, moment, t } = usePage();
   const sample = lastUntil(story.waits, t) ?? { t: 0, items: [], more: 0 };
-  return { ...sample, items: sample.items.filter((item) => moment.look(story.objects[item.object])) };
+  const isOver = ({ object, culprit }) => {
+    const [own, other] = [object, culprit].map((id) => moment.look(story.objects[id]));
+    return !own || (story.objects[culprit].kind === "Pod" && (!other || other.tone === "ok"));
+  };
+  return { ...sample, items: sample.items.filter((item) => !isOver(item)) };
+}
+
+/** The cause of a wait, for a reader who looks at `object`. */
+export function causeOf({ culprit, subject, cause }, object) {
+  return culprit === object.id ? cause[0].toUpperCase() + cause.slice(1) : `${subject}: ${cause}`;
 }
 
 function Waiting() {
   const { story, passes } = usePage();
   const waits = useWaits();
-  const items = waits.items.filter((item) => passes(story.objects[item.object], item.text));
+  const items = waits.items.filter((item) => passes(story.objects[item.object], item.cause));
   return (
-    <Section title="Waiting" aside={items.length > 0 && `since ${clock(waits.t)}`}>
+    <Section title="Waiting" aside={items.length > 0 && `as of ${clock(waits.t)}`}>
       {!items.length && <p class="empty">Nothing is waiting at this moment.</p>}
       <Some items={items} limit={6}>
         {(item) => (
           <article class="finding" key={item.object}>
             <ObjectLink object={story.objects[item.object]} />
-            <p>{item.text}</p>
+            <p class="said">{causeOf(item, story.objects[item.object])}</p>
+            <p class="reason">{item.evidence}</p>
           </article>
         )}
       </Some>
@@ -111,15 +125,18 @@ function Waiting() {
 
 function Steps() {
   const { story, t, go } = usePage();
-  const { steps } = story.spans;
+  // The header names the test, if there is only one.
+  const inner = story.spans.steps.filter((step) => step.depth > 0);
+  const skipped = inner.length && inner.length === story.spans.steps.length - 1 ? 1 : 0;
+  const steps = skipped ? inner : story.spans.steps;
   const current = lastUntil(steps, t);
   const row = useRef();
-  useEffect(() => row.current?.scrollIntoView({ block: "nearest" }), [current]);
+  useLayoutEffect(() => reveal(row.current), [current]);
   return (
     <Section title="Test steps" class="steps">
       <ol class="scroll">
         {steps.map((step) => (
-          <li key={step.id} class={step.t > t ? "later" : ""} style={{ "--depth": step.depth }}>
+          <li key={step.id} class={step.t > t ? "later" : ""} style={{ "--depth": step.depth - skipped }}>
             <button
               ref={step === current ? row : null}
               aria-current={step === current}
@@ -141,7 +158,9 @@ function Steps() {
 function Highlights() {
   const { story } = usePage();
   const entries = useMemo(() => {
-    const isByPerson = ({ user, object }) => user && !user.startsWith("system:") && !object.routine;
+    const own = new Set(story.spans.processes.map((process) => process.name));
+    const isByPerson = ({ user, writer, object }) =>
+      user && !user.startsWith("system:") && !own.has(writer) && !object.routine;
     const writes = story.changes
       .filter(isByPerson)
       .map((change) => ({ ...change, text: change.summary || change.op }));
@@ -155,7 +174,7 @@ function Highlights() {
         {({ icon, object, text }) => (
           <span class="what">
             {icon && <Icon name={icon} />}
-            {object && <ObjectLink object={object} />} {text}
+            {object && <ObjectLink object={object} />} <span class={object && "faint"}>{text}</span>
           </span>
         )}
       </Journal>

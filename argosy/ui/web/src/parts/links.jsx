@@ -1,8 +1,11 @@
 // The ways an object or a moment is named on the page; each leads to it.
 
 import { usePage } from "../model/place.js";
-import { clock, status } from "../model/words.js";
+import { clock, count, status } from "../model/words.js";
 import { Icon } from "./icon.jsx";
+
+/** The end of a generated name is what tells it from its siblings, so a chip that is too narrow cuts the middle. */
+const TAIL = 5;
 
 export function ObjectLink({ object, tab, isBare }) {
   const { go, chosen } = usePage();
@@ -42,8 +45,11 @@ export function Status({ look }) {
 export function Chip({ object, prefix = "", instead }) {
   const { moment, go, chosen } = usePage();
   const look = { ...(moment.look(object) ?? { tone: "bad", word: "missing" }), ...instead };
-  const label = `${object.kind} ${object.name}, ${status(look)}`;
-  const name = prefix && object.name.startsWith(prefix) ? object.name.slice(prefix.length) : object.name;
+  const label = [`${object.kind} ${object.name}`, status(look), look.restarts && count(look.restarts, "restart")]
+    .filter(Boolean)
+    .join(", ");
+  const isGenerated = object.name.startsWith(prefix) && object.name.length >= prefix.length + TAIL;
+  const name = isGenerated ? object.name.slice(prefix.length) : object.name;
   return (
     <button
       class={`chip ${look.tone}`}
@@ -53,12 +59,14 @@ export function Chip({ object, prefix = "", instead }) {
       onClick={() => go({ object: object.key })}
     >
       <Icon name={look.tone} />
-      <span class="clip">{name.length < 4 ? object.name : name}</span>
-      {look.tone !== "ok" && <span class="word">{look.word}</span>}
+      <span class="name">
+        <span class="clip">{name.slice(0, -TAIL)}</span>
+        {name.slice(-TAIL)}
+      </span>
+      {look.tone !== "ok" && <span class="word"> {look.word} </span>}
       {look.restarts > 0 && (
         <span class="word">
-          <Icon name="restart" />
-          {look.restarts}
+          <Icon name="restart" /> {look.restarts}
         </span>
       )}
     </button>
