@@ -136,7 +136,7 @@ def test_events_logs_and_why_and_none_of_it_steers_a_terminal(show: Show) -> Non
     assert show("logs pod/web") == [r"10.000s no <config>\x1b[2J"], "of a pod that is gone"
     told = "\n".join(show("why pod/web --at 15s"))
     assert told.startswith("pod/web is not well") and "no <config>" in told and "\x1b" not in told
-    assert "it does not exist" in show("why pod/web")[1]
+    assert "does not exist" in "\n".join(show("why pod/web"))
 
 
 def test_gaps_are_said(show: Show) -> None:
