@@ -142,7 +142,7 @@ def adapter() -> dict:
 
 
 @pytest.fixture(scope="module")
-def prometheus(space: Cluster, tmp_path_factory: pytest.TempPathFactory) -> None:
+def prometheus(space: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
     """Debian's Prometheus in a pod on node-1, and the adapter's rules for it."""
     archive = tmp_path_factory.mktemp("prometheus") / "image.tar"
     left_out = [part for path in ("/usr/bin/promtool", "/usr/share/*") for part in ("--without", path)]
@@ -200,6 +200,8 @@ def prometheus(space: Cluster, tmp_path_factory: pytest.TempPathFactory) -> None
         adapter(),
     )
     space.wait("pod/prometheus", "condition=Ready", "-n", SPACE)
+    yield
+    space.delete("configmap/metrics-adapter", "-n", "kube-system", "--ignore-not-found")
 
 
 @pytest.mark.usefixtures("prometheus")

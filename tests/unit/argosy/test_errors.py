@@ -14,12 +14,12 @@ from argosy.objects.errors import not_found
 from argosy.places import SAFE
 from tests.root import ROOT
 
-CLASS = re.compile(r"^class (\w+)\((?:\w+, )*\w*(?:Error|Exception)\):", re.MULTILINE)
+CLASS = re.compile(r"^class ([A-Z]\w*)\((?:\w+, )*\w*(?:Error|Exception)\):", re.MULTILINE)
 
 
 def of_the_launcher() -> Iterator[Exception]:
-    """One of each class of `deploy/`."""
-    for path in sorted((ROOT / "deploy").rglob("*.py")):
+    """One of each class that leaves its module in `deploy/`. The Action's steps run before Argosy is installed."""
+    for path in sorted(set((ROOT / "deploy").rglob("*.py")) - {ROOT / "deploy/action/steps.py"}):
         for name in CLASS.findall(path.read_text(encoding="utf-8")):
             module = ".".join(path.relative_to(ROOT).with_suffix("").parts)
             yield getattr(importlib.import_module(f"argosy.{module}"), name)("what is wrong")
