@@ -20,7 +20,11 @@ LEEWAY: dict[str, tuple[str, ...]] = {
         r"^(?:GROUP|KIND|VERSION|FIELD):",  # kubectl 1.27 has changed what `explain` prints
         r"^(error: failed to create \w+: )",
     ),
-    "faults": (r"is the link of (.*)\)", r"^ +([\d.]+ s  for .*)"),  # by which components there are
+    "faults": (
+        r"is the link of (.*)\)",
+        r"^ +([\d.]+ s  for .*)",  # by which components there are
+        r"^etcd-(\d) leads term (\d+)",
+    ),
     "images": (r"MiB +(node-1)$",),
     "ingress": (_APPLIED,),
     "networking": (_APPLIED,),

@@ -110,7 +110,7 @@ def _varying(line: str, head: Sequence[re.Match[str]], command: str, leeway: Seq
 
 def _is_named(text: str, command: str) -> bool:
     """What was asked for is held: `node-2`, and `2 s` after `--for 2s`."""
-    return re.search(rf"(?<![\w.]){re.escape(text.replace(' ', ''))}(?!\w)", command) is not None
+    return re.search(rf"(?<![\w.-]){re.escape(text.replace(' ', ''))}(?!\w)", command) is not None
 
 
 def _expression(line: str, spans: Sequence[Span]) -> re.Pattern[str]:
