@@ -25,9 +25,9 @@ from tests.bench.table import Table
 
 AIM_PERCENT = 3.0
 WRITERS = ("supervisor", "apiserver-1", "control-plane")
-WRITES = 120
+WRITES = 480
 """Of each turn; a third each creates, updates and deletes."""
-REST_S = 2.0
+REST_S = 6.0
 SETTLE_S = 0.1
 """After a start the supervisor reads all logs once, which is no part of what a recording costs while it goes on."""
 CHATTER = ("sh", "-c", "trap exit TERM; while sleep 1 & wait; do echo a line of a log; done")
@@ -37,7 +37,7 @@ def measure(bench: Bench) -> Iterator[Table]:
     with _twins(api_only=True) as twins:
         table = _table("the API only, in memory")
         for clients in (1, 8):
-            table.add(f"writes, {clients} at once", *_compare(twins, partial(_write, twins, clients), 40))
+            table.add(f"writes, {clients} at once", *_compare(twins, partial(_write, twins, clients), 24))
         yield table
     bench.need_root()
     with _twins(api_only=False) as twins:
@@ -45,8 +45,8 @@ def measure(bench: Bench) -> Iterator[Table]:
         for cluster in twins:
             cluster.kubectl("create", "deployment", "web", "--image=busybox:1.35", "--replicas=6", "--", *CHATTER)
             cluster.kubectl("rollout", "status", "deployment/web")
-        table.add("writes, 8 at once", *_compare(twins, partial(_write, twins, 8), 15))
-        table.add(f"{REST_S:g} s at rest, 6 pods that log", *_compare(twins, partial(time.sleep, REST_S), 10))
+        table.add("writes, 8 at once", *_compare(twins, partial(_write, twins, 8), 6))
+        table.add(f"{REST_S:g} s at rest, 6 pods that log", *_compare(twins, partial(time.sleep, REST_S), 12))
         yield table
 
 
