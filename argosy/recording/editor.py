@@ -84,18 +84,8 @@ def cut(lines: Iterable[Line], since_s: float) -> Iterator[Line]:
         if line["t"] > since_s:
             first.append(line)
             break
+        note_standing(standing, line)
         match line["type"]:
-            case "object" | "change" if "object" in line:
-                kept = {name: line[name] for name in ("t", "key", "rev", "object")}
-                standing["object", line["key"]] = {"type": "object", **kept}
-            case "change":
-                standing.pop(("object", line["key"]), None)
-            case "process":
-                standing["process", line["name"]] = line
-            case "fault" if line["state"] == "begun":
-                standing["fault", line["id"]] = line
-            case "fault":
-                standing.pop(("fault", line["id"]), None)
             case "log" if "pod" in line:
                 whose = line["pod"], line["container"]
                 earlier_logs.setdefault(whose, deque(maxlen=EARLIER_LOG_LINES)).append(line)
@@ -107,3 +97,19 @@ def cut(lines: Iterable[Line], since_s: float) -> Iterator[Line]:
             yield from end
     yield from first
     yield from rest
+
+
+def note_standing(standing: dict[tuple[str, str], Line], line: Line) -> None:
+    """Keep `standing` the objects, processes and faults with which a recording would begin after this line."""
+    match line["type"]:
+        case "object" | "change" if "object" in line:
+            kept = {name: line[name] for name in ("t", "key", "rev", "object")}
+            standing["object", line["key"]] = {"type": "object", **kept}
+        case "change":
+            standing.pop(("object", line["key"]), None)
+        case "process":
+            standing["process", line["name"]] = line
+        case "fault" if line["state"] == "begun":
+            standing["fault", line["id"]] = line
+        case "fault":
+            standing.pop(("fault", line["id"]), None)

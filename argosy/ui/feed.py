@@ -12,6 +12,7 @@ from argosy.errors import UserError
 from argosy.host import Clock
 from argosy.objects.types import JsonObject
 from argosy.recording import file
+from argosy.recording.editor import note_standing
 from argosy.recording.file import Line
 from argosy.recording.follower import SETTLE_S
 from argosy.recording.history import resolved
@@ -64,13 +65,16 @@ class Feed:
 
     def _follow(self, read: Callable[[], list[Line]], clock: Clock, stop: threading.Event) -> None:
         story, size, pause_s = Story(is_live=True), 0, 0.0
-        standing: dict[tuple[str, object], Line] = {}
+        standing: dict[tuple[str, str], Line] = {}
         objects: dict[str, JsonObject] = {}
         while not stop.wait(pause_s):
             began_s = clock.monotonic()
             lines = list(resolved(read(), objects))
             has_ended, now_s = any(line["type"] == "end" for line in lines), clock.now() - SETTLE_S
-            _keep_standing(standing, lines)
+            for line in lines:
+                if line["type"] == "recording":
+                    standing["recording", ""] = line
+                note_standing(standing, line)
             if size > MAX_BYTES:
                 story, size = Story(is_live=True), 0
                 self._add(story.tell({**line, "t": now_s} for line in standing.values()), is_first=True)
@@ -89,22 +93,3 @@ class Feed:
             self._parts.append(encoded)
             self._news.notify_all()
             return len(encoded) if len(self._parts) > 1 else 0
-
-
-def _keep_standing(standing: dict[tuple[str, object], Line], lines: Iterable[Line]) -> None:
-    """The lines with which a recording would begin now."""
-    for line in lines:
-        match line["type"]:
-            case "recording":
-                standing["recording", ""] = line
-            case "object" | "change" if "object" in line:
-                kept = {name: line[name] for name in ("key", "rev", "object")}
-                standing["object", line["key"]] = {"type": "object", **kept}
-            case "change":
-                standing.pop(("object", line["key"]), None)
-            case "process":
-                standing["process", line["name"]] = line
-            case "fault" if line["state"] == "begun":
-                standing["fault", line["id"]] = line
-            case "fault":
-                standing.pop(("fault", line["id"]), None)
