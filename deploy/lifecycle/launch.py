@@ -43,7 +43,9 @@ def changing(layout: Layout) -> Iterator[None]:
     folder = os.path.dirname(layout.run)
     os.makedirs(folder, mode=0o755, exist_ok=True)
     try:
-        with locks.hold(layout.lock_file, wait=False):
+        with contextlib.ExitStack() as held:
+            with locks.hold(layout.renewal_lock_file):
+                held.enter_context(locks.hold(layout.lock_file, wait=False))
             yield
     except BlockingIOError:
         raise LaunchError(f"another argosy command is changing cluster {layout.name!r}") from None

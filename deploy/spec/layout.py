@@ -157,6 +157,11 @@ class Layout:
         return f"{os.path.dirname(self.run)}/.{self.name}.lock"
 
     @property
+    def renewal_lock_file(self) -> str:
+        """Held around `lock_file` while certificates are renewed: a command waits for that, and is not refused."""
+        return f"{os.path.dirname(self.run)}/.{self.name}.renewal"
+
+    @property
     def supervisor_lock(self) -> str:
         """Held by the supervisor, with its pid."""
         return f"{self.run}/supervisor.lock"

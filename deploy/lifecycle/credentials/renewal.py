@@ -60,7 +60,7 @@ def renew(layout: Layout) -> None:
     from argosy.deploy.lifecycle.credentials import certificates, user_kubeconfigs
     from argosy.deploy.network.network import topology_of
 
-    with locks.hold(layout.lock_file, wait=False):
+    with locks.hold(layout.renewal_lock_file), locks.hold(layout.lock_file, wait=False):
         config = cluster.load(layout)
         if config is not None:
             certificates.ensure(layout, config, topology_of(layout, config), real_host())

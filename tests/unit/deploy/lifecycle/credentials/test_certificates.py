@@ -9,6 +9,7 @@ import json
 import subprocess
 import sys
 from collections.abc import Iterator
+from concurrent.futures import Future, ThreadPoolExecutor, wait
 from dataclasses import replace
 from pathlib import Path
 
@@ -16,6 +17,7 @@ import pytest
 import yaml
 
 from argosy import pki
+from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.credentials import certificates, renewal, user_kubeconfigs
 from argosy.deploy.linux import locks
 from argosy.deploy.spec import cluster
@@ -153,3 +155,23 @@ def test_a_server_gets_a_certificate_for_a_new_name_at_once(site: tuple[Layout, 
     assert {name for name in first if second[name] != first[name]} == {"pki/apiserver.crt"}
     assert pki.lacks(first["pki/apiserver.crt"], ["api.example.org"])
     assert not pki.lacks(second["pki/apiserver.crt"], ["api.example.org", "127.0.0.1"])
+
+
+def test_a_command_waits_for_a_renewal_but_not_for_another_command(
+    short: tuple[Layout, ClusterConfig], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    layout, _ = short
+    commands: list[Future[None]] = []
+
+    def command() -> None:
+        with launch.changing(layout), pytest.raises(launch.LaunchError, match="another"), launch.changing(layout):
+            pass
+
+    def meanwhile(_layout: Layout) -> None:
+        commands.append(threads.submit(command))
+        assert not wait(commands, timeout=0.2).done
+
+    monkeypatch.setattr(user_kubeconfigs, "renew", meanwhile)
+    with ThreadPoolExecutor(1) as threads:
+        renewal.renew(layout)
+        commands[0].result(timeout=30)
