@@ -1,9 +1,10 @@
 """Flags from dataclasses: each field of a process's Config is one `--kebab-case` flag.
 
 A field is declared with `option(default, help)`; without a default the flag is required. Types: str, int, float, bool
-(`--flag` / `--no-flag`) and tuple[str, ...] (comma-separated). A flag that is of no use alone names those that it
-`needs`, and no process starts without them: half a set of TLS files must never mean plain text. Every process has one
-flag more, which is about its machine and not about what it does: `--fault-controls` (argosy.daemon.fault_controls).
+(`--flag` / `--no-flag`) and tuple[str, ...] (comma-separated, or `repeated`: one flag a value). A flag that
+is of no use alone names those that it `needs`, and no process starts without them: half a set of TLS files must never
+mean plain text. Every process has one flag more, which is about its machine and not about what it does:
+`--fault-controls` (argosy.daemon.fault_controls).
 """
 
 from __future__ import annotations
@@ -23,14 +24,22 @@ def option(
     default: Any = dataclasses.MISSING,
     help: str = "",  # noqa: A002  # argparse's own word
     needs: Sequence[str] = (),
+    repeated: bool = False,
 ) -> Any:
     """Declare one flag; units belong into the field's name (`lease_ms`) or the help.
 
     `needs` are the fields that must be given with it."""
-    metadata = {"help": help, "needs": tuple(needs)}
+    metadata = {"help": help, "needs": tuple(needs), "repeated": repeated}
     if default is dataclasses.MISSING:
         return dataclasses.field(metadata=metadata)
     return dataclasses.field(default=default, metadata=metadata)
+
+
+class _Repeated(argparse.Action):
+    """Like `append`, but gives a tuple."""
+
+    def __call__(self, _parser: object, namespace: argparse.Namespace, value: object, _flag: object = None) -> None:
+        setattr(namespace, self.dest, (*(getattr(namespace, self.dest) or ()), value))
 
 
 def parser(config: type[object], program: str, description: str) -> argparse.ArgumentParser:
@@ -45,6 +54,8 @@ def parser(config: type[object], program: str, description: str) -> argparse.Arg
         default = None if required else item.default
         if hint is bool:
             result.add_argument(flag, action=argparse.BooleanOptionalAction, default=default, help=text)
+        elif item.metadata.get("repeated"):
+            result.add_argument(flag, action=_Repeated, default=default, required=required, help=text)
         elif hint == tuple[str, ...]:
             result.add_argument(flag, type=_list, default=default, required=required, help=text)
         elif hint in (str, int, float):

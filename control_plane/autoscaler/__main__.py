@@ -11,6 +11,7 @@ import uvloop
 from argosy import logs
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.manager import AutoscalerManager
+from argosy.control_plane.autoscaler.nodes.provider_choice import open_provider
 from argosy.daemon import flags
 from argosy.daemon.entry import client_of, until_signalled
 from argosy.host import Host, real_host
@@ -19,13 +20,21 @@ from argosy.host import Host, real_host
 def main() -> int:
     options = flags.parse(Config, "argosy-autoscaler", "Argosy's autoscalers.")
     logs.setup(options.log_level, options.log_file)
+    host = real_host()
     try:
         options.validate()
+        if options.cloud_provider:
+            uvloop.run(_try_provider(options, host))
     except ValueError as error:
         print(error, file=sys.stderr)
         return 2
-    uvloop.run(_run(options, real_host()))
+    uvloop.run(_run(options, host))
     return 0
+
+
+async def _try_provider(options: Config, host: Host) -> None:
+    """A wrong flag or file is told at the start, not when this replica comes to lead."""
+    await open_provider(options, host).close()
 
 
 async def _run(options: Config, host: Host) -> None:

@@ -64,6 +64,14 @@ class Config:
     node_provider: str = option(
         "", "where nodes come from: unix:PATH of an argosy.v1.NodeGroups; empty: nodes are not scaled"
     )
+    cloud_provider: str = option("", "the cloud that nodes come from instead, by upstream's name for it")
+    cloud_config: str = option("", "the file that configures it", needs=("cloud_provider",))
+    nodes: tuple[str, ...] = option(
+        (), "MIN:MAX:NAME, a group of that cloud; repeatable", needs=("cloud_provider",), repeated=True
+    )
+    node_group_auto_discovery: tuple[str, ...] = option(
+        (), "how to find its groups, such as asg:tag=KEY,KEY; repeatable", needs=("cloud_provider",), repeated=True
+    )
     scan_interval: float = option(10.0, "seconds between two looks at pods that fit nowhere and nodes not needed")
     new_pod_scale_up_delay: float = option(0.0, "seconds for which a new pod does not bring a node")
     expendable_pods_priority_cutoff: int = option(-10, "pods of lower priority neither bring nor keep a node")
@@ -103,6 +111,10 @@ class Config:
     write_status_configmap: bool = option(True, "tell the state in a ConfigMap")
     status_config_map_name: str = option("cluster-autoscaler-status", "its name, in kube-system")
 
+    @property
+    def scales_nodes(self) -> bool:
+        return bool(self.node_provider or self.cloud_provider)
+
     def validate(self) -> None:
         """Raises ValueError naming the flag."""
         if self.horizontal_pod_autoscaler_sync_period <= 0:
@@ -112,6 +124,8 @@ class Config:
                 raise ValueError(f"--{name.replace('_', '-')} must be positive")
         if self.node_provider and not self.node_provider.startswith("unix:"):
             raise ValueError("--node-provider must be unix:PATH: who may ask for nodes is who may open it")
+        if self.node_provider and self.cloud_provider:
+            raise ValueError("nodes come from --cloud-provider or from --node-provider (--node-group), not from both")
         if self.scan_interval <= 0:
             raise ValueError("--scan-interval must be positive")
         if not 0 <= self.scale_down_utilization_threshold <= 1:

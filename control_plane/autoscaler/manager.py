@@ -58,7 +58,7 @@ class AutoscalerManager:
             kinds += (KedaController, ScaledJobRefuser)
         if not (self._config.vertical_pod_autoscaling and self._config.keda_scaling):
             kinds.append(Unserved)
-        if self._config.node_provider:
+        if self._config.scales_nodes:
             # Only then: it brings the scheduler's rules and numpy along.
             from argosy.control_plane.autoscaler.nodes.controller import NodeAutoscaler
 

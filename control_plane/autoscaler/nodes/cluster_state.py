@@ -35,6 +35,8 @@ class GroupState:
     starting: list[JsonObject] = field(default_factory=list)
     """Registered, not ready yet, and young."""
     unready: list[JsonObject] = field(default_factory=list)
+    instance_names: dict[str, str] = field(default_factory=dict)
+    """The provider's names for its Nodes, by theirs."""
     going: list[str] = field(default_factory=list)
     still_counted: int = 0
     """Of those that go, how many are in the target still: the provider was not told yet."""
@@ -92,8 +94,8 @@ class ClusterStateRegistry:
     def look(
         self, offer: Offer, nodes: Iterable[JsonObject], going: Mapping[str, bool], now_s: float
     ) -> tuple[dict[str, GroupState], list[TimedOut]]:
-        """`going`: nodes being removed, and whether the provider knows. Gives every group's state, and requests that
-        came to nothing: their groups are in back-off from now on."""
+        """`going`: instances being removed, and whether the provider knows. Gives every group's state, and requests
+        that came to nothing: their groups are in back-off from now on."""
         by_name: dict[str, JsonObject] = {}
         by_provider: dict[str, JsonObject] = {}
         for node in nodes:
@@ -108,6 +110,8 @@ class ClusterStateRegistry:
             state = states[name] = GroupState(group, offer.problems.get(name, ""))
             for instance in offer.instances.get(name, ()):
                 found = by_provider.get(instance.provider_id) or by_name.get(instance.name)
+                if found is not None:
+                    state.instance_names[meta.name(found)] = instance.name
                 self._sort(state, instance, found, going, now_s, seen)
             if not state.problem:
                 self._count_missing(state, len(offer.instances.get(name, ())), now_s)
@@ -126,10 +130,10 @@ class ClusterStateRegistry:
         now_s: float,
         seen: dict[str, None],
     ) -> None:
-        if instance.state is InstanceState.DELETING or instance.name in going or (node and meta.name(node) in going):
+        if instance.state is InstanceState.DELETING or instance.name in going:
             state.going.append(instance.name)
-            name = instance.name if node is None else meta.name(node)
-            state.still_counted += instance.state is not InstanceState.DELETING and not going.get(name, False)
+            told = instance.state is InstanceState.DELETING or going[instance.name]
+            state.still_counted += not told
         elif node is not None:
             if is_ready(node):
                 state.ready.append(node)

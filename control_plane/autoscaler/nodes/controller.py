@@ -23,6 +23,7 @@ from argosy.control_plane.autoscaler.nodes.cluster_state import (
 )
 from argosy.control_plane.autoscaler.nodes.drain import Budgets
 from argosy.control_plane.autoscaler.nodes.provider import NodeProvider, Offer, ProviderError, read
+from argosy.control_plane.autoscaler.nodes.provider_choice import open_provider
 from argosy.control_plane.autoscaler.nodes.removal import Removal, set_taint
 from argosy.control_plane.autoscaler.nodes.scale_down import Going, ScaleDownVerdict, Unneeded, Waiting
 from argosy.control_plane.autoscaler.nodes.settings import Settings
@@ -34,7 +35,6 @@ from argosy.control_plane.autoscaler.nodes.simulation import (
     fresh_node,
 )
 from argosy.control_plane.autoscaler.nodes.status import NAMESPACE, Report, StatusText
-from argosy.control_plane.autoscaler.nodes.wire_provider import WireProvider
 from argosy.control_plane.scheduler.framework.plugins import default_profile
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.volume_claims import VolumeClaims
@@ -53,7 +53,6 @@ from argosy.resource_names import (
     STORAGE_CLASSES,
     VOLUMES,
 )
-from argosy.wire.http2.network import Http2Network
 
 log = logs.get("autoscaler.nodes.controller")
 
@@ -88,7 +87,7 @@ class NodeAutoscaler(Controller[Config]):
         self.settings = Settings.of(self.config)
         self.registry = ClusterStateRegistry(self.settings)
         self.waiting = Waiting(self.settings)
-        self._provider: NodeProvider = self.provider or WireProvider(Http2Network(), self.config.node_provider)
+        self._provider: NodeProvider = self.provider or open_provider(self.config, self.host)
         self._pods = self.informer(PODS)
         self._nodes = self.informer(NODES)
         self._pods.add_index(NODE_INDEX, by_node)
@@ -103,7 +102,7 @@ class NodeAutoscaler(Controller[Config]):
         self._removals: dict[str, asyncio.Task[bool]] = {}
         """By node, what drains and removes it; true when it is gone."""
         self._going: dict[str, str] = {}
-        """Nodes that are being removed, or were and are still shown, with their groups."""
+        """Nodes that are being removed, or were and are still shown, with the names of their instances."""
         self._removed_s: dict[str, float] = {}
         """Those of `_going` that the provider took, and when."""
         self._drained: dict[str, None] = {}
@@ -162,7 +161,7 @@ class NodeAutoscaler(Controller[Config]):
             await self._tell(report, now_s)
             return
         self._collect(offer, now_s)
-        going = {name: name in self._removed_s for name in self._going}
+        going = {instance: name in self._removed_s for name, instance in self._going.items()}
         states, late = self.registry.look(offer, report.nodes, going, now_s)
         report.states = self._last_states = states
         for item in late:
@@ -220,7 +219,8 @@ class NodeAutoscaler(Controller[Config]):
                 self._going.pop(name, None)
         shown = {instance.name for instances in offer.instances.values() for instance in instances}
         for name, at_s in list(self._removed_s.items()):
-            if (name not in shown and self._nodes.get(name) is None) or now_s - at_s > FORGET_REMOVED_S:
+            is_gone = self._going[name] not in shown and self._nodes.get(name) is None
+            if is_gone or now_s - at_s > FORGET_REMOVED_S:
                 del self._removed_s[name]
                 self._going.pop(name, None)
 
@@ -444,7 +444,7 @@ class NodeAutoscaler(Controller[Config]):
             host=self.host,
             settings=self.settings,
         )
-        self._going[item.name] = item.group
+        self._going[item.name] = item.instance
         if not item.move.empty:
             self._drained[item.name] = None
         self._removals[item.name] = asyncio.get_running_loop().create_task(removal.run(), name=f"remove {item.name}")

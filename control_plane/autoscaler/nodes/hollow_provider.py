@@ -17,6 +17,10 @@ from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, Group, In
 from argosy.objects.types import JsonObject
 
 
+def provider_id(instance: str) -> str:
+    return f"hollow://{instance}"
+
+
 class Machines(Protocol):
     async def start(self, name: str, template: JsonObject) -> None:
         """Bring up a node of that name; returns when it has registered."""
@@ -78,7 +82,7 @@ class HollowProvider:
         for _ in range(count):
             self._count += 1
             name = f"{group}-{self._count}"
-            instance = Instance(name, InstanceState.CREATING)
+            instance = Instance(name, InstanceState.CREATING, provider_id(name))
             error = self.faults.cannot_make
             if error is not None:
                 instance = replace(
@@ -125,4 +129,4 @@ class HollowProvider:
     async def _come(self, group: str, name: str) -> None:
         await asyncio.sleep(self.start_s)
         await self._machines.start(name, self.listed[group].template)
-        self._instances[group][name] = Instance(name, InstanceState.RUNNING)
+        self._instances[group][name] = Instance(name, InstanceState.RUNNING, provider_id(name))

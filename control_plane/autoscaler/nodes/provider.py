@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from enum import Enum
-from typing import Final, Protocol
+from typing import Final, Protocol, runtime_checkable
 
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
@@ -45,7 +45,8 @@ class ErrorClass(Enum):
 
 @dataclass(frozen=True)
 class Instance:
-    """A machine of a group. `name` is its Node's; `provider_id`, where there is one, the Node's spec.providerID."""
+    """A machine of a group, by the provider's `name` for it. Its Node is the one whose spec.providerID is
+    `provider_id`, or else the one of that name."""
 
     name: str
     state: InstanceState = InstanceState.RUNNING
@@ -53,6 +54,21 @@ class Instance:
     error_class: ErrorClass | None = None
     error_code: str = ""
     error_message: str = ""
+
+
+@dataclass(frozen=True)
+class GroupOptions:
+    """What holds for one group instead of the flag of the same name; None leaves it to the flag."""
+
+    scale_down_utilization_threshold: float | None = None
+    scale_down_gpu_utilization_threshold: float | None = None
+    scale_down_unneeded_time: float | None = None
+    scale_down_unready_time: float | None = None
+    max_node_provision_time: float | None = None
+    max_node_startup_time: float | None = None
+    ignore_daemonsets_utilization: bool | None = None
+    zero_or_max_node_scaling: bool | None = None
+    """The group has all its nodes or none. There is no flag for it."""
 
 
 @dataclass(frozen=True)
@@ -64,6 +80,9 @@ class Group:
     max_size: int
     target_size: int
     template: JsonObject
+    options: GroupOptions = GroupOptions()
+    gpu_label: str = ""
+    """The label by which this cloud's nodes name their kind of GPU."""
 
 
 class NodeProvider(Protocol):
@@ -80,12 +99,23 @@ class NodeProvider(Protocol):
         """Raise the target by `count`."""
 
     async def delete_nodes(self, group: str, names: Sequence[str]) -> None:
-        """Take these away and lower the target by as many."""
+        """Take these instances away and lower the target by as many."""
 
     async def decrease_target(self, group: str, count: int) -> None:
         """Take back a wish for nodes that have not come; deletes none."""
 
     async def close(self) -> None: ...
+
+
+@runtime_checkable
+class Prices(Protocol):
+    """What a provider offers besides, if it can, for the price expander: costs of an hour. Raises ProviderError."""
+
+    async def node_price(self, node: JsonObject) -> float:
+        """`node` is a Node of one of its groups, or a template."""
+
+    async def pod_price(self, pod: JsonObject) -> float:
+        """On a machine that would fit it exactly."""
 
 
 @dataclass(frozen=True)

@@ -91,7 +91,7 @@ class Removal:
             await asyncio.sleep(self._settings.node_delete_delay_after_taint)
             self._check_again()
             await self._drain()
-            await self._provider.delete_nodes(item.group, [item.name])
+            await self._provider.delete_nodes(item.group, [item.instance])
         except (RemovalError, ProviderError, ApiError) as error:
             message = error.message if isinstance(error, ApiError | ProviderError) else str(error)
             self._recorder.event(item.node, "Warning", "ScaleDownFailed", f"failed to {kind} node: {message}")

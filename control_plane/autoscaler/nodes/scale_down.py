@@ -34,6 +34,8 @@ class Unneeded:
     group: str
     move: Move
     utilization: float
+    instance: str
+    """The provider's name for it."""
 
     @property
     def name(self) -> str:
@@ -86,7 +88,8 @@ def judge(
                 verdict.unremovable[meta.name(node)] = reason
             else:
                 move = drain.move(pods_on.get(meta.name(node), ()), budgets, settings, now_s)
-                candidates.append(Unneeded(node, name, move, used))
+                instance = state.instance_names.get(meta.name(node), meta.name(node))
+                candidates.append(Unneeded(node, name, move, used, instance))
     candidates.sort(key=lambda item: (not item.move.empty, bool(item.move.pods), item.utilization, item.name))
     taking: dict[str, None] = {}
     names = {item.name: None for item in candidates}

@@ -8,9 +8,12 @@ from typing import Final
 import orjson
 from google.protobuf.message import DecodeError
 
+from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, Group, Instance, InstanceState, ProviderError
+from argosy.host import Host
 from argosy.objects.types import JsonObject
 from argosy.pb import node_groups_pb2 as pb
+from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Channel, Code, Network, RpcError
 
 SERVICE: Final = "/argosy.v1.NodeGroups/"
@@ -24,6 +27,10 @@ _ERRORS: Final = {
     pb.Instance.OUT_OF_RESOURCES: ErrorClass.OUT_OF_RESOURCES,
     pb.Instance.QUOTA_EXCEEDED: ErrorClass.QUOTA_EXCEEDED,
 }
+
+
+def open_provider(config: Config, _host: Host) -> WireProvider:
+    return WireProvider(Http2Network(), config.node_provider)
 
 
 class WireProvider:

@@ -6,7 +6,7 @@ from typing import Any
 
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.controller import NodeAutoscaler
-from argosy.control_plane.autoscaler.nodes.hollow_provider import HollowProvider
+from argosy.control_plane.autoscaler.nodes.hollow_provider import HollowProvider, provider_id
 from argosy.control_plane.autoscaler.nodes.provider import Group
 from argosy.control_plane.autoscaler.nodes.scale_up import is_unschedulable
 from argosy.control_plane.autoscaler.nodes.settings import Settings
@@ -63,14 +63,22 @@ class Machines:
         """What nodes really are, whatever the template says."""
         self.taints: list[JsonObject] = []
         """Which new nodes have besides."""
+        self.host_names = False
+        """Nodes are named as in a cloud: not as their instances, which a provider ID ties them to."""
+
+    def _node_name(self, instance: str) -> str:
+        return f"host-of-{instance}" if self.host_names else instance
 
     async def start(self, name: str, template: JsonObject) -> None:
-        made = fresh_node(self.real or template, name)
+        made = fresh_node(self.real or template, self._node_name(name))
+        if self.host_names:
+            made["spec"]["providerID"] = provider_id(name)
         made["status"] = {**made["status"], "conditions": [{"type": "Ready", "status": "True"}]}
         made["spec"].setdefault("taints", []).extend(self.taints)
         self._world.api.put("nodes", made)
 
     async def stop(self, name: str) -> None:
+        name = self._node_name(name)
         if self._world.api.one("nodes", name) is not None:
             self._world.api.remove("nodes", name)
         for item in self._world.api.all("pods"):

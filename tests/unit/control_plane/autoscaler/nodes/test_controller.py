@@ -327,3 +327,16 @@ async def test_daemon_sets_say_whether_their_pods_are_evicted(
     await cluster.settle(900)
     assert cluster.nodes() == []
     assert sum(1 for call in cluster.api.calls if call[3] == "eviction") == evicted
+
+
+@scene(run)
+async def test_a_node_is_given_back_by_the_providers_name_for_it(cluster: NodesWorld) -> None:
+    cluster.machines.host_names = True
+    cluster.begin(group("small"))
+    cluster.pods(1)
+    await cluster.settle(60)
+    assert cluster.nodes() == ["host-of-small-1"]
+    cluster.api.remove("pods", "default/web-0")
+    await cluster.settle(700)
+    assert cluster.provider.calls == ["increase small 1", "delete small small-1"]
+    assert cluster.nodes() == []

@@ -1,0 +1,52 @@
+"""Which provider the flags ask for. Only that one is imported: a cloud's library is large, and an extra."""
+
+from __future__ import annotations
+
+import importlib
+from dataclasses import dataclass
+from typing import Final
+
+from argosy.control_plane.autoscaler.config import Config
+from argosy.control_plane.autoscaler.nodes.provider import MAX_SIZE, NodeProvider
+from argosy.host import Host
+
+CLOUD_PROVIDERS: Final[dict[str, str]] = {}
+"""By the name in `--cloud-provider`, the module with its `open_provider(config, host) -> NodeProvider`. That asks
+nobody yet, and raises ValueError for flags and files that cannot work."""
+_WIRE: Final = "argosy.control_plane.autoscaler.nodes.wire_provider"
+
+
+def open_provider(config: Config, host: Host) -> NodeProvider:
+    """Raises ValueError naming the flag."""
+    module = CLOUD_PROVIDERS.get(config.cloud_provider.strip().lower()) if config.cloud_provider else _WIRE
+    if module is None:
+        names = ", ".join(sorted(CLOUD_PROVIDERS))
+        raise ValueError(f"--cloud-provider {config.cloud_provider} is not supported; there are: {names}")
+    provider: NodeProvider = importlib.import_module(module).open_provider(config, host)
+    return provider
+
+
+@dataclass(frozen=True)
+class NamedGroup:
+    """One `--nodes`."""
+
+    min_size: int
+    max_size: int
+    name: str
+
+
+def named_groups(config: Config) -> list[NamedGroup]:
+    """Raises ValueError naming the flag."""
+    found: dict[str, NamedGroup] = {}
+    for text in config.nodes:
+        try:
+            # A name may be a URL, with colons of its own.
+            least, most, name = text.split(":", 2)
+            group = NamedGroup(int(least), int(most), name.strip())
+        except ValueError:
+            raise ValueError(f"--nodes {text}: MIN:MAX:NAME, such as 0:10:workers") from None
+        if not group.name or not 0 <= group.min_size <= group.max_size <= MAX_SIZE:
+            raise ValueError(f"--nodes {text}: it needs a name, and sizes with 0 <= MIN <= MAX <= {MAX_SIZE}")
+        if found.setdefault(group.name, group) != group:
+            raise ValueError(f"--nodes names {group.name} twice, with different sizes")
+    return list(found.values())

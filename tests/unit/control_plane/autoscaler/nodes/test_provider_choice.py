@@ -1,0 +1,40 @@
+"""The flags that say where nodes come from."""
+
+import pytest
+
+from argosy.control_plane.autoscaler.config import Config
+from argosy.control_plane.autoscaler.nodes.provider_choice import NamedGroup, named_groups, open_provider
+from argosy.daemon import flags
+from argosy.host import real_host
+
+
+def config(*arguments: str) -> Config:
+    return flags.parse(Config, "autoscaler", "", ["--api-servers=api:6444", *arguments])
+
+
+def test_groups_are_named_one_to_a_flag_with_commas_and_colons_of_their_own() -> None:
+    found = config(
+        *("--cloud-provider=gce", "--nodes=0:3:small", "--nodes", "1:9:https://compute.example/groups/large"),
+        *("--node-group-auto-discovery=asg:tag=a,b", "--node-group-auto-discovery=asg:tag=c"),
+    )
+    assert named_groups(found) == [
+        NamedGroup(0, 3, "small"),
+        NamedGroup(1, 9, "https://compute.example/groups/large"),
+    ]
+    assert found.node_group_auto_discovery == ("asg:tag=a,b", "asg:tag=c")
+
+
+@pytest.mark.parametrize("text", ["small", "0:3", "0:3:", "3:1:small", "-1:1:small", "one:two:small"])
+def test_a_group_that_cannot_be_is_refused(text: str) -> None:
+    with pytest.raises(ValueError, match=f"--nodes {text}: "):
+        named_groups(config("--cloud-provider=gce", f"--nodes={text}"))
+
+
+def test_an_unknown_cloud_is_refused_by_name() -> None:
+    with pytest.raises(ValueError, match="--cloud-provider hetzner is not supported; there are: "):
+        open_provider(config("--cloud-provider=hetzner"), real_host())
+
+
+def test_nodes_come_from_one_place() -> None:
+    with pytest.raises(ValueError, match="not from both"):
+        config("--cloud-provider=aws", "--node-provider=unix:/run/groups.sock").validate()
