@@ -19,6 +19,7 @@ import typer
 from typer.core import TyperGroup
 
 from argosy import places
+from argosy.cli import ctrl_c
 from argosy.cli.options import own_name, version_line
 from argosy.errors import UserError
 
@@ -67,7 +68,8 @@ class Group(TyperGroup):
 
     def invoke(self, ctx: Any) -> Any:
         try:
-            return super().invoke(ctx)
+            with ctrl_c.as_keyboard_interrupt():
+                return super().invoke(ctx)
         except KeyboardInterrupt:
             print("\nInterrupted.", file=sys.stderr)
             if ctx.invoked_subcommand in _STARTING:

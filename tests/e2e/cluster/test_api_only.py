@@ -71,13 +71,15 @@ class User:
         return self.type(clients.newest(), *line).stdout
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def user(tmp_path_factory: pytest.TempPathFactory) -> Iterator[User]:
+    """With a home of its own, so that what a failed test leaves fails no other."""
     found = User(tmp_path_factory.mktemp("home"))
     try:
         yield found
     finally:
-        found.argosy("down")
+        if any(found.home.iterdir()):
+            found.argosy("down")
 
 
 def test_a_day_of_a_user(user: User) -> None:

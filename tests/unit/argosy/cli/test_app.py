@@ -7,6 +7,7 @@ import re
 import subprocess
 import sys
 from importlib.metadata import version
+from pathlib import Path
 
 import pytest
 from typer.testing import CliRunner
@@ -132,6 +133,41 @@ def test_ctrl_c_during_a_start_says_what_is_there(monkeypatch: pytest.MonkeyPatc
     for command, said in (("start", "up --name mine` goes on with it"), ("status", "Interrupted.\n")):
         done = CliRunner().invoke(app_of([command]), [command, "--name", "mine"])
         assert (done.exit_code, said in done.stderr) == (130, True)
+
+
+INTERRUPTED_AT = """
+import runpy, signal, time
+from argosy.deploy.lifecycle import launch
+
+signal.signal(signal.SIGINT, signal.default_int_handler)
+
+class Field:
+    def __set_name__(self, *_):
+        signal.raise_signal(signal.SIGINT)
+
+class Finalized:
+    def __del__(self):
+        signal.raise_signal(signal.SIGINT)
+
+def current(_):
+    {code}
+    time.sleep(60)
+
+launch.current = current
+runpy.run_module("argosy.cli", run_name="__main__")
+"""
+
+
+@pytest.mark.parametrize(
+    "code",
+    ["exec('signal.raise_signal(signal.SIGINT)')", "type('Made', (), {'field': Field()})", "Finalized()"],
+    ids=["a dataclass gets its methods", "an enum gets its members", "an import's lock is let go"],
+)
+def test_ctrl_c_while_modules_load_ends_as_any_other(code: str, tmp_path: Path) -> None:
+    (tmp_path / "interrupted.py").write_text(INTERRUPTED_AT.format(code=code))
+    line = [sys.executable, "-m", "interrupted", "status", "--name", "mine"]
+    done = subprocess.run(line, cwd=tmp_path, capture_output=True, text=True, timeout=45, check=False)
+    assert (done.returncode, done.stderr) == (130, "\nInterrupted.\n")
 
 
 @pytest.mark.usefixtures("environment")
