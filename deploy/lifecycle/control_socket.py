@@ -36,8 +36,12 @@ class NotRunning(ControlError):
     """No supervisor of that cluster listens."""
 
 
+class Silent(ControlError):
+    """It listens, and has not answered in time."""
+
+
 def call(layout: Layout, op: str, *, timeout_s: float = CALL_TIMEOUT_S, **arguments: object) -> Answer:
-    """Ask the supervisor. Raises NotRunning, ControlError."""
+    """Ask the supervisor. Raises NotRunning, Silent, ControlError."""
     try:
         with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as sock:
             sock.settimeout(timeout_s)
@@ -50,7 +54,8 @@ def call(layout: Layout, op: str, *, timeout_s: float = CALL_TIMEOUT_S, **argume
             f"cluster {layout.name!r} is not running; `argosy up{which(layout.name)}` starts it"
         ) from None
     except OSError as error:
-        raise ControlError(f"the supervisor of cluster {layout.name!r} does not answer: {error}") from None
+        kind = Silent if isinstance(error, TimeoutError | BlockingIOError) else ControlError
+        raise kind(f"the supervisor of cluster {layout.name!r} does not answer: {error}") from None
     if not line:
         raise ControlError(f"the supervisor of cluster {layout.name!r} ended without an answer")
     answer: Answer = json.loads(line)

@@ -25,6 +25,7 @@ from argosy.host import real_host
 from argosy.places import which
 
 SUPERVISOR_UP_S: Final = 20.0
+PING_S: Final = 5.0
 STOP_S: Final = 40.0
 WELL_S: Final = 60.0
 FRUGAL_POLL_S: Final = 0.05
@@ -76,9 +77,11 @@ def reserve_port(config: ClusterConfig, layout: Layout, asked: int, default: int
 
 
 def is_running(layout: Layout) -> bool:
-    """Whether a supervisor answers."""
+    """Whether a supervisor listens. One that is too busy to answer runs: no second one may be started beside it."""
     try:
-        control_socket.call(layout, "ping", timeout_s=5.0)
+        control_socket.call(layout, "ping", timeout_s=PING_S)
+    except control_socket.Silent:
+        return True
     except control_socket.ControlError:
         return False
     return True
@@ -121,7 +124,7 @@ def start_supervisor(layout: Layout) -> None:
             start_new_session=True,
             cwd="/",
         )
-    up = wait_until(lambda: process.poll() is not None or _answers(layout), SUPERVISOR_UP_S)
+    up = wait_until(lambda: process.poll() is not None or is_running(layout), SUPERVISOR_UP_S)
     if process.poll() is not None or not up:
         raise LaunchError(f"the supervisor did not come up: {tail(layout.log('supervisor'))}")
 
@@ -160,10 +163,6 @@ def await_well(layout: Layout) -> None:
     """Until every process is well, but for what faults keep from it. Raises LaunchError."""
     if not os.path.isdir(layout.chaos) and not wait_until(lambda: _is_well(layout), WELL_S, FRUGAL_POLL_S):
         raise LaunchError(f"not every process is well; `argosy status{which(layout.name)}` tells which")
-
-
-def _answers(layout: Layout) -> bool:
-    return os.path.exists(layout.control_socket) and is_running(layout)
 
 
 def tail(path: str, lines: int = 5) -> str:

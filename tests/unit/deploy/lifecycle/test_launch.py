@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import os
+import socket
+
 import pytest
 
 from argosy.deploy.lifecycle import launch
@@ -23,3 +26,13 @@ def test_a_port_is_its_clusters_though_nothing_listens_yet(layout: Layout, monke
     assert launch.reserve_port(ClusterConfig(other.name), other, 0, 27443).port == 27444
     with pytest.raises(NotReady, match="another cluster's"):
         launch.reserve_port(ClusterConfig(other.name), other, 27443, 27443)
+
+
+def test_a_supervisor_that_is_too_busy_to_answer_runs(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(launch, "PING_S", 0.01)
+    os.makedirs(layout.run, exist_ok=True)
+    with socket.socket(socket.AF_UNIX) as busy:
+        busy.bind(layout.control_socket)
+        busy.listen(1)
+        assert all(launch.is_running(layout) for _ in range(4)), "also when no more callers can wait"
+    assert not launch.is_running(layout)
