@@ -5,11 +5,11 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from argosy.config_file.documents import Document
+from argosy.config_file.schema import Anything, Boolean, Field, Findings, Many, Number, Record, Table, Text, check
 from argosy.deploy.config import checks
-from argosy.deploy.config.documents import Document
 from argosy.deploy.config.file_settings import FileSettings, NodeSettings
 from argosy.deploy.config.registries import REGISTRIES
-from argosy.deploy.config.schema import Anything, Boolean, Field, Findings, Many, Number, Record, Table, Text, check
 from argosy.deploy.spec import port_mapping
 from argosy.deploy.spec.cluster import Mount, check_node_name
 from argosy.deploy.spec.layout import MAX_HOLLOW_NODES, MAX_MEMBERS, check_cluster_name, check_name

@@ -9,11 +9,11 @@ from __future__ import annotations
 import tomllib
 from typing import Any, Final
 
+from argosy.config_file.documents import Path
+from argosy.config_file.schema import Findings, check
 from argosy.deploy.config import toml
-from argosy.deploy.config.documents import Path
 from argosy.deploy.config.registries import REGISTRIES
 from argosy.deploy.config.registry_hosts import CERTS
-from argosy.deploy.config.schema import Findings, check
 
 VERSION: Final = 2
 """Of the configuration that nodes have (`argosy.deploy.nodes.containerd`)."""

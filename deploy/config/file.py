@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from argosy.config_file.documents import Document, Mistake, documents, read_text, shown
+from argosy.config_file.schema import suggestion
 from argosy.deploy.config import argosy_format, kind, registries
-from argosy.deploy.config.documents import Document, Mistake, documents, read_text, shown
 from argosy.deploy.config.file_settings import FileSettings
-from argosy.deploy.config.schema import suggestion
 
 FORMATS = {argosy_format.VERSION: argosy_format.read, kind.VERSION: kind.read}
 

@@ -11,7 +11,7 @@ from typing import Any, Final
 import yaml
 from yaml.constructor import SafeConstructor
 
-from argosy.deploy.config.schema import Anything, Boolean, Many, Record, Table, Text, Type
+from argosy.config_file.schema import Anything, Boolean, Many, Record, Table, Text, Type
 
 _NULL: Final = "tag:yaml.org,2002:null"
 _BOOLEANS: Final = {"y": True, "yes": True, "on": True, "n": False, "no": False, "off": False}

@@ -11,9 +11,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from argosy.config_file.documents import Mistake, Path, documents
+from argosy.config_file.schema import Findings
 from argosy.deploy.config import checks, features
-from argosy.deploy.config.documents import Mistake, Path, documents
-from argosy.deploy.config.schema import Findings
 from argosy.deploy.spec.cluster import Mount
 
 PROCESSES: Final = {"apiServer": "apiserver", "controllerManager": "controllers", "scheduler": "scheduler"}

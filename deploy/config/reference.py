@@ -6,8 +6,8 @@ import sys
 from collections.abc import Iterator
 from typing import Final
 
+from argosy.config_file.schema import Boolean, Field, Many, Record, Table, Text
 from argosy.deploy.config import argosy_format, kind
-from argosy.deploy.config.schema import Boolean, Field, Many, Record, Table, Text
 
 TABLES: Final = {"argosy": argosy_format.CLUSTER, "kind": kind.CLUSTER}
 """By their names in the page: each stands between `<!-- fields of NAME -->` and the next empty line."""

@@ -10,10 +10,10 @@ import re
 from collections.abc import Mapping
 from typing import Any, Final
 
-from argosy.deploy.config.documents import Document, Path
+from argosy.config_file.documents import Document, Path
+from argosy.config_file.schema import Boolean, Field, Findings, Many, Record, Table, Text, check
 from argosy.deploy.config.registry_hosts import CERTS, DEFAULT_FOLDER, DOCKER, endpoint, host_name, settings
 from argosy.deploy.config.registry_hosts import host as host_lines
-from argosy.deploy.config.schema import Boolean, Field, Findings, Many, Record, Table, Text, check
 
 WHOLE_NAME: Final = re.compile(r"\^?(\(\.[*+]\)|\.[*+])\$?")
 """What a rewrite must match to be a path put in front of each name."""

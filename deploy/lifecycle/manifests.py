@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from argosy.client import Client, Resource
-from argosy.deploy.config.documents import Document, documents, read_text
+from argosy.config_file.documents import Document, documents, read_text
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.spec.layout import Layout
 from argosy.discovery import discover

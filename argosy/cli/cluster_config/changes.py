@@ -182,7 +182,7 @@ def own_nodes(config: ClusterConfig) -> int:
 
 
 def _said(wanted: FileSettings) -> str:
-    from argosy.deploy.config.documents import shown
+    from argosy.config_file.documents import shown
 
     return shown(wanted.file)
 

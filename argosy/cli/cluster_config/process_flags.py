@@ -66,7 +66,7 @@ def _check_flag(process: str, flag: str) -> None:
         hint = suggestion(flag.partition("=")[0], list(reading._option_string_actions))
         raise ValueError(f"--flag {process}:{flag}: {message}{hint if 'unrecognized' in message else ''}")
 
-    from argosy.deploy.config.schema import suggestion
+    from argosy.config_file.schema import suggestion
 
     reading.error = refuse  # type: ignore[method-assign]
     reading.parse_args([flag])

@@ -8,10 +8,10 @@ from dataclasses import fields
 import pytest
 
 from argosy.cli.cluster_config.up_options import Options
+from argosy.config_file.documents import Mistake, documents
+from argosy.config_file.schema import Many, Record, Table
 from argosy.deploy.config import argosy_format, file, reference, registries
-from argosy.deploy.config.documents import Mistake, documents
 from argosy.deploy.config.file_settings import FileSettings
-from argosy.deploy.config.schema import Many, Record, Table
 from tests.root import ROOT
 
 HEAD = "apiVersion: argosy.dev/v1\nkind: Cluster\n"

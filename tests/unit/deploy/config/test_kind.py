@@ -7,8 +7,8 @@ from textwrap import dedent
 
 import pytest
 
+from argosy.config_file.documents import Mistake, documents
 from argosy.deploy.config import file
-from argosy.deploy.config.documents import Mistake, documents
 from argosy.deploy.config.file_settings import FileSettings
 from argosy.deploy.spec.cluster import Mount
 

@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
+from argosy.config_file.documents import Mistake, documents
 from argosy.deploy.config import registries, registry_hosts, toml
-from argosy.deploy.config.documents import Mistake, documents
 from argosy.deploy.spec.layout import Layout
 
 CERTS = registry_hosts.CERTS

@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from argosy.deploy.config.documents import Document, Mistake, Path, shown
+from argosy.config_file.documents import Document, Mistake, Path, shown
 
 
 @dataclass(frozen=True)
