@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import dataclasses
 import socket
 import sys
@@ -15,6 +16,8 @@ from argosy.control_plane.autoscaler.nodes.provider_choice import open_provider
 from argosy.daemon import flags
 from argosy.daemon.entry import client_of, until_signalled
 from argosy.host import Host, real_host
+from argosy.wire.http2.network import Http2Network
+from argosy.wire.rpc import Tls
 
 
 def main() -> int:
@@ -41,7 +44,20 @@ async def _run(options: Config, host: Host) -> None:
     if not options.identity:
         options = dataclasses.replace(options, identity=f"{socket.gethostname()}_{host.rng.uuid()}")
     async with client_of(options, "argosy-autoscaler") as client:
-        await until_signalled(AutoscalerManager(options, host, client).run())
+        manager = AutoscalerManager(options, host, client)
+        await until_signalled(
+            _lead_and_serve(manager, options, host) if options.serve_externalgrpc else manager.run()
+        )
+
+
+async def _lead_and_serve(manager: AutoscalerManager, options: Config, host: Host) -> None:
+    """Every replica serves: the autoscaler that asks has its own election."""
+    from argosy.control_plane.autoscaler.nodes.externalgrpc.service import serve
+
+    tls = Tls.load(options.externalgrpc_ca, options.externalgrpc_certificate, options.externalgrpc_key)
+    async with asyncio.TaskGroup() as group:
+        group.create_task(manager.run())
+        group.create_task(serve(open_provider(options, host), Http2Network(), options.externalgrpc_listen, tls))
 
 
 if __name__ == "__main__":

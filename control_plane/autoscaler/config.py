@@ -72,6 +72,17 @@ class Config:
     node_group_auto_discovery: tuple[str, ...] = option(
         (), "how to find its groups, such as asg:tag=KEY,KEY; repeatable", needs=("cloud_provider",), repeated=True
     )
+    serve_externalgrpc: bool = option(
+        False,
+        "leave the scaling of nodes to upstream's cluster autoscaler, and serve it the groups",
+        needs=("externalgrpc_listen", "externalgrpc_ca", "externalgrpc_certificate", "externalgrpc_key"),
+    )
+    externalgrpc_listen: str = option("", "IP:PORT at which they are served")
+    externalgrpc_ca: str = option("", "PEM file of the authority whose certificates may start and remove nodes there")
+    externalgrpc_certificate: str = option(
+        "", "PEM file of the certificate that is shown there", needs=("externalgrpc_key",)
+    )
+    externalgrpc_key: str = option("", "PEM file of its key", needs=("externalgrpc_certificate",))
     scan_interval: float = option(10.0, "seconds between two looks at pods that fit nowhere and nodes not needed")
     new_pod_scale_up_delay: float = option(0.0, "seconds for which a new pod does not bring a node")
     expendable_pods_priority_cutoff: int = option(-10, "pods of lower priority neither bring nor keep a node")
@@ -112,7 +123,7 @@ class Config:
     status_config_map_name: str = option("cluster-autoscaler-status", "its name, in kube-system")
 
     @property
-    def scales_nodes(self) -> bool:
+    def has_node_groups(self) -> bool:
         return bool(self.node_provider or self.cloud_provider)
 
     def validate(self) -> None:
@@ -126,6 +137,8 @@ class Config:
             raise ValueError("--node-provider must be unix:PATH: who may ask for nodes is who may open it")
         if self.node_provider and self.cloud_provider:
             raise ValueError("nodes come from --cloud-provider or from --node-provider (--node-group), not from both")
+        if self.serve_externalgrpc and not self.has_node_groups:
+            raise ValueError("--serve-externalgrpc needs groups: --node-group of `argosy up`, or --cloud-provider")
         if self.scan_interval <= 0:
             raise ValueError("--scan-interval must be positive")
         if not 0 <= self.scale_down_utilization_threshold <= 1:

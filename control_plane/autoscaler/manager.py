@@ -58,7 +58,7 @@ class AutoscalerManager:
             kinds += (KedaController, ScaledJobRefuser)
         if not (self._config.vertical_pod_autoscaling and self._config.keda_scaling):
             kinds.append(Unserved)
-        if self._config.scales_nodes:
+        if self._config.has_node_groups and not self._config.serve_externalgrpc:
             # Only then: it brings the scheduler's rules and numpy along.
             from argosy.control_plane.autoscaler.nodes.controller import NodeAutoscaler
 

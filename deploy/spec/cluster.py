@@ -207,6 +207,11 @@ class ClusterConfig:
     """Further flags by process kind (`apiserver`, `controllers`, …) or by one process's name (`etcd-1`)."""
 
     @property
+    def serves_externalgrpc(self) -> bool:
+        """Whether its node groups are left to upstream's cluster autoscaler."""
+        return any("--serve-externalgrpc" in flags for flags in self.flags.values())
+
+    @property
     def has_control_plane(self) -> bool:
         """Whether the control plane is here; otherwise this machine is a node of one elsewhere."""
         return self.apiservers > 0

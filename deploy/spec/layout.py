@@ -43,6 +43,7 @@ API_PORT: Final = 6443
 API_GRPC_PORT: Final = 6444
 AGENT_PORT: Final = 10250
 CONTROLLERS_PORT: Final = 10257
+EXTERNALGRPC_PORT: Final = 8086
 SCHEDULER_PORT: Final = 10259
 """Where these two tell of themselves."""
 DNS_PORT: Final = 53

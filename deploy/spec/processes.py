@@ -18,6 +18,7 @@ from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import (
     AGENT_PORT,
     CONTROLLERS_PORT,
+    EXTERNALGRPC_PORT,
     FIRST_HOLLOW_IP,
     HOLLOW_LABEL,
     LOAD_BALANCER_POOL,
@@ -309,9 +310,18 @@ def _autoscaler(
         *("--webhook-listen", f"{item.ip}:{WEBHOOK_PORT}"),
         *("--webhook-certificate", f"{pki}/vpa-webhook.crt", "--webhook-key", f"{pki}/vpa-webhook.key"),
         *(("--node-provider", f"unix:{layout.node_groups_socket}") if config.node_groups else ()),
+        *(_externalgrpc(layout, item) if config.serves_externalgrpc else ()),
         *_client(layout, config, topology, item, name, "autoscaler"),
     ]
     return Process(name, "autoscaler", python("argosy.control_plane.autoscaler", *flags), namespace=item.namespace)
+
+
+def _externalgrpc(layout: Layout, item: ControlPlace) -> tuple[str, ...]:
+    files = f"{layout.pki}/externalgrpc"
+    return (
+        *("--externalgrpc-listen", f"{item.ip}:{EXTERNALGRPC_PORT}", "--externalgrpc-ca", f"{files}-ca.crt"),
+        *("--externalgrpc-certificate", f"{files}-server.crt", "--externalgrpc-key", f"{files}-server.key"),
+    )
 
 
 def _ingress(

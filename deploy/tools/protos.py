@@ -14,6 +14,7 @@ ROOT = Path(__file__).resolve().parents[2]
 SOURCES = (
     "argosy/v1/api.proto",
     "argosy/v1/node_groups.proto",
+    "autoscaler/externalgrpc.proto",
     "etcd/etcd.proto",
     "etcd/stored.proto",
     "etcd/lock.proto",

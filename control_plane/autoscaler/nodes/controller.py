@@ -22,7 +22,7 @@ from argosy.control_plane.autoscaler.nodes.cluster_state import (
     is_ready,
 )
 from argosy.control_plane.autoscaler.nodes.drain import Budgets
-from argosy.control_plane.autoscaler.nodes.provider import NodeProvider, Offer, ProviderError, read
+from argosy.control_plane.autoscaler.nodes.provider import NeedsNodes, NodeProvider, Offer, ProviderError, read
 from argosy.control_plane.autoscaler.nodes.provider_choice import open_provider
 from argosy.control_plane.autoscaler.nodes.removal import Removal, set_taint
 from argosy.control_plane.autoscaler.nodes.scale_down import Going, ScaleDownVerdict, Unneeded, Waiting
@@ -58,12 +58,17 @@ log = logs.get("autoscaler.nodes.controller")
 
 
 UNSCHEDULABLE_INDEX: Final = "unschedulable"
+PROVIDER_ID_INDEX: Final = "providerID"
 FORGET_REMOVED_S: Final = 900.0
 """A node that the provider took and still shows after so long is looked at anew."""
 
 
 def _by_unschedulable(pod: JsonObject) -> Iterable[str]:
     return ("",) if scale_up.is_unschedulable(pod) else ()
+
+
+def _by_provider_id(node: JsonObject) -> Iterable[str]:
+    return (found,) if (found := meta.spec(node).get("providerID")) else ()
 
 
 class NodeAutoscaler(Controller[Config]):
@@ -92,6 +97,9 @@ class NodeAutoscaler(Controller[Config]):
         self._nodes = self.informer(NODES)
         self._pods.add_index(NODE_INDEX, by_node)
         self._pods.add_index(UNSCHEDULABLE_INDEX, _by_unschedulable)
+        self._nodes.add_index(PROVIDER_ID_INDEX, _by_provider_id)
+        if isinstance(self._provider, NeedsNodes):
+            self._provider.use_nodes(self._node_of)
         claims = VolumeClaims(context.informers, self._pods, context.client, lambda: None)
         self._profile = default_profile(claims=claims)
         self._status = StatusText()
@@ -120,6 +128,9 @@ class NodeAutoscaler(Controller[Config]):
 
     def loops(self) -> tuple[Loop, ...]:
         return (self._scan_forever,)
+
+    def _node_of(self, instance: str) -> JsonObject | None:
+        return next(iter(self._nodes.by_index(PROVIDER_ID_INDEX, instance)), None) or self._nodes.get(instance)
 
     async def _scan_forever(self) -> None:
         try:
@@ -316,7 +327,7 @@ class NodeAutoscaler(Controller[Config]):
         return self.settings.enforce_node_group_min_size and await self._grow_to_minimum(states, now_s)
 
     def _template(self, state: GroupState) -> JsonObject:
-        return self._templates.get(state.group.name) or state.group.template
+        return self._templates.get(state.group.name) or state.group.template or {}
 
     async def _grow_for(
         self,
@@ -357,7 +368,7 @@ class NodeAutoscaler(Controller[Config]):
             return scale_up.BACKOFF
         if state.problem or not is_healthy(state.registered_nodes, self.settings, now_s):
             return scale_up.NOT_READY
-        return ""
+        return "" if self._template(state) else scale_up.NO_TEMPLATE
 
     def _room(self, states: dict[str, GroupState]) -> int:
         """How many nodes the cluster may still get."""

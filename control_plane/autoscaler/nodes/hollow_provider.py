@@ -128,5 +128,5 @@ class HollowProvider:
 
     async def _come(self, group: str, name: str) -> None:
         await asyncio.sleep(self.start_s)
-        await self._machines.start(name, self.listed[group].template)
+        await self._machines.start(name, self.listed[group].template or {})
         self._instances[group][name] = Instance(name, InstanceState.RUNNING, provider_id(name))

@@ -6,8 +6,9 @@ makes the autoscaler act: `read` gives a reason for each group that it must leav
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import dataclass, field
+import math
+from collections.abc import Callable, Sequence
+from dataclasses import asdict, dataclass, field, fields
 from enum import Enum
 from typing import Final, Protocol, runtime_checkable
 
@@ -70,19 +71,27 @@ class GroupOptions:
     zero_or_max_node_scaling: bool | None = None
     """The group has all its nodes or none. There is no flag for it."""
 
+    @staticmethod
+    def of_flags(flags: object) -> GroupOptions:
+        """What holds for a group that says nothing."""
+        return GroupOptions(**{item.name: getattr(flags, item.name, None) for item in fields(GroupOptions)})
+
 
 @dataclass(frozen=True)
 class Group:
-    """`template` is a Node as a new one of the group would register."""
+    """`template` is a Node as a new one of the group would register. Without one the group grows only once it was
+    seen with a node."""
 
     name: str
     min_size: int
     max_size: int
     target_size: int
-    template: JsonObject
+    template: JsonObject | None
     options: GroupOptions = GroupOptions()
     gpu_label: str = ""
     """The label by which this cloud's nodes name their kind of GPU."""
+    problem: str = ""
+    """Why the provider wants it left alone for now."""
 
 
 class NodeProvider(Protocol):
@@ -118,6 +127,14 @@ class Prices(Protocol):
         """On a machine that would fit it exactly."""
 
 
+@runtime_checkable
+class NeedsNodes(Protocol):
+    """A provider that must know more of an instance than its name."""
+
+    def use_nodes(self, find: Callable[[str], JsonObject | None]) -> None:
+        """`find` gives the Node that has a provider ID, or else that name."""
+
+
 @dataclass(frozen=True)
 class Offer:
     """What the provider said in one look."""
@@ -137,7 +154,7 @@ async def read(provider: NodeProvider) -> Offer:
         if group.name in offer.groups:
             raise ProviderError(f"node group {group.name} is listed twice")
         offer.groups[group.name] = group
-        problem = impossible(group)
+        problem = group.problem or impossible(group)
         if problem:
             offer.problems[group.name] = problem
     for name in offer.groups:
@@ -159,10 +176,17 @@ def impossible(group: Group) -> str:
             return f"its {name} size is {value}"
     if group.min_size > group.max_size:
         return f"its minimum size {group.min_size} is above its maximum size {group.max_size}"
+    for name, option in asdict(group.options).items():
+        if option is not None and not 0 <= option <= (1 if name.endswith("threshold") else math.inf):
+            return f"its option {name.replace('_', '-')} is {option}"
+    return "" if group.template is None else _impossible_template(group.template)
+
+
+def _impossible_template(template: JsonObject) -> str:
     try:
-        amounts = resources.allocatable(group.template)
-        meta.labels(group.template).items()
-        taints = [(taint["key"], taint["effect"]) for taint in meta.spec(group.template).get("taints") or ()]
+        amounts = resources.allocatable(template)
+        meta.labels(template).items()
+        taints = [(taint["key"], taint["effect"]) for taint in meta.spec(template).get("taints") or ()]
     except (AttributeError, TypeError, KeyError, ValueError):
         return "its template is no Node"
     if amounts.get(resources.CPU, 0) <= 0 or amounts.get(resources.MEMORY, 0) <= 0:

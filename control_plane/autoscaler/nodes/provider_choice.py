@@ -10,7 +10,9 @@ from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.provider import MAX_SIZE, NodeProvider
 from argosy.host import Host
 
-CLOUD_PROVIDERS: Final[dict[str, str]] = {}
+CLOUD_PROVIDERS: Final[dict[str, str]] = {
+    "externalgrpc": "argosy.control_plane.autoscaler.nodes.externalgrpc.client",
+}
 """By the name in `--cloud-provider`, the module with its `open_provider(config, host) -> NodeProvider`. That asks
 nobody yet, and raises ValueError for flags and files that cannot work."""
 _WIRE: Final = "argosy.control_plane.autoscaler.nodes.wire_provider"

@@ -28,6 +28,7 @@ MAX_PODS: Final = 1000
 MAX_REACHED: Final = "max node group size reached"
 BACKOFF: Final = "in backoff after failed scale-up"
 NOT_READY: Final = "not ready for scale-up"
+NO_TEMPLATE: Final = "no template for new nodes"
 TOTAL_REACHED: Final = "max total nodes in cluster reached"
 
 

@@ -12,6 +12,7 @@ from __future__ import annotations
 import contextlib
 import glob
 import ipaddress
+import json
 import os
 import socket
 from collections.abc import Callable, Sequence
@@ -21,7 +22,7 @@ from typing import Final
 from argosy import pki
 from argosy.deploy.spec.addon_objects import METRICS_HOST
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
-from argosy.deploy.spec.layout import FIRST_HOLLOW_IP, Layout, on
+from argosy.deploy.spec.layout import EXTERNALGRPC_PORT, FIRST_HOLLOW_IP, Layout, on
 from argosy.deploy.spec.topology import Topology
 from argosy.host import Host
 
@@ -65,6 +66,8 @@ def ensure(layout: Layout, config: ClusterConfig, topology: Topology, host: Host
     # An authority of its own: whoever holds one of its certificates may speak for anybody to aggregated API servers.
     front = _authority(layout, "front-proxy-ca", f"argosy-{config.name}-front-proxy", host)
     keep(f"{layout.pki}/front-proxy-client", partial(front.issue, "front-proxy-client"))
+    if config.serves_externalgrpc:
+        _ensure_externalgrpc(layout, config, topology, host, keep)
     if not os.path.exists(f"{layout.pki}/sa.key"):
         private, public = pki.key_pair()
         pki.write_file(f"{layout.pki}/sa.pub", public, 0o644)
@@ -147,6 +150,25 @@ def _ensure_stores(layout: Layout, topology: Topology, authority: pki.Authority,
     for item in topology.stores:
         hosts = sorted({item.name, item.ip, "localhost", "127.0.0.1"})
         keep(f"{layout.pki}/{item.name}", partial(authority.issue, item.name, hosts=hosts, server=True), hosts)
+
+
+def _ensure_externalgrpc(layout: Layout, config: ClusterConfig, topology: Topology, host: Host, keep: Keep) -> None:
+    """With an authority of its own, as every node has a certificate of the cluster's, and is not to remove others.
+
+    `externalgrpc.yaml` is the `--cloud-config` of a cluster autoscaler on this machine."""
+    authority = _authority(layout, "externalgrpc-ca", f"argosy-{config.name}-externalgrpc", host)
+    files, hosts = f"{layout.pki}/externalgrpc", [item.ip for item in topology.control]
+    keep(f"{files}-server", partial(authority.issue, hosts[0], hosts=hosts, server=True, client=False), hosts)
+    keep(f"{files}-client", partial(authority.issue, "cluster-autoscaler"))
+    values = {
+        "address": f"{hosts[0]}:{EXTERNALGRPC_PORT}",
+        "cacert": f"{files}-ca.crt",
+        "cert": f"{files}-client.crt",
+        "key": f"{files}-client.key",
+        "grpc_timeout": "30s",
+    }
+    text = "".join(f"{key}: {json.dumps(value)}\n" for key, value in values.items())
+    pki.write_file(f"{files}.yaml", text.encode(), 0o644)
 
 
 def _authority(layout: Layout, name: str, common_name: str, host: Host) -> pki.Authority:

@@ -7,7 +7,7 @@ from typing import Any
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.controller import NodeAutoscaler
 from argosy.control_plane.autoscaler.nodes.hollow_provider import HollowProvider, provider_id
-from argosy.control_plane.autoscaler.nodes.provider import Group
+from argosy.control_plane.autoscaler.nodes.provider import Group, NodeProvider
 from argosy.control_plane.autoscaler.nodes.scale_up import is_unschedulable
 from argosy.control_plane.autoscaler.nodes.settings import Settings
 from argosy.control_plane.autoscaler.nodes.simulation import Simulation, fresh_node
@@ -97,7 +97,10 @@ class NodesWorld:
 
     def begin(self, *groups: Group, start_s: float = 30.0, **config: Any) -> None:
         self.provider = HollowProvider(self.machines, groups, start_s)
-        kind = type("Autoscaler", (NodeAutoscaler,), {"provider": self.provider})
+        self.scale_by(self.provider, **config)
+
+    def scale_by(self, provider: NodeProvider, **config: Any) -> None:
+        kind = type("Autoscaler", (NodeAutoscaler,), {"provider": provider})
         context = Context(Config(api_servers=("api:6444",), node_provider="hollow", **config), self.world.host,
                           self.world.client)  # fmt: skip
 

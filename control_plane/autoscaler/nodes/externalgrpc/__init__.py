@@ -1,0 +1,1 @@
+"""The cluster autoscaler's `externalgrpc` provider, both ways: `client` drives one, `service` is one."""

@@ -1,0 +1,156 @@
+"""`--cloud-provider=externalgrpc`: nodes come from a program that was written for upstream's cluster autoscaler.
+
+An instance's name is its id on the wire, which is its Node's provider ID.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import ssl
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Final, TypeVar
+
+from google.protobuf.message import DecodeError, Message
+
+from argosy import logs
+from argosy.control_plane.autoscaler.config import Config
+from argosy.control_plane.autoscaler.nodes.externalgrpc import cloud_config, messages
+from argosy.control_plane.autoscaler.nodes.provider import Group, GroupOptions, Instance, ProviderError
+from argosy.host import Clock, Host
+from argosy.objects.types import JsonObject
+from argosy.pb import externalgrpc_pb2 as pb
+from argosy.wire.http2.network import Http2Network
+from argosy.wire.rpc import Channel, Code, RpcError
+
+log = logs.get("autoscaler.nodes.externalgrpc")
+
+M = TypeVar("M", bound=Message)
+GROUPS_AT_ONCE: Final = 8
+
+
+def open_provider(config: Config, host: Host) -> ExternalGrpcProvider:
+    """Raises ValueError."""
+    if config.nodes or config.node_group_auto_discovery:
+        raise ValueError(
+            "--nodes and --node-group-auto-discovery are not for externalgrpc: its server names the groups"
+        )
+    found = cloud_config.load(config.cloud_config)
+    try:
+        channel = Http2Network().dial(found.address, found.tls)
+    except (ssl.SSLError, ValueError) as error:
+        problem = f"cacert, cert and key must be PEM files, and the key that of the certificate: {error}"
+        raise ValueError(f"--cloud-config {config.cloud_config}: {problem}") from None
+    if found.tls is None and not found.address.startswith("unix:"):
+        log.warning("the node provider is asked without TLS", address=found.address)
+    return ExternalGrpcProvider(channel, host.clock, GroupOptions.of_flags(config), found.timeout_s)
+
+
+class ExternalGrpcProvider:
+    """A `NodeProvider` with `Prices` that `NeedsNodes`."""
+
+    def __init__(self, channel: Channel, clock: Clock, defaults: GroupOptions, timeout_s: float = 5.0) -> None:
+        self._channel = channel
+        self._clock = clock
+        self._defaults = messages.write_options(GroupOptions(), defaults)
+        self._timeout_s = timeout_s
+        self._find_node: Callable[[str], JsonObject | None] = lambda _: None
+        self._gpu_label: str | None = None
+        self._is_used = False
+
+    def use_nodes(self, find: Callable[[str], JsonObject | None]) -> None:
+        self._find_node = find
+
+    async def refresh(self) -> None:
+        await self._call("Refresh", pb.Nothing(), pb.Nothing)
+        self._is_used = True
+
+    async def groups(self) -> Sequence[Group]:
+        if self._gpu_label is None:
+            self._gpu_label = (await self._optional("GPULabel", pb.Nothing(), pb.GpuLabel)).label
+        listed = await self._call("NodeGroups", pb.Nothing(), pb.Groups)
+        turns = asyncio.Semaphore(GROUPS_AT_ONCE)
+
+        async def in_turn(item: pb.NodeGroup) -> Group:
+            async with turns:
+                return await self._group(item)
+
+        return await asyncio.gather(*map(in_turn, listed.groups))
+
+    async def _group(self, item: pb.NodeGroup) -> Group:
+        """One that cannot be asked about does not hold the others."""
+        group = Group(item.id, item.min_size, item.max_size, 0, None, gpu_label=self._gpu_label or "")
+        try:
+            target = await self._call("NodeGroupTargetSize", pb.OfGroup(id=item.id), pb.TargetSize)
+            request = pb.OptionsRequest(id=item.id, defaults=self._defaults)
+            answer = await self._optional("NodeGroupGetOptions", request, pb.OptionsAnswer)
+        except ProviderError as error:
+            return replace(group, problem=error.message)
+        options = messages.read_options(answer.options) if answer.HasField("options") else GroupOptions()
+        return replace(group, target_size=target.size, options=options, template=await self._template(item.id))
+
+    async def _template(self, group: str) -> JsonObject | None:
+        try:
+            found = await self._optional("NodeGroupTemplateNodeInfo", pb.OfGroup(id=group), pb.Template)
+            data = found.node or found.older_node
+            return messages.read_object(data, "Node") if data else None
+        except ProviderError as error:
+            # Nodes that the group has will do for one.
+            log.warning("a group has no template", group=group, error=error.message)
+            return None
+
+    async def instances(self, group: str) -> Sequence[Instance]:
+        found = await self._call("NodeGroupNodes", pb.OfGroup(id=group), pb.Instances)
+        return [messages.read_instance(item) for item in found.instances]
+
+    async def increase(self, group: str, count: int) -> None:
+        await self._call("NodeGroupIncreaseSize", pb.Resize(id=group, delta=count), pb.Nothing)
+
+    async def delete_nodes(self, group: str, names: Sequence[str]) -> None:
+        nodes = [
+            messages.write_node(node) if (node := self._find_node(name)) else pb.Node(provider_id=name, name=name)
+            for name in names
+        ]
+        await self._call("NodeGroupDeleteNodes", pb.DeleteNodes(id=group, nodes=nodes), pb.Nothing)
+
+    async def decrease_target(self, group: str, count: int) -> None:
+        await self._call("NodeGroupDecreaseTargetSize", pb.Resize(id=group, delta=-count), pb.Nothing)
+
+    async def node_price(self, node: JsonObject) -> float:
+        request = pb.NodePriceRequest(node=messages.write_node(node), **messages.next_hour(self._clock.now()))
+        return (await self._call("PricingNodePrice", request, pb.Price)).price
+
+    async def pod_price(self, pod: JsonObject) -> float:
+        data = messages.write_object(pod, "Pod")
+        request = pb.PodPriceRequest(pod=data, older_pod=data, **messages.next_hour(self._clock.now()))
+        return (await self._call("PricingPodPrice", request, pb.Price)).price
+
+    async def close(self) -> None:
+        try:
+            if self._is_used:
+                with contextlib.suppress(ProviderError):
+                    await self._call("Cleanup", pb.Nothing(), pb.Nothing)
+        finally:
+            await self._channel.close()
+
+    async def _call(self, method: str, request: Message, answer: type[M]) -> M:
+        body = request.SerializeToString()
+        try:
+            return answer.FromString(
+                await self._channel.unary(messages.SERVICE + method, body, timeout_s=self._timeout_s)
+            )
+        except DecodeError as error:
+            raise ProviderError(f"{method}: the answer cannot be read: {error}") from None
+        except RpcError as error:
+            busy = error.code in (Code.ABORTED, Code.UNAVAILABLE)
+            raise ProviderError(f"{method}: {error.message or error.code.name}", error.code.name, busy=busy) from None
+
+    async def _optional(self, method: str, request: Message, answer: type[M]) -> M:
+        """The answer is empty where the provider does not have the method."""
+        try:
+            return await self._call(method, request, answer)
+        except ProviderError as error:
+            if error.code != Code.UNIMPLEMENTED.name:
+                raise
+            return answer()

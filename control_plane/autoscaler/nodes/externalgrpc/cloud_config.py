@@ -1,0 +1,80 @@
+"""The file that `--cloud-config` names for `externalgrpc`: where the provider listens, and the files for mTLS."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from typing import Final
+
+import yaml
+
+from argosy.objects import durations
+from argosy.wire.rpc import Tls
+
+_TLS_KEYS: Final = ("cacert", "cert", "key")
+_KEYS: Final = ("address", *_TLS_KEYS, "grpc_timeout")
+_HOST_AND_PORT: Final = re.compile(r"(?:\[[^\]]+\]|[^:/\s]+):(\d{1,5})")
+
+
+@dataclass(frozen=True)
+class CloudConfig:
+    address: str
+    tls: Tls | None
+    timeout_s: float
+
+
+def load(path: str) -> CloudConfig:
+    """Raises ValueError naming the file and what is wrong with it."""
+    if not path:
+        raise ValueError("--cloud-provider externalgrpc needs --cloud-config: a file with `address: HOST:PORT`")
+    try:
+        values = _values(path)
+        return CloudConfig(_address(values.get("address", "")), _tls(values), _timeout_s(values))
+    except OSError as error:
+        raise ValueError(f"--cloud-config {path}: {error.filename} cannot be read: {error.strerror}") from None
+    except ValueError as error:
+        raise ValueError(f"--cloud-config {path}: {error}") from None
+
+
+def _values(path: str) -> dict[str, str]:
+    """Those that are not empty. Go reads keys in any letter case."""
+    with open(path, "rb") as file:
+        try:
+            loaded = yaml.safe_load(file)
+        except yaml.YAMLError as error:
+            raise ValueError(f"it is no YAML: {' '.join(str(error).split())}") from None
+    if not isinstance(loaded, dict):
+        raise ValueError("it must be a mapping with `address: HOST:PORT`")
+    for key in loaded:
+        if str(key).lower() not in _KEYS:
+            raise ValueError(f"there is no key {key!r}; there are: {', '.join(_KEYS)}")
+    return {key.lower(): str(value).strip() for key, value in loaded.items() if value not in (None, "")}
+
+
+def _address(text: str) -> str:
+    if text.startswith("unix:"):
+        return "unix:" + text.removeprefix("unix:").removeprefix("//")
+    match = _HOST_AND_PORT.fullmatch(text)
+    if match is None or not 0 < int(match[1]) < 1 << 16:
+        raise ValueError(f"address must be HOST:PORT or unix:PATH, not {text!r}")
+    return text
+
+
+def _tls(values: dict[str, str]) -> Tls | None:
+    absent = [key for key in _TLS_KEYS if key not in values]
+    if len(absent) == len(_TLS_KEYS):
+        return None
+    if absent:
+        raise ValueError(f"mTLS takes cacert, cert and key together; missing: {', '.join(absent)}")
+    return Tls.load(*(values[key] for key in _TLS_KEYS))
+
+
+def _timeout_s(values: dict[str, str]) -> float:
+    text = values.get("grpc_timeout", "5s")
+    try:
+        timeout_s = durations.parse_go(text)
+    except ValueError:
+        timeout_s = 0.0
+    if timeout_s <= 0:
+        raise ValueError(f"grpc_timeout must be a duration such as 5s, not {text!r}")
+    return timeout_s

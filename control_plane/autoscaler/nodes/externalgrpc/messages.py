@@ -1,0 +1,125 @@
+"""The messages of proto/autoscaler/externalgrpc.proto, to and from the provider's types. Pure.
+
+What has an older and a newer form is written in both, and read from either.
+"""
+
+from __future__ import annotations
+
+from dataclasses import asdict, replace
+from typing import Any, Final
+
+from argosy.control_plane.apiserver.types.protobuf import ProtobufError, decode_envelope, encode_raw, envelope
+from argosy.control_plane.autoscaler.nodes.provider import (
+    ErrorClass,
+    GroupOptions,
+    Instance,
+    InstanceState,
+    ProviderError,
+)
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+from argosy.pb import externalgrpc_pb2 as pb
+
+SERVICE: Final = "/clusterautoscaler.cloudprovider.v1.externalgrpc.CloudProvider/"
+HOUR_S: Final = 3600
+_NANOS: Final = 10**9
+_STATES: Final = {
+    InstanceState.RUNNING: pb.InstanceStatus.RUNNING,
+    InstanceState.CREATING: pb.InstanceStatus.CREATING,
+    InstanceState.DELETING: pb.InstanceStatus.DELETING,
+}
+_STATES_READ: Final = {number: state for state, number in _STATES.items()}
+_PLAIN_OPTIONS: Final = (
+    "scale_down_utilization_threshold",
+    "scale_down_gpu_utilization_threshold",
+    "zero_or_max_node_scaling",
+    "ignore_daemonsets_utilization",
+)
+_TIMED_OPTIONS: Final = ("scale_down_unneeded_time", "scale_down_unready_time", "max_node_provision_time")
+
+
+def instance_id(instance: Instance) -> str:
+    return instance.provider_id or instance.name
+
+
+def write_instance(instance: Instance) -> pb.Instance:
+    status = pb.InstanceStatus(state=_STATES[instance.state])
+    if instance.error_class is not None:
+        is_other = instance.error_class is ErrorClass.OTHER
+        status.error.kind = pb.InstanceError.OTHER if is_other else pb.InstanceError.OUT_OF_RESOURCES
+        status.error.code = instance.error_code or instance.error_class.value
+        status.error.message = instance.error_message
+    return pb.Instance(id=instance_id(instance), status=status)
+
+
+def read_instance(item: pb.Instance) -> Instance:
+    instance = Instance(item.id, _STATES_READ.get(item.status.state, InstanceState.RUNNING), item.id)
+    error = item.status.error
+    if not error.code:
+        return instance
+    kind = ErrorClass.OUT_OF_RESOURCES if error.kind == pb.InstanceError.OUT_OF_RESOURCES else ErrorClass.OTHER
+    return replace(instance, error_class=kind, error_code=error.code, error_message=error.message)
+
+
+def write_node(node: JsonObject) -> pb.Node:
+    return pb.Node(
+        provider_id=meta.spec(node).get("providerID") or "",
+        name=meta.name(node),
+        labels=meta.labels(node),
+        annotations=meta.annotations(node),
+    )
+
+
+def write_object(obj: JsonObject, kind: str) -> bytes:
+    """A Node or a Pod. Raises ProviderError."""
+    try:
+        return encode_raw(obj, "v1", kind)
+    except ProtobufError as error:
+        raise ProviderError(str(error)) from None
+
+
+def read_object(data: bytes, kind: str) -> JsonObject:
+    """Raises ProviderError."""
+    try:
+        return decode_envelope(envelope("v1", kind, data))
+    except ProtobufError as error:
+        raise ProviderError(f"not a {kind}: {error}") from None
+
+
+def write_options(options: GroupOptions, defaults: GroupOptions) -> pb.Options:
+    """The wire has no word for "as the flag says", so the defaults are repeated."""
+    values = {name: value for own in (defaults, options) for name, value in asdict(own).items() if value is not None}
+    fields: dict[str, Any] = {name: values[name] for name in _PLAIN_OPTIONS if name in values}
+    for name in _TIMED_OPTIONS:
+        if name in values:
+            nanos = round(values[name] * _NANOS)
+            fields[name] = pb.Seconds(seconds=nanos // _NANOS, nanos=nanos % _NANOS)
+            fields[f"older_{name}"] = pb.Nanoseconds(nanos=nanos)
+    return pb.Options(**fields)
+
+
+def read_options(options: pb.Options) -> GroupOptions:
+    """A time that is left out stays with the flag. Upstream takes it for zero, and gives up new nodes at once."""
+    fields = {name: getattr(options, name) for name in _PLAIN_OPTIONS}
+    message: Any = options
+    for name in _TIMED_OPTIONS:
+        if message.HasField(name):
+            fields[name] = _seconds(getattr(options, name))
+        elif message.HasField(f"older_{name}"):
+            fields[name] = getattr(options, f"older_{name}").nanos / _NANOS
+    return GroupOptions(**fields)
+
+
+def next_hour(now_s: float) -> dict[str, Any]:
+    """The fields of a price request that say for when."""
+    start, end = pb.Seconds(seconds=int(now_s)), pb.Seconds(seconds=int(now_s) + HOUR_S)
+    return {"start": start, "end": end, "older_start": start, "older_end": end}
+
+
+def hours(request: pb.NodePriceRequest | pb.PodPriceRequest) -> float:
+    start, end = (request.start, request.end) if request.HasField("end") else (request.older_start, request.older_end)
+    return (_seconds(end) - _seconds(start)) / HOUR_S
+
+
+def _seconds(time: pb.Seconds) -> float:
+    return time.seconds + time.nanos / _NANOS

@@ -1,0 +1,263 @@
+"""Any `NodeProvider`, served to a cluster autoscaler that runs with `--cloud-provider=externalgrpc`.
+
+That autoscaler asks about every node and group by itself, so questions are answered from one look at the provider,
+which holds until the next Refresh or change.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from typing import Any, Final
+
+from google.protobuf.message import DecodeError, Message
+
+from argosy import logs
+from argosy.control_plane.autoscaler.nodes.externalgrpc import messages
+from argosy.control_plane.autoscaler.nodes.provider import (
+    Group,
+    GroupOptions,
+    Instance,
+    InstanceState,
+    NodeProvider,
+    Offer,
+    Prices,
+    ProviderError,
+    read,
+)
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+from argosy.pb import externalgrpc_pb2 as pb
+from argosy.wire.rpc import Call, Code, Methods, Network, RpcError, Tls, Unary
+
+log = logs.get("autoscaler.nodes.externalgrpc")
+
+TEMPLATE_OF: Final = "argosy.dev/template-of"
+"""An annotation of templates. It comes back in a request for a price, which names no group."""
+STOP_S: Final = 5.0
+
+
+async def serve(provider: NodeProvider, network: Network, address: str, tls: Tls | None) -> None:
+    """Until cancelled; the provider is closed then. Raises OSError."""
+    try:
+        server = await network.serve(address, methods(provider), tls)
+        log.info("node groups are served by externalgrpc", address=server.address)
+        try:
+            await asyncio.Event().wait()
+        finally:
+            await server.stop(STOP_S)
+    finally:
+        await provider.close()
+
+
+def methods(provider: NodeProvider) -> Methods:
+    service = _Service(provider)
+    handlers: dict[str, tuple[type[Message], Callable[[Any], Awaitable[Message]]]] = {
+        "Refresh": (pb.Nothing, service.refresh),
+        # The provider outlives any one autoscaler.
+        "Cleanup": (pb.Nothing, _nothing),
+        "GetAvailableGPUTypes": (pb.Nothing, _nothing),
+        "GPULabel": (pb.Nothing, service.gpu_label),
+        "NodeGroups": (pb.Nothing, service.groups),
+        "NodeGroupForNode": (pb.OfNode, service.group_of_node),
+        "NodeGroupTargetSize": (pb.OfGroup, service.target_size),
+        "NodeGroupNodes": (pb.OfGroup, service.instances),
+        "NodeGroupTemplateNodeInfo": (pb.OfGroup, service.template),
+        "NodeGroupGetOptions": (pb.OptionsRequest, service.options),
+        "NodeGroupIncreaseSize": (pb.Resize, service.increase),
+        "NodeGroupDecreaseTargetSize": (pb.Resize, service.decrease_target),
+        "NodeGroupDeleteNodes": (pb.DeleteNodes, service.delete_nodes),
+        "PricingNodePrice": (pb.NodePriceRequest, service.node_price),
+        "PricingPodPrice": (pb.PodPriceRequest, service.pod_price),
+    }
+    return Methods({messages.SERVICE + name: _answering(*handler) for name, handler in handlers.items()})
+
+
+async def _nothing(_request: pb.Nothing) -> Message:
+    return pb.Nothing()
+
+
+def _answering(request: type[Message], handler: Callable[[Any], Awaitable[Message]]) -> Unary:
+    async def answer(body: bytes, _call: Call) -> bytes:
+        try:
+            return (await handler(request.FromString(body))).SerializeToString()
+        except DecodeError:
+            raise RpcError(Code.INVALID_ARGUMENT, "not a request") from None
+        except ProviderError as error:
+            raise RpcError(Code.UNAVAILABLE if error.busy else Code.FAILED_PRECONDITION, error.message) from None
+
+    return answer
+
+
+@dataclass(frozen=True)
+class _Look:
+    offer: Offer
+    members: dict[str, tuple[Group, Instance]]
+    """By an instance's id, and by its name."""
+
+    def member(self, node: pb.Node) -> tuple[Group, Instance] | None:
+        return self.members.get(node.provider_id) or self.members.get(node.name)
+
+    def group(self, name: str) -> Group:
+        """Raises RpcError for one that is not there, or is to be left alone."""
+        if name not in self.offer.groups:
+            raise RpcError(Code.NOT_FOUND, f"there is no node group {name!r}")
+        if name in self.offer.problems:
+            raise RpcError(Code.FAILED_PRECONDITION, f"node group {name} is left alone: {self.offer.problems[name]}")
+        return self.offer.groups[name]
+
+
+class _Service:
+    def __init__(self, provider: NodeProvider) -> None:
+        self._provider = provider
+        self._looking: asyncio.Task[_Look] | None = None
+        self._changing = asyncio.Lock()
+        """Sizes that a change was checked against hold until it is made."""
+
+    async def _look(self) -> _Look:
+        """Callers share one, and it goes on when they give up: a slow cloud is then not asked over and over."""
+        looking = self._looking
+        if looking is None or (looking.done() and (looking.cancelled() or looking.exception())):
+            looking = self._looking = asyncio.ensure_future(self._read())
+        return await asyncio.shield(looking)
+
+    async def _read(self) -> _Look:
+        offer = await read(self._provider)
+        members = {
+            key: (offer.groups[name], instance)
+            for name, instances in offer.instances.items()
+            for instance in instances
+            for key in (instance.name, messages.instance_id(instance))
+            if key
+        }
+        return _Look(offer, members)
+
+    async def _change(self, change: Awaitable[None]) -> Message:
+        try:
+            await change
+        finally:
+            self._looking = None
+        return pb.Nothing()
+
+    # ---- questions
+
+    async def refresh(self, _request: pb.Nothing) -> Message:
+        if self._looking is not None and self._looking.done():
+            self._looking = None
+        await self._look()
+        return pb.Nothing()
+
+    async def gpu_label(self, _request: pb.Nothing) -> Message:
+        groups = (await self._look()).offer.groups.values()
+        return pb.GpuLabel(label=next((group.gpu_label for group in groups if group.gpu_label), ""))
+
+    async def groups(self, _request: pb.Nothing) -> Message:
+        offer = (await self._look()).offer
+        return pb.Groups(groups=[_listed(group, offer) for group in offer.groups.values()])
+
+    async def group_of_node(self, request: pb.OfNode) -> Message:
+        look = await self._look()
+        found = look.member(request.node)
+        return pb.GroupOfNode(group=_listed(found[0], look.offer) if found else pb.NodeGroup())
+
+    async def target_size(self, request: pb.OfGroup) -> Message:
+        return pb.TargetSize(size=(await self._look()).group(request.id).target_size)
+
+    async def instances(self, request: pb.OfGroup) -> Message:
+        look = await self._look()
+        found = look.offer.instances[look.group(request.id).name]
+        return pb.Instances(instances=map(messages.write_instance, found))
+
+    async def template(self, request: pb.OfGroup) -> Message:
+        group = (await self._look()).group(request.id)
+        if group.template is None:
+            raise RpcError(Code.UNIMPLEMENTED, f"node group {group.name} has no template")
+        data = messages.write_object(_completed(group.template, group.name), "Node")
+        return pb.Template(node=data, older_node=data)
+
+    async def options(self, request: pb.OptionsRequest) -> Message:
+        group = (await self._look()).group(request.id)
+        if group.options == GroupOptions():
+            return pb.OptionsAnswer()
+        defaults = messages.read_options(request.defaults)
+        return pb.OptionsAnswer(options=messages.write_options(group.options, defaults))
+
+    async def node_price(self, request: pb.NodePriceRequest) -> Message:
+        """The request has the node's name and labels only; what it has of cpu and memory is its group's."""
+        prices, look, node = self._prices(), await self._look(), request.node
+        member = look.member(node)
+        group = member[0] if member else look.offer.groups.get(node.annotations.get(TEMPLATE_OF, ""))
+        template = (group.template if group else None) or {}
+        labels = {**meta.labels(template), **node.labels}
+        metadata = {"name": node.name, "labels": labels, "annotations": dict(node.annotations)}
+        spec = {**meta.spec(template), "providerID": node.provider_id}
+        price = await prices.node_price({**template, "metadata": metadata, "spec": spec})
+        return pb.Price(price=price * messages.hours(request))
+
+    async def pod_price(self, request: pb.PodPriceRequest) -> Message:
+        price = await self._prices().pod_price(messages.read_object(request.pod or request.older_pod, "Pod"))
+        return pb.Price(price=price * messages.hours(request))
+
+    def _prices(self) -> Prices:
+        if not isinstance(self._provider, Prices):
+            raise RpcError(Code.UNIMPLEMENTED, "these node groups have no prices")
+        return self._provider
+
+    # ---- changes
+
+    async def increase(self, request: pb.Resize) -> Message:
+        if request.delta <= 0:
+            raise RpcError(Code.INVALID_ARGUMENT, f"size increase must be positive, not {request.delta}")
+        async with self._changing:
+            group = (await self._look()).group(request.id)
+            size = group.target_size + request.delta
+            if size > group.max_size:
+                raise ProviderError(f"size increase too large, desired: {size} max: {group.max_size}")
+            return await self._change(self._provider.increase(group.name, request.delta))
+
+    async def decrease_target(self, request: pb.Resize) -> Message:
+        if request.delta >= 0:
+            raise RpcError(Code.INVALID_ARGUMENT, f"size decrease must be negative, not {request.delta}")
+        async with self._changing:
+            look = await self._look()
+            group = look.group(request.id)
+            running = sum(item.state is InstanceState.RUNNING for item in look.offer.instances[group.name])
+            if group.target_size + request.delta < running:
+                sizes = f"target: {group.target_size} delta: {request.delta} running: {running}"
+                raise ProviderError(f"a smaller target would delete nodes, {sizes}")
+            return await self._change(self._provider.decrease_target(group.name, -request.delta))
+
+    async def delete_nodes(self, request: pb.DeleteNodes) -> Message:
+        async with self._changing:
+            look = await self._look()
+            group = look.group(request.id)
+            names: dict[str, None] = {}
+            for node in request.nodes:
+                found = look.member(node)
+                if found is None or found[0].name != group.name:
+                    raise RpcError(
+                        Code.NOT_FOUND, f"{node.name or node.provider_id} is no node of group {group.name}"
+                    )
+                # Asked again, as after an answer that was lost, the target must not fall again.
+                if found[1].state is not InstanceState.DELETING:
+                    names[found[1].name] = None
+            if not names:
+                return pb.Nothing()
+            return await self._change(self._provider.delete_nodes(group.name, list(names)))
+
+
+def _listed(group: Group, offer: Offer) -> pb.NodeGroup:
+    if group.name in offer.problems:
+        # Its sizes may be such as the wire cannot carry.
+        return pb.NodeGroup(id=group.name, debug=f"{group.name}: {offer.problems[group.name]}")
+    debug = f"{group.name} ({group.min_size}:{group.max_size})"
+    return pb.NodeGroup(id=group.name, min_size=group.min_size, max_size=group.max_size, debug=debug)
+
+
+def _completed(template: JsonObject, group: str) -> JsonObject:
+    """Upstream's scheduler rules go by `allocatable` alone, and a template is of a node that is ready."""
+    status = {"conditions": [{"type": "Ready", "status": "True"}], **meta.status(template)}
+    status["allocatable"] = status.get("allocatable") or status.get("capacity")
+    metadata = {**meta.metadata(template), "annotations": {**meta.annotations(template), TEMPLATE_OF: group}}
+    return {**template, "metadata": metadata, "status": status}

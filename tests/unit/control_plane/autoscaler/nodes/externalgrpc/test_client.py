@@ -1,0 +1,134 @@
+"""The node autoscaler with a provider behind upstream's wire. Bytes are written by field number,
+so that a wrong number in the .proto shows."""
+
+import struct
+
+import pytest
+
+from argosy.control_plane.apiserver.types.protobuf import encode_raw
+from argosy.control_plane.apiserver.types.protobuf.wire import length_delimited as part
+from argosy.control_plane.apiserver.types.protobuf.wire import varint_bytes
+from argosy.control_plane.autoscaler.nodes.hollow_provider import HollowProvider
+from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, Instance, InstanceState, read
+from argosy.objects import meta
+from argosy.pb import externalgrpc_pb2 as pb
+from argosy.wire.rpc import Code, RpcError
+from tests.scene import scene
+from tests.unit.control_plane.autoscaler.externalgrpc_pair import connected
+from tests.unit.control_plane.autoscaler.nodes_world import NodesWorld, group, node, run
+
+NONE_OPTIONAL = dict.fromkeys(("NodeGroupTemplateNodeInfo", "NodeGroupGetOptions", "GPULabel"))
+
+
+def number(field: int, value: int) -> bytes:
+    return bytes([field << 3]) + varint_bytes(value % (1 << 64))
+
+
+def hollow(cluster: NodesWorld, *names: str) -> HollowProvider:
+    cluster.machines.host_names = True
+    return HollowProvider(cluster.machines, [group(name, labels={"pool": name}) for name in names or ["small"]])
+
+
+@scene(run)
+async def test_nodes_come_and_go(cluster: NodesWorld) -> None:
+    cluster.scale_by(await connected(cluster, hollow(cluster, "small", "other")))
+    cluster.pods(3, nodeSelector={"pool": "small"})
+    await cluster.settle(60)
+    assert set(cluster.where().values()) == {"host-of-small-1", "host-of-small-2"}
+    for item in cluster.api.all("pods"):
+        cluster.api.remove("pods", meta.key(item))
+    await cluster.settle(700)
+    assert cluster.nodes() == []
+    assert cluster.provider.listed["small"].target_size == 0
+
+
+@scene(run)
+async def test_a_node_that_is_to_go_is_named_as_the_cluster_knows_it(cluster: NodesWorld) -> None:
+    asked: list[bytes] = []
+    client = await connected(cluster, hollow(cluster), NodeGroupDeleteNodes=lambda body: asked.append(body) or b"")
+    cluster.scale_by(client)
+    cluster.pods(1)
+    await cluster.settle(60)
+    await client.delete_nodes("small", ["hollow://small-1", "hollow://never-came"])
+    there, absent = pb.DeleteNodes.FromString(asked[0]).nodes
+    assert (there.provider_id, there.name, there.labels["pool"]) == ("hollow://small-1", "host-of-small-1", "small")
+    assert asked[0].endswith(
+        part(1, part(1, b"hollow://never-came") + part(2, b"hollow://never-came")) + part(2, b"small")
+    )
+    assert not absent.labels
+
+
+@scene(run)
+async def test_a_smaller_target_is_a_negative_delta(cluster: NodesWorld) -> None:
+    asked: list[bytes] = []
+    noted = {"NodeGroupDecreaseTargetSize": lambda body: asked.append(body) or b""}
+    await (await connected(cluster, hollow(cluster), **noted)).decrease_target("small", 2)
+    assert asked == [number(1, -2) + part(2, b"small")]
+
+
+@pytest.mark.parametrize("field", [1, 2], ids=["older", "newer"])
+@scene(run)
+async def test_a_template_is_read_in_either_form(cluster: NodesWorld, *, field: int) -> None:
+    template = part(field, encode_raw(node("t", cpu="3500m"), "v1", "Node"))
+    offer = await read(await connected(cluster, hollow(cluster), NodeGroupTemplateNodeInfo=lambda _: template))
+    assert offer.problems == {}
+    assert meta.status(offer.groups["small"].template)["allocatable"]["cpu"] == "3500m"
+
+
+@pytest.mark.parametrize("time", [part(3, number(1, 90 * 10**9)), part(8, number(1, 90))], ids=["older", "newer"])
+@scene(run)
+async def test_options_are_read_in_either_form(cluster: NodesWorld, *, time: bytes) -> None:
+    answer = part(1, b"\x09" + struct.pack("<d", 0.7) + time)
+    offer = await read(await connected(cluster, hollow(cluster), NodeGroupGetOptions=lambda _: answer))
+    options = offer.groups["small"].options
+    assert (options.scale_down_utilization_threshold, options.scale_down_unneeded_time) == (0.7, 90)
+    assert options.max_node_provision_time is None, "left out: as the flag says"
+
+
+@scene(run)
+async def test_an_instance_that_cannot_be_made_says_why(cluster: NodesWorld) -> None:
+    error = part(1, b"Stockout") + part(2, b"none left") + number(3, 1)
+    listed = part(1, part(1, b"x://a") + part(2, number(1, 2) + part(2, error))) + part(1, part(1, b"x://b"))
+    client = await connected(cluster, hollow(cluster), NodeGroupNodes=lambda _: listed)
+    assert await client.instances("small") == [
+        Instance("x://a", InstanceState.CREATING, "x://a", ErrorClass.OUT_OF_RESOURCES, "Stockout", "none left"),
+        Instance("x://b", InstanceState.RUNNING, "x://b"),
+    ]
+
+
+@scene(run)
+async def test_without_templates_a_group_grows_once_it_has_a_node(cluster: NodesWorld) -> None:
+    client = await connected(cluster, hollow(cluster), **NONE_OPTIONAL)
+    cluster.scale_by(client)
+    cluster.pods(3)
+    await cluster.settle(60)
+    assert set(cluster.events("NotTriggerScaleUp")) == {"pod didn't trigger scale-up: 1 no template for new nodes"}
+    await client.increase("small", 1)
+    await cluster.settle(120)
+    assert set(cluster.where().values()) == {"host-of-small-1", "host-of-small-2"}
+
+
+@scene(run)
+async def test_a_group_that_cannot_be_asked_about_does_not_hold_the_others(cluster: NodesWorld) -> None:
+    def target(body: bytes) -> bytes:
+        if body == part(1, b"broken"):
+            raise RpcError(Code.INTERNAL, "the cloud is away")
+        return number(1, cluster.provider.listed["small"].target_size)
+
+    cluster.scale_by(await connected(cluster, hollow(cluster, "broken", "small"), NodeGroupTargetSize=target))
+    cluster.pods(1)
+    await cluster.settle(60)
+    assert cluster.nodes() == ["host-of-small-1"]
+    said = "node group broken is left alone: NodeGroupTargetSize: the cloud is away"
+    assert cluster.events("NodeGroupsHeld") == [said]
+
+
+@pytest.mark.parametrize("answer", [None, lambda _: b"\xff"], ids=["unimplemented", "unreadable"])
+@scene(run)
+async def test_a_server_that_is_no_provider_holds_everything(cluster: NodesWorld, *, answer: None) -> None:
+    cluster.scale_by(await connected(cluster, hollow(cluster), NodeGroups=answer))
+    cluster.pods(1)
+    await cluster.settle(30)
+    (said,) = cluster.events("NodeGroupsHeld")
+    assert said.startswith("the node provider cannot be asked: NodeGroups: ")
+    assert cluster.provider.calls == []

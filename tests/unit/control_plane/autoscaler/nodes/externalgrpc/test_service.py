@@ -1,0 +1,126 @@
+"""What a cluster autoscaler is told of a provider, and what it may do to it."""
+
+import asyncio
+from dataclasses import replace
+
+import pytest
+
+from argosy.control_plane.autoscaler.nodes.externalgrpc import messages, service
+from argosy.control_plane.autoscaler.nodes.hollow_provider import HollowProvider
+from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, GroupOptions, ProviderError, read
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+from argosy.pb import externalgrpc_pb2 as pb
+from argosy.scheduling import resources
+from argosy.wire.rpc import Call
+from tests.scene import scene
+from tests.unit.control_plane.autoscaler.externalgrpc_pair import connected
+from tests.unit.control_plane.autoscaler.nodes_world import NodesWorld, group, pod, run
+
+
+class Priced(HollowProvider):
+    async def node_price(self, node: JsonObject) -> float:
+        return resources.allocatable(node)["cpu"] / 1000 * (0.5 if "spot" in meta.labels(node) else 1)
+
+    async def pod_price(self, pod: JsonObject) -> float:
+        return resources.pod_requests(pod)["cpu"] / 1000
+
+
+class Slow(HollowProvider):
+    looks = 0
+
+    async def refresh(self) -> None:
+        self.looks += 1
+        await asyncio.sleep(7)
+
+
+@scene(run)
+async def test_a_node_is_found_by_its_provider_id_or_its_name(cluster: NodesWorld) -> None:
+    provider = HollowProvider(cluster.machines, [group("small", 1, 4)])
+    await provider.increase("small", 1)
+    ask = service.methods(provider).unary[messages.SERVICE + "NodeGroupForNode"]
+
+    async def group_of(**node: str) -> tuple[str, int, int]:
+        body = pb.OfNode(node=pb.Node(**node)).SerializeToString()
+        found = pb.GroupOfNode.FromString(await ask(body, Call(""))).group
+        return found.id, found.min_size, found.max_size
+
+    assert await group_of(name="host", provider_id="hollow://small-1") == ("small", 1, 4)
+    assert await group_of(name="small-1") == ("small", 1, 4)
+    assert await group_of(name="control-plane") == ("", 0, 0)
+
+
+@scene(run)
+async def test_a_change_shows_at_once_and_keeps_within_the_group(cluster: NodesWorld) -> None:
+    client = await connected(cluster, HollowProvider(cluster.machines, [group("small", most=3), group("other")]))
+    await client.increase("small", 2)
+    assert (await client.groups())[0].target_size == 2
+    await cluster.settle(60)
+    await client.refresh()
+    for change, said in (
+        (client.increase("small", 2), "size increase too large, desired: 4 max: 3"),
+        (client.increase("small", -1), "size increase must be positive"),
+        (client.increase("absent", 1), "there is no node group 'absent'"),
+        (client.decrease_target("small", -1), "size decrease must be negative"),
+        (client.decrease_target("small", 1), "a smaller target would delete nodes"),
+        (client.delete_nodes("other", ["hollow://small-1"]), "hollow://small-1 is no node of group other"),
+        (client.delete_nodes("small", ["hollow://small-1", "stranger"]), "stranger is no node of group small"),
+    ):
+        with pytest.raises(ProviderError, match=said):
+            await change
+    await client.delete_nodes("small", ["hollow://small-1", "hollow://small-1"])
+    assert cluster.provider.calls == ["increase small 2", "delete small small-1"]
+
+
+@scene(run)
+async def test_options_of_a_group_are_filled_up_with_the_askers_own(cluster: NodesWorld) -> None:
+    own = replace(group("own"), options=GroupOptions(scale_down_unneeded_time=1.5), gpu_label="accelerator")
+    offer = await read(await connected(cluster, HollowProvider(cluster.machines, [own, group("plain")])))
+    options = offer.groups["own"].options
+    assert (options.scale_down_unneeded_time, options.max_node_provision_time) == (1.5, 900)
+    assert options.scale_down_utilization_threshold == 0.5
+    assert offer.groups["plain"].options == GroupOptions()
+    assert offer.groups["own"].gpu_label == "accelerator"
+
+
+@scene(run)
+async def test_prices_are_those_of_the_groups_template(cluster: NodesWorld) -> None:
+    groups = [group("usual", cpu="4"), group("spot", cpu="6", labels={"spot": ""})]
+    client = await connected(cluster, Priced(cluster.machines, groups))
+    assert [await client.node_price(item.template) for item in await client.groups()] == [4, 3]
+    assert await client.pod_price(pod("a", cpu="250m")) == 0.25
+
+
+@scene(run)
+async def test_what_a_provider_lacks_is_unimplemented(cluster: NodesWorld) -> None:
+    client = await connected(cluster, HollowProvider(cluster.machines, [replace(group(), template=None)]))
+    assert (await client.groups())[0].template is None
+    with pytest.raises(ProviderError) as refusal:
+        await client.pod_price(pod("a"))
+    assert refusal.value.code == "UNIMPLEMENTED"
+
+
+@scene(run)
+async def test_what_goes_wrong_with_a_provider_is_passed_on(cluster: NodesWorld) -> None:
+    client = await connected(cluster, HollowProvider(cluster.machines, [group()]))
+    faults = cluster.provider.faults
+    faults.away = True
+    with pytest.raises(ProviderError, match="nobody listens") as refusal:
+        await client.refresh()
+    assert refusal.value.busy
+    faults.away, faults.cannot_make = False, ErrorClass.QUOTA_EXCEEDED
+    await client.increase("small", 1)
+    (instance,) = await client.instances("small")
+    assert (instance.error_class, instance.error_code) == (ErrorClass.OUT_OF_RESOURCES, "QuotaExceeded")
+    faults.says_target = 1 << 40
+    assert "its target size is 1099511627776" in (await read(client)).problems["small"]
+
+
+@scene(run)
+async def test_a_look_goes_on_when_the_asker_gives_up(cluster: NodesWorld) -> None:
+    provider = Slow(cluster.machines, [group()])
+    client = await connected(cluster, provider)
+    with pytest.raises(ProviderError):
+        await client.refresh()
+    assert list((await read(client)).groups) == ["small"]
+    assert provider.looks == 1
