@@ -14,10 +14,11 @@ from argosy.recording import container_logs, editor, folder, revisions
 from argosy.recording.editor import Editor
 from argosy.recording.file import VERSION, Line, RecordingError, check_first
 from argosy.recording.folder import Settings
+from argosy.recording.part import FLUSH_S
 from argosy.recording.revisions import Revisions
 from argosy.recording.segments import Segments
 
-SETTLE_S: Final = 0.3
+SETTLE_S: Final = FLUSH_S + 0.2
 """So long a line that is followed waits for what other parts have to say of its time: its author, above all."""
 _TIME: Final = itemgetter("t")
 _WHAT: Final = {folder.LOGS: "logs", folder.MACHINE: "processes"}

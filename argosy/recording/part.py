@@ -18,7 +18,7 @@ from argosy.recording import folder
 from argosy.recording.file import RecordingError, encode
 from argosy.recording.folder import Settings
 
-FLUSH_S: Final = 0.1
+FLUSH_S: Final = 0.2
 """So long lines wait for others: a system call for each would cost more than all the rest."""
 MOST_WAITING: Final = 256
 SEGMENTS: Final = 4

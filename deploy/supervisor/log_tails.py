@@ -15,7 +15,7 @@ from typing import Final
 
 from argosy.recording.file import Line
 
-MOST_BYTES: Final = 64 << 10
+MOST_BYTES: Final = 128 << 10
 """Of one log at one look: its end."""
 MOST_OPEN: Final = 256
 SETTLED_S: Final = 1.0

@@ -21,9 +21,10 @@ from argosy.recording.file import Line, encode
 from argosy.recording.folder import LOGS, MACHINE
 from argosy.recording.part import Part
 
-LOGS_S: Final = 0.5
-USAGE_EVERY: Final = 4
-"""Of those rounds."""
+LOGS_S: Final = 1.0
+SERVICES_EVERY: Final = 2
+USAGE_EVERY: Final = 5
+"""Of those rounds. They are most of what a recording costs a cluster at rest."""
 
 
 class Recorder:
@@ -102,8 +103,9 @@ class Recorder:
         found = cgroups.hierarchies()
         for round_ in itertools.count():
             self._read_logs()
-            if round_ % USAGE_EVERY == 0:
+            if round_ % SERVICES_EVERY == 0:
                 self._read_services()
+            if round_ % USAGE_EVERY == 1 or not round_:  # the first figure needs two looks
                 self._read_usage(found)
             await asyncio.sleep(LOGS_S)
 

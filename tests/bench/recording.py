@@ -27,9 +27,11 @@ AIM_PERCENT = 3.0
 WRITERS = ("supervisor", "apiserver-1", "control-plane")
 WRITES = 480
 """Of each turn; a third each creates, updates and deletes."""
-REST_S = 6.0
-SETTLE_S = 0.1
-"""After a start the supervisor reads all logs once, which is no part of what a recording costs while it goes on."""
+REST_S = 10.0
+"""A whole number of periods of what a cluster does at rest, such as renewing leases."""
+SETTLE_S = 1.2
+"""After a start the supervisor reads all logs and looks twice at what nodes use, which is no part of what
+a recording costs while it goes on."""
 CHATTER = ("sh", "-c", "trap exit TERM; while sleep 1 & wait; do echo a line of a log; done")
 
 
@@ -46,7 +48,7 @@ def measure(bench: Bench) -> Iterator[Table]:
             cluster.kubectl("create", "deployment", "web", "--image=busybox:1.35", "--replicas=6", "--", *CHATTER)
             cluster.kubectl("rollout", "status", "deployment/web")
         table.add("writes, 8 at once", *_compare(twins, partial(_write, twins, 8), 6))
-        table.add(f"{REST_S:g} s at rest, 6 pods that log", *_compare(twins, partial(time.sleep, REST_S), 12))
+        table.add(f"{REST_S:g} s at rest, 6 pods that log", *_compare(twins, partial(time.sleep, REST_S), 8))
         yield table
 
 

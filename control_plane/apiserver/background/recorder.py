@@ -50,9 +50,10 @@ class Recorder:
         self.part = part
         part.state = self._state
         self._now = part.clock.now
-        self._changes: list[tuple[float, Sequence[pb.Event]]] = []
+        self._changes: list[tuple[float, bytes, int, bytes | None]] = []
+        """Time, key, revision, and the value or None for a deletion."""
         self._authors: list[tuple[float, int, bytes]] = []
-        """Both with their times. Their lines are made when the part writes, ten times a second."""
+        """The lines of both are made when the part writes: many in a row cost far less."""
 
     def look(self) -> None:
         if self.part.is_on:
@@ -91,41 +92,38 @@ class Recorder:
         self.part.begin_anew()
 
     def changed(self, events: Sequence[pb.Event]) -> None:
-        self._changes.append((self._now(), events))
-        if self._is_sealed:
-            self.part.add(self._noted_lines())  # decrypting notes which key a value has at present, so it cannot wait
-        elif len(self._changes) == 1:
+        was_empty, now_s = not self._changes, self._now()
+        for event in events:
+            kv = event.kv
+            value = None if event.type == _DELETE else kv.value
+            if self._is_sealed:
+                value = self._opened(kv, value)
+            self._changes.append((now_s, kv.key, kv.mod_revision, value))
+        if was_empty:
             self.part.add(self._noted_lines)
+
+    def _opened(self, kv: pb.KeyValue, value: bytes | None) -> bytes | None:
+        """Empty if it cannot be read, as by no client. Decrypting notes which key a value has, so it cannot wait."""
+        if value is None:
+            self._store.forget(kv.key.decode())  # once more: a change before it was decrypted just now
+        elif value.startswith(ENCRYPTED):
+            try:
+                return self._store.stored(kv).value
+            except ValueError:
+                return b""
+        return value
 
     def _noted_lines(self) -> bytes:
         lines = []
-        for t, events in self._changes:
-            for event in events:
-                kv = event.kv
-                key, revision = kv.key.decode(), kv.mod_revision
-                if event.type == _DELETE:
-                    lines.append(_DELETION % (t * 1e6, orjson.dumps(key), revision))
-                    if self._is_sealed:
-                        self._store.forget(key)  # once more: a change before it was decrypted just now
-                elif (value := self._value(kv, key)) is not None:
-                    lines.append(_CHANGE % (t * 1e6, orjson.dumps(key), revision, value))
+        for t, raw_key, revision, value in self._changes:
+            key = raw_key.decode()
+            if value is None:
+                lines.append(_DELETION % (t * 1e6, orjson.dumps(key), revision))
+            elif shown := _shown(key, value):
+                lines.append(_CHANGE % (t * 1e6, orjson.dumps(key), revision, shown))
         lines += [_AUTHOR % (t * 1e6, revision, author) for t, revision, author in self._authors]
         self._changes, self._authors = [], []
         return b"".join(lines)
-
-    def _value(self, kv: pb.KeyValue, key: str) -> bytes | None:
-        """None for what is no JSON, as a node port's claim, or cannot be read, which no client can then."""
-        value = kv.value
-        try:
-            if value.startswith(ENCRYPTED):
-                value = self._store.stored(kv).value
-            if not value.startswith(b"{"):
-                return None
-            if key.startswith(SECRETS):
-                return orjson.dumps(redaction.secret(orjson.loads(value)))
-        except ValueError:
-            return None
-        return _one_line(value)
 
     # ---- what pipeline and store tell
 
@@ -173,6 +171,18 @@ class Recorder:
 @lru_cache(maxsize=1024)
 def _fields_of_author(user: str, manager: str, verb: str, subresource: str) -> bytes:
     return orjson.dumps({"user": user, "manager": manager, "verb": verb, "subresource": subresource})[1:-1]
+
+
+def _shown(key: str, value: bytes) -> bytes:
+    """Empty for what is no JSON, as a node port's claim."""
+    if value[:1] != b"{":
+        return b""
+    if not key.startswith(SECRETS):
+        return _one_line(value)
+    try:
+        return orjson.dumps(redaction.secret(orjson.loads(value)))
+    except ValueError:
+        return b""
 
 
 def _one_line(value: bytes) -> bytes:
