@@ -13,6 +13,7 @@ from typing import Final, Protocol
 import orjson
 
 from argosy.client import Client
+from argosy.daemon import health_metrics
 from argosy.daemon.api_calls import ApiCalls
 from argosy.daemon.exposition import CONTENT_TYPE, Lines, process, text
 from argosy.daemon.reviews import ANONYMOUS, AccessReviews, TokenReviews, bearer_token, of_certificate
@@ -48,6 +49,7 @@ class ComponentServer:
         self._families = families
         self._tokens = TokenReviews(client, clock)
         self._rights = AccessReviews(client, clock)
+        self._health = health_metrics.HealthMetrics()
         self.server = StatusServer(flags.listen, self.answer, self._tls)
 
     async def run(self) -> None:
@@ -59,6 +61,7 @@ class ComponentServer:
 
     async def answer(self, request: StatusRequest) -> StatusResponse:
         if request.path in HEALTH:
+            self._health.observe("ping", request.path[1:], is_well=True)
             return StatusResponse(200, b"ok")
         try:
             await self._check(request)
@@ -66,6 +69,8 @@ class ComponentServer:
             return StatusResponse(error.code, orjson.dumps(error.status), "application/json")
         if request.path == "/metrics":
             return StatusResponse(200, text([*self._families(), *self._calls.families(), *process()]), CONTENT_TYPE)
+        if request.path == health_metrics.PATH:
+            return StatusResponse(200, self._health.text(), CONTENT_TYPE)
         return NOT_FOUND
 
     async def _check(self, request: StatusRequest) -> None:

@@ -13,6 +13,7 @@ from aiohttp import web
 
 from argosy.control_plane.apiserver.background.aggregation.progress import STEPS, Progress
 from argosy.control_plane.apiserver.edges.rest import responses
+from argosy.daemon.health_metrics import HealthMetrics
 
 Check = Callable[[], bool]
 
@@ -31,6 +32,7 @@ STARTED: Final = (
     "poststarthook/priority-and-fairness-config-producer",
     "poststarthook/bootstrap-controller",
     "poststarthook/start-kubernetes-service-cidr-controller",
+    "poststarthook/start-service-ip-repair-controllers",
 )
 """What is done before a server listens: it is well as soon as somebody can ask."""
 _READY_ONLY: Final = ("informer-sync", "shutdown")
@@ -53,6 +55,7 @@ class Health:
             **{step: partial(aggregation.is_done, step) for step in STEPS},
             "shutdown": is_serving,
         }
+        self.metrics = HealthMetrics()
 
     def answer(self, http: web.BaseRequest, endpoint: str, name: str) -> web.StreamResponse:
         """Of `healthz`, `livez` or `readyz`; `name` is that of one check, or empty."""
@@ -64,7 +67,7 @@ class Health:
         if name:
             if name not in checks:
                 return responses.text(http, "404 page not found\n", 404)
-            if checks[name]():
+            if self.metrics.observe(name, endpoint, checks[name]()):
                 return responses.text(http, "ok")
             return responses.text(http, f"internal server error: {name} is not well\n", 500)
         excluded = http.query.getall("exclude", [])
@@ -72,7 +75,7 @@ class Health:
         for check_name, check in checks.items():
             if check_name in excluded:
                 lines.append(f"[+]{check_name} excluded: ok")
-            elif check():
+            elif self.metrics.observe(check_name, endpoint, check()):
                 lines.append(f"[+]{check_name} ok")
             else:
                 good = False

@@ -18,6 +18,7 @@ from argosy.control_plane.apiserver.edges.rest.negotiate import YAML, AnswerForm
 from argosy.control_plane.apiserver.types.protobuf import MEDIA_TYPE as PROTOBUF
 from argosy.control_plane.apiserver.types.protobuf import encode
 from argosy.control_plane.apiserver.types.schema.catalog import RELEASE
+from argosy.daemon import health_metrics
 from argosy.objects import errors
 
 PUBLIC: Final = ("/healthz", "/livez", "/readyz")
@@ -74,6 +75,8 @@ class NonResourceUrls:
             return self._openapi_document(http, parts)
         if path == "/metrics":
             return responses.body(http, self._metrics.text(), 200, self._metrics.content_type)
+        if path == health_metrics.PATH:
+            return responses.body(http, self._health.metrics.text(), 200, self._metrics.content_type)
         if path == "/.well-known/openid-configuration" and self._tokens is not None:
             return responses.body(http, orjson.dumps(self._openid()))
         if path == "/openid/v1/jwks" and self._tokens is not None:
@@ -86,9 +89,8 @@ class NonResourceUrls:
         groups = [f"/apis/{group}" for group, _ in self._discovery.groups()]
         versions = [f"/apis/{group}/{item}" for group, found in self._discovery.groups() for item in found]
         fixed = ["/.well-known/openid-configuration", "/api", "/api/v1", "/apis", "/healthz", "/livez", "/metrics"]
-        return sorted(
-            [*fixed, *groups, *versions, "/openapi/v2", "/openapi/v3", "/openid/v1/jwks", "/readyz", "/version"]
-        )
+        fixed += [health_metrics.PATH, "/openapi/v2", "/openapi/v3", "/openid/v1/jwks", "/readyz", "/version"]
+        return sorted([*fixed, *groups, *versions])
 
     def _discover(self, http: web.BaseRequest, parts: list[str]) -> web.StreamResponse:
         core = parts[0] == "api"

@@ -18,7 +18,8 @@ REQUIRED = (
             *("start-cluster-authentication-info-controller", "start-kube-aggregator-informers"),
             *("apiservice-registration-controller", "apiservice-status-local-available-controller"),
             *("apiservice-status-remote-available-controller", "kube-apiserver-autoregistration"),
-            "apiservice-openapi-controller",
+            *("apiservice-openapi-controller", "start-service-ip-repair-controllers"),
+            *("start-system-namespaces-controller", "storage-readiness"),
         )
     ),
 )
@@ -81,6 +82,22 @@ async def test_a_server_that_is_going_is_alive_and_not_ready(api, http) -> None:
     assert response.status == 500 and "[-]shutdown failed: reason withheld" in body.decode()
     assert (await http.call("GET", "/readyz/shutdown"))[0].status == 500
     assert (await http.call("GET", "/livez"))[0].status == 200
+
+
+@scene("with_rest")
+async def test_checks_that_were_run_are_counted(api, http) -> None:
+    api.server.parts.healthy = False
+    for path in ("/readyz", "/readyz/shutdown", "/livez/ping", "/livez?exclude=ping"):
+        await http.call("GET", path)
+    lines = (await http.call("GET", "/metrics/slis"))[1].decode().splitlines()
+    assert {
+        'kubernetes_healthcheck{name="shutdown",type="readyz"} 0',
+        'kubernetes_healthcheck{name="etcd",type="readyz"} 1',
+        'kubernetes_healthchecks_total{name="shutdown",status="error",type="readyz"} 2',
+        'kubernetes_healthchecks_total{name="ping",status="success",type="livez"} 1',
+    } <= set(lines)
+    assert lines[-1].startswith("process_start_time_seconds ")
+    assert (await (await api.http_of()).call("GET", "/metrics/slis"))[0].status == 403
 
 
 @scene("with_rest")

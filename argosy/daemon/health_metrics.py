@@ -1,0 +1,33 @@
+"""`/metrics/slis`: how a process's health checks went. Upstream: component-base `metrics/prometheus/slis`."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Final
+
+from argosy.daemon.exposition import family, text, usage
+
+PATH: Final = "/metrics/slis"
+
+
+class HealthMetrics:
+    def __init__(self) -> None:
+        self._last: dict[tuple[str, str], int] = {}
+        self._counts: Counter[tuple[str, str, str]] = Counter()
+
+    def observe(self, name: str, endpoint: str, is_well: bool) -> bool:
+        """A check was run for `healthz`, `livez` or `readyz`. Gives `is_well` back."""
+        self._last[name, endpoint] = int(is_well)
+        self._counts[name, "success" if is_well else "error", endpoint] += 1
+        return is_well
+
+    def text(self) -> bytes:
+        last = "Whether a health check passed when it was last run"
+        counts = "Health checks that were run, by their result"
+        return text(
+            [
+                family("gauge", "kubernetes_healthcheck", last, self._last, ("name", "type")),
+                family("counter", "kubernetes_healthchecks_total", counts, self._counts, ("name", "status", "type")),
+                *(lines for lines in usage() if lines[-1].startswith("process_start_time_seconds")),
+            ]
+        )
