@@ -56,7 +56,7 @@ unit: deps
 # more. Other seeds: make soak SEEDS=1000-3000
 SEEDS ?= 0-999
 soak: deps
-	SOAK=1 $(BIN)/pytest tests/unit --timeout=3600 -m "hypothesis or seeds"
+	SOAK=1 $(BIN)/pytest tests/unit --timeout=3600 -m "hypothesis or seeds or soak"
 	SOAK=1 $(BIN)/pytest tests/e2e/api/test_kubectl.py tests/e2e/faults/test_network.py
 	SOAK=1 $(BIN)/pytest tests/e2e -m soak
 	$(BIN)/python -m tests.sim --seeds $(SEEDS) --replays 10

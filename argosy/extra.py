@@ -9,7 +9,7 @@ from typing import Final
 
 MODULES: Final = (
     *("pysyncobj", "hpack", "aiohttp", "isal", "kubernetes_validate", "jsonpatch", "jwt", "numpy"),
-    *("prometheus_client", "dnslib", "cel_expr_python", "re2", "redis"),
+    *("prometheus_client", "dnslib", "cel_expr_python", "re2", "redis", "lark", "pymysql", "aiormq"),
 )
 
 
@@ -18,12 +18,17 @@ def advice() -> str:
     lacking = [name for name in MODULES if importlib.util.find_spec(name) is None]
     if not lacking:
         return ""
-    python = shlex.quote(sys.executable)
-    install = f"{python} -m pip install" if importlib.util.find_spec("pip") else f"uv pip install --python {python}"
     return (
         f"this Argosy has the SDK only, without what clusters need ({', '.join(lacking)}): "
-        f"{install} 'argosy[cluster]'"
+        f"{install_command('cluster')}"
     )
+
+
+def install_command(name: str) -> str:
+    """What installs this extra into the Python that runs."""
+    python = shlex.quote(sys.executable)
+    install = f"{python} -m pip install" if importlib.util.find_spec("pip") else f"uv pip install --python {python}"
+    return f"{install} 'argosy[{name}]'"
 
 
 def check() -> None:

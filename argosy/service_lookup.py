@@ -1,13 +1,13 @@
 """From a Service's name to one of its endpoints, for processes that have no way to Services' addresses.
 
 The control plane's namespaces have routes to pods but no proxy, and so dial endpoints. Names are the cluster's:
-NAME.NAMESPACE.svc, with or without the cluster's domain, or NAME.NAMESPACE of a Service that has endpoints; every
-other host is taken as it is.
+NAME.NAMESPACE.svc, with or without the cluster's domain, or NAME.NAMESPACE of a Service that has endpoints; each
+with a pod's host name before it, too. Every other host is taken as it is.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import Final
 
 from argosy.informer import Informer, InformerFactory
@@ -41,17 +41,38 @@ class ServiceLookup:
 
         `port` is the Service's; where the endpoints have another one, the only or first of theirs is meant.
         """
+        return next(self._ready(host, port))
+
+    def endpoints(self, host: str, port: int) -> list[tuple[str, int]]:
+        """All that `resolve` could give. Raises NoEndpoint."""
+        return list(dict.fromkeys(self._ready(host, port)))
+
+    def _ready(self, host: str, port: int) -> Iterator[tuple[str, int]]:
+        """At least one."""
         words = host.split(".")
-        if len(words) < 2 or (len(words) > 2 and words[2] != "svc"):
-            return host, port
-        slices = self._slices.by_index(_INDEX, f"{words[1]}/{words[0]}")
-        if len(words) == 2 and not slices:
-            return host, port
+        pod = words.pop(0) if self._names_pod(words) else ""
+        is_ours = words[2:3] == ["svc"]
+        slices = self._slices_of(words) if is_ours or len(words) == 2 else []
+        if not is_ours and not slices:
+            yield host, port
+            return
+        found = False
         for item in slices:
             for endpoint in item.get("endpoints") or ():
-                if is_ready(endpoint):
-                    return str(endpoint["addresses"][0]), _port(item, port)
-        raise NoEndpoint(f"the Service {words[1]}/{words[0]} has no ready endpoint")
+                if is_ready(endpoint) and pod in ("", endpoint.get("hostname")):
+                    found = True
+                    # A pod's name leads to its address, and to no port of the Service.
+                    yield str(endpoint["addresses"][0]), port if pod else _port(item, port)
+        if not found:
+            raise NoEndpoint(f"the Service {words[1]}/{words[0]} has no ready endpoint {pod}".rstrip())
+
+    def _names_pod(self, words: list[str]) -> bool:
+        if words[2:3] == ["svc"]:
+            return False
+        return words[3:4] == ["svc"] or (len(words) == 3 and bool(self._slices_of(words[1:])))
+
+    def _slices_of(self, words: list[str]) -> list[JsonObject]:
+        return list(self._slices.by_index(_INDEX, f"{words[1]}/{words[0]}"))
 
 
 def _port(item: JsonObject, wanted: int) -> int:

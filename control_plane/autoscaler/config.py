@@ -56,7 +56,8 @@ class Config:
     )
 
     event_driven_scaling: bool = option(False, "serve ScaledObjects, which are custom resources")
-    keda_scaling: bool = option(False, "serve KEDA's ScaledObjects (keda.sh), unless its own operator is at work")
+    keda_scaling: bool = option(False, "serve KEDA's kinds (keda.sh), unless its own operator is at work")
+    filepath_auth_root_path: str = option("", "folder of the files that ClusterTriggerAuthentications may name")
     concurrent_scaled_object_syncs: int = option(
         100, "scaled objects worked on at once: those whose triggers hang are not to keep the others waiting"
     )

@@ -6,8 +6,9 @@ from argosy.client import Client
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.event_driven import keda_crds
 from argosy.control_plane.autoscaler.event_driven.argosy_crd import SCALED_OBJECT
-from argosy.control_plane.autoscaler.event_driven.controller import ScaledObjectController
-from argosy.control_plane.autoscaler.event_driven.keda import KedaController, ScaledJobRefuser
+from argosy.control_plane.autoscaler.event_driven.scaled_jobs.controller import ScaledJobController
+from argosy.control_plane.autoscaler.event_driven.scaled_objects.controller import ScaledObjectController
+from argosy.control_plane.autoscaler.event_driven.scaled_objects.keda import KedaController
 from argosy.control_plane.autoscaler.horizontal.controller import HorizontalPodAutoscalerController
 from argosy.control_plane.autoscaler.registration.crd_installer import install_kinds
 from argosy.control_plane.autoscaler.registration.unserved import Unserved
@@ -55,7 +56,7 @@ class AutoscalerManager:
             kinds.append(ScaledObjectController)
         if self._config.keda_scaling:
             await install_kinds(self._client, keda_crds.ALL)
-            kinds += (KedaController, ScaledJobRefuser)
+            kinds += (KedaController, ScaledJobController)
         if not (self._config.vertical_pod_autoscaling and self._config.keda_scaling):
             kinds.append(Unserved)
         if self._config.has_node_groups and not self._config.serve_externalgrpc:

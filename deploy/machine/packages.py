@@ -49,6 +49,9 @@ NAMES: Final[dict[str, tuple[str, ...]]] = {
     "h2load": ("nghttp2-client",),
     "chromium": ("chromium",),
     "node": ("nodejs",),
+    "pg_lsclusters": ("postgresql",),
+    "mariadbd": ("mariadb-server-core",),
+    "rabbitmq-server": ("rabbitmq-server",),
 }
 """What is looked for, and its package by the order of FAMILIES; one name stands for all."""
 RUNTIMES: Final = ("crun", "runc")
@@ -62,13 +65,18 @@ OPTIONAL: Final = ("mkfs.ext4", "nginx")
 """For disks of their own (`--node-disk`) and for `--ingress`."""
 OPTIONAL_ON_DEBIAN: Final = ("docker-registry",)
 """For `--local-registry`; other distributions call the program otherwise."""
-TESTS: Final = ("runc", "docker-registry", "etcd", "etcdctl", "h2load", "node", "chromium")
+TESTS: Final = (
+    *("runc", "docker-registry", "etcd", "etcdctl", "h2load", "node", "chromium"),
+    *("pg_lsclusters", "mariadbd", "rabbitmq-server"),
+)
 """For this project's own tests; Debian's names only."""
 SERVICES: Final = {
     "containerd": "containerd",
     "nginx-light": "nginx",
     "docker-registry": "docker-registry",
     "etcd-server": "etcd",
+    "postgresql": "postgresql",
+    "rabbitmq-server": "rabbitmq-server",
 }
 """What Debian's packages would start, now and at each boot; clusters start their own."""
 

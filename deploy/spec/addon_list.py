@@ -129,7 +129,7 @@ ALL: Final = (
     INGRESS,
     Addon(
         "keda",
-        "serves KEDA's ScaledObjects",
+        "serves KEDA's ScaledObjects and ScaledJobs",
         ProcessFlag("autoscaler", "--keda-scaling"),
         kinds=(
             "scaledobjects.keda.sh",

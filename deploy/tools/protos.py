@@ -26,6 +26,7 @@ SOURCES = (
     "cri/containerd_snapshots.proto",
     "cri/health.proto",
     "kms/kms.proto",
+    "keda/external_scaler.proto",
     "cel/checked.proto",
 )
 """Base names differ: one pool holds them all."""

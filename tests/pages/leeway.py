@@ -14,8 +14,8 @@ LEEWAY: dict[str, tuple[str, ...]] = {
         r"CPU(\(%\)).*MEMORY(\(%\))",  # `CPU%` in older kubectls
         r"cpu: (\d+)%/",
         r"New size: (\d+)",
-        r"^worker .* False +(False)",  # active in office hours
     ),
+    "event-scaling": (r"^worker .* False +(False)",),  # active in office hours
     "extending": (
         r"^(?:GROUP|KIND|VERSION|FIELD):",  # kubectl 1.27 has changed what `explain` prints
         r"^(error: failed to create \w+: )",

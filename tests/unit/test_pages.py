@@ -44,9 +44,11 @@ def test_links_lead_somewhere() -> None:
     assert not [f"{page.relative_to(ROOT)}: {link}" for page, link in found if not (page.parent / link).exists()]
 
 
-@pytest.mark.parametrize("name", ["metrics-adapter.yaml", "scaled-object.yaml"])
-def test_the_autoscaling_page_shows_its_examples_to_the_letter(name: str) -> None:
-    page = (ROOT / "docs" / "autoscaling.md").read_text(encoding="utf-8")
+@pytest.mark.parametrize(
+    ("file", "name"), [("autoscaling.md", "metrics-adapter.yaml"), ("event-scaling.md", "scaled-object.yaml")]
+)
+def test_the_autoscaling_pages_show_their_examples_to_the_letter(file: str, name: str) -> None:
+    page = (ROOT / "docs" / file).read_text(encoding="utf-8")
     _, _, after = page.partition(f"`examples/{name}`")
     shown = after.partition("```yaml\n")[2].partition("```")[0]
     assert shown and (ROOT / "deploy" / "examples" / name).read_text(encoding="utf-8").endswith(f"\n{shown}")

@@ -1,1 +1,1 @@
-"""The event-driven scaler: replicas by the length of a queue or by a schedule, from and to zero (as KEDA does)."""
+"""The event-driven scaler: replicas and Jobs by queues, queries and schedules, from and to zero (as KEDA does)."""

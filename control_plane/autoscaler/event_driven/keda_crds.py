@@ -128,6 +128,7 @@ _SCALED_OBJECT_SPEC: Final[JsonObject] = {
     ],
 }
 _CONDITIONS: Final = _list(_object(_texts("type", "status", "reason", "message"), "type", "status"))
+_ACTIVITY: Final[JsonObject] = {"type": "object", "additionalProperties": _object({"isActive": _FLAG})}
 _TYPES: Final = _texts("triggersTypes", "authenticationsTypes")
 _SCALED_OBJECT_STATUS: Final = _object(
     {
@@ -146,17 +147,36 @@ _SCALED_OBJECT_STATUS: Final = _object(
             "type": "object",
             "additionalProperties": _object({"numberOfFailures": _NUMBER, "status": _TEXT}),
         },
-        "triggersActivity": {"type": "object", "additionalProperties": _object({"isActive": _FLAG})},
+        "triggersActivity": _ACTIVITY,
     }
 )
-_SCALED_JOB_SPEC: Final[JsonObject] = {
-    **_object({"jobTargetRef": _ANY, "triggers": _TRIGGERS}, "jobTargetRef", "triggers"),
-    "x-kubernetes-preserve-unknown-fields": True,
-}
-_SCALED_JOB_STATUS: Final = _object({**_TYPES, "lastActiveTime": _TIME, "conditions": _CONDITIONS})
+_STRATEGY: Final = _object(
+    {
+        **_texts("strategy", "customScalingRunningJobPercentage", "multipleScalersCalculation"),
+        "customScalingQueueLengthDeduction": _NUMBER,
+        "pendingPodConditions": _list(_TEXT),
+    }
+)
+_SCALED_JOB_SPEC: Final = _object(
+    {
+        "jobTargetRef": {**_ANY, "properties": {"template": _object({"metadata": _ANY, "spec": _ANY})}},
+        "pollingInterval": _count(1),
+        **dict.fromkeys(("successfulJobsHistoryLimit", "failedJobsHistoryLimit"), _count(0)),
+        **dict.fromkeys(("minReplicaCount", "maxReplicaCount"), _count(0)),
+        **_texts("rolloutStrategy", "envSourceContainerName"),
+        "rollout": _object(_texts("strategy", "propagationPolicy")),
+        "scalingStrategy": _STRATEGY,
+        "triggers": _TRIGGERS,
+    },
+    "jobTargetRef",
+    "triggers",
+)
+_SCALED_JOB_STATUS: Final = _object(
+    {**_TYPES, "lastActiveTime": _TIME, "conditions": _CONDITIONS, "triggersActivity": _ACTIVITY}
+)
 _FROM_KEY: Final = _list(_object(_texts("parameter", "name", "key"), "parameter", "name", "key"))
 OTHER_SOURCES: Final = (
-    "awsSecretManager", "azureKeyVault", "boundServiceAccountToken", "filePath", "gcpSecretManager",
+    "awsSecretManager", "azureKeyVault", "boundServiceAccountToken", "gcpSecretManager",
     "hashiCorpVault", "oauth2", "podIdentity",
 )  # fmt: skip
 """Of a TriggerAuthentication: they are taken, and refused by the objects that use them."""

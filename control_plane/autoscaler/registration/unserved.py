@@ -44,7 +44,7 @@ class Unlooked:
 _ADD: Final = "install {}, or `argosy addons add {}` on the cluster's machine"
 KINDS: Final = (
     Unlooked(ResourceName(*KEDA, "scaledobjects"), "keda_scaling", "Ready", 60.0, _ADD.format("KEDA", "keda")),
-    Unlooked(ResourceName(*KEDA, "scaledjobs"), "keda_scaling", "Ready", 60.0, "install KEDA"),
+    Unlooked(ResourceName(*KEDA, "scaledjobs"), "keda_scaling", "Ready", 60.0, _ADD.format("KEDA", "keda")),
     Unlooked(
         ResourceName("autoscaling.k8s.io", "v1", "verticalpodautoscalers"),
         "vertical_pod_autoscaling",

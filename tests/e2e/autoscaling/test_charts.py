@@ -72,6 +72,22 @@ def test_a_chart_replaces_the_metrics_server_until_it_goes(small: Cluster, tmp_p
     small.eventually(lambda: has_metrics(small), what="metrics of nodes again")
 
 
+def test_a_scaled_job_runs_jobs_and_takes_them_along(small: Cluster) -> None:
+    container = {"name": "main", "image": "busybox:1.35", "command": ["true"]}
+    spec = {
+        "jobTargetRef": {"backoffLimit": 2, "template": {"spec": {"containers": [container]}}},
+        "rollout": {"strategy": "gradual"},
+        "triggers": [{"type": "cron", "metadata": WHOLE_YEAR}],
+    }
+    small.eventually(lambda: small.kubectl_result("get", "scaledjobs").returncode == 0, what="KEDA's kinds")
+    small.apply({"apiVersion": "keda.sh/v1alpha1", "kind": "ScaledJob", "metadata": {"name": "work"}, "spec": spec})
+    small.wait("scaledjob/work", "condition=Active")
+    small.kubectl("wait", "jobs", "--all", "--for=condition=Complete", "--timeout=120s")
+    assert small.kubectl("get", "jobs", "-o", "jsonpath={.items[*].spec.backoffLimit}").startswith("2 2")
+    small.delete("scaledjob", "work")
+    small.eventually(lambda: not small.kubectl("get", "jobs", "-o", "name"), what="its Jobs to go")
+
+
 def test_kedas_manifests_apply_and_its_chart_installs(small: Cluster, tmp_path: Path) -> None:
     container = {"name": "main", "image": "busybox:1.35", "command": ["sleep", "1d"]}
     template = {"metadata": {"labels": {"app": "worker"}}, "spec": {"containers": [container]}}

@@ -9,7 +9,9 @@ import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
-from argosy.control_plane.autoscaler.event_driven import triggers
+from argosy.control_plane.autoscaler.event_driven.triggers import all as triggers
+from argosy.control_plane.autoscaler.event_driven.triggers.cron import CronTrigger
+from argosy.control_plane.autoscaler.event_driven.triggers.redis import RedisTrigger
 from argosy.deploy.images import debian as package_image
 from argosy.deploy.images.apt import AptError
 from tests.load import Tally
@@ -180,7 +182,7 @@ def test_the_schedule_is_in_force_from_well_before_the_load_to_its_end(now_s: fl
     assert now_s + 4 < start_s <= now_s + 66 and start_s % 60 == end_s % 60 == 0
     assert AHEAD_S <= end_s - load_s - start_s < AHEAD_S + 60
     (trigger,) = triggers.parse(schedule(start_s, end_s)["spec"]["triggers"])
-    assert isinstance(trigger, triggers.CronTrigger)
+    assert isinstance(trigger, CronTrigger)
     active = [trigger.demand(at_s).active for at_s in (start_s - 1, start_s + 1, end_s - 1, end_s + 1)]
     assert active == [False, True, True, False]
 
@@ -190,7 +192,7 @@ def test_the_queues_scaler_scales_the_queues_workers() -> None:
     by_kind = {(item["kind"], item["metadata"]["name"]): item for item in found}
     spec = by_kind["ScaledObject", "worker"]["spec"]
     (trigger,) = triggers.parse(spec["triggers"])
-    assert isinstance(trigger, triggers.RedisTrigger)
+    assert isinstance(trigger, RedisTrigger)
     assert trigger.host.split(".")[0] == "queue" and ("Service", "queue") in by_kind
     assert by_kind["Deployment", spec["scaleTargetRef"]["name"]]["spec"]["replicas"] == spec["minReplicaCount"] == 0
     assert ByQueue().app == spec["scaleTargetRef"]["name"]

@@ -13,7 +13,7 @@ from argosy.objects import conditions
 from argosy.objects.errors import not_found
 from argosy.objects.types import JsonObject
 from tests.scene import scene
-from tests.unit.control_plane.autoscaler.event_driven.test_keda import scaled
+from tests.unit.control_plane.autoscaler.event_driven.scaled_objects.test_keda import scaled
 from tests.unit.control_plane.autoscaler.vertical.test_recommender import autoscaler
 from tests.unit.control_plane.controllers.world import World, run
 
@@ -33,7 +33,7 @@ def condition(world: World, resource: str, type_: str) -> JsonObject | None:
     ("resource", "item", "type_", "what_helps"),
     [
         (*NEW[0], "Ready", "install KEDA, or `argosy addons add keda`"),
-        (*NEW[1], "Ready", "in this cluster: install KEDA"),
+        (*NEW[1], "Ready", "install KEDA, or `argosy addons add keda`"),
         (*NEW[2], "RecommendationProvided", "`argosy addons add vpa`"),
     ],
 )

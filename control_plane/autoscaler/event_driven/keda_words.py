@@ -1,0 +1,73 @@
+"""What ScaledObjects and ScaledJobs have in common: KEDA's annotations, and parts of their status. Pure.
+
+Reasons and messages are KEDA's (kedacore/keda `apis/keda/v1alpha1/condition_types.go`, `pkg/scaling/executor`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from argosy.control_plane.autoscaler.event_driven.triggers.parameters import FALSE
+from argosy.objects import conditions, meta
+from argosy.objects.types import JsonObject
+
+Said = tuple[str, bool | str, tuple[str, str]]
+"""A condition: its type, its status, and its reason with the message."""
+
+PAUSED: Final = "autoscaling.keda.sh/paused"
+TRIGGER_ERROR: Final = "TriggerError"
+SCALER_FAILED: Final = "KEDAScalerFailed"
+ACTIVE: Final = ("ScalerActive", "Scaling is performed because triggers are active")
+INACTIVE: Final = ("ScalerNotActive", "Scaling is not performed because triggers are not active")
+_NAMED_BY: Final = {"redis": "listName", "rabbitmq": "queueName", "kafka": "topic"}
+
+
+def is_set(annotations: Mapping[str, str], name: str) -> bool:
+    """What is no boolean counts as true, as there."""
+    return name in annotations and annotations[name] not in FALSE
+
+
+def metric_names(triggers: Sequence[JsonObject]) -> list[str]:
+    """One of each trigger, after KEDA's pattern."""
+    result = []
+    for index, trigger in enumerate(triggers):
+        name = (trigger.get("metadata") or {}).get(_NAMED_BY.get(trigger["type"], ""), "")
+        word = "-".join(filter(None, (str(trigger["type"]), str(name))))
+        result.append(f"s{index}-{''.join(char if char.isalnum() else '-' for char in word)}")
+    return result
+
+
+def described(triggers: Sequence[JsonObject]) -> JsonObject:
+    """What the columns show."""
+    references = [trigger["authenticationRef"] for trigger in triggers if trigger.get("authenticationRef")]
+    return {
+        "triggersTypes": ",".join(dict.fromkeys(str(trigger["type"]) for trigger in triggers)),
+        "authenticationsTypes": ",".join(dict.fromkeys(str(reference["name"]) for reference in references)),
+    }
+
+
+def paused(item: JsonObject, kind: str, *, is_paused: bool) -> Said:
+    if is_paused:
+        return ("Paused", True, (f"{kind}Paused", f"{kind} is paused"))
+    was_paused = (conditions.get(item, "Paused") or {}).get("reason")
+    return ("Paused", False, (f"{kind}Unpaused", f"pause annotation removed for {kind}") if was_paused else ("", ""))
+
+
+def with_conditions(item: JsonObject, is_keda: bool, now: str, *new: Said) -> list[JsonObject]:
+    """The object's conditions with new ones. KEDA's have no time."""
+    current: list[JsonObject] = list(meta.status(item).get("conditions") or ())
+    for type_, value, (reason, message) in new:
+        made = conditions.make(type_, value, now, reason, message)
+        if is_keda:
+            del made["lastTransitionTime"]
+        current = conditions.with_condition(current, made)
+    return current
+
+
+def refused_status(item: JsonObject, kind: str, is_keda: bool, why: tuple[str, str], now: str) -> JsonObject:
+    """It cannot do its work."""
+    said: list[Said] = [("Ready", False, why)]
+    if is_keda:
+        said.append(("Active", "Unknown", ("UnknownState", f"{kind} check failed")))
+    return {**meta.status(item), "conditions": with_conditions(item, is_keda, now, *said)}

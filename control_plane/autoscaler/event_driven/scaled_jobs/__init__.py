@@ -1,0 +1,1 @@
+"""KEDA's ScaledJobs: a Job for each portion of work."""

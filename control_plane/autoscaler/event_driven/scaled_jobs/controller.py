@@ -1,0 +1,207 @@
+"""ScaledJob: asks its triggers, period by period, makes Jobs for the work they tell of, and clears old ones away."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import ClassVar, Final
+
+from argosy.control_plane.autoscaler.config import Config
+from argosy.control_plane.autoscaler.event_driven import keda_words as words
+from argosy.control_plane.autoscaler.event_driven.keda_operator import (
+    AUTHENTICATIONS,
+    AWAY_AFTER_S,
+    BRIEFLY_S,
+    CLUSTER_AUTHENTICATIONS,
+    OPERATORS,
+    SCALED_JOBS,
+    is_there,
+)
+from argosy.control_plane.autoscaler.event_driven.scaled_jobs.spec import GENERATION, ScaledJob, job_of, scaled_job_of
+from argosy.control_plane.autoscaler.event_driven.triggers.credentials import Credentials, Workload
+from argosy.control_plane.autoscaler.event_driven.triggers.poller import Polled, TriggerPoller
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerError
+from argosy.control_plane.autoscaler.status_writer import write_status
+from argosy.controller import CONTROLLER_INDEX, Context, Controller, by_controller
+from argosy.objects import conditions, meta
+from argosy.objects.errors import ApiError
+from argosy.objects.times import rfc3339
+from argosy.objects.types import JsonObject
+from argosy.resource_names import ENDPOINT_SLICES, JOBS, PODS
+from argosy.service_lookup import ServiceLookup
+from argosy.wire.http import HttpClient, StreamHttp
+from argosy.wire.http2.network import Http2Network
+from argosy.wire.rpc import Network
+
+KIND: Final = "ScaledJob"
+CHECK_FAILED: Final = "ScaledJobCheckFailed"
+CREATE_FAILED: Final = "KEDAJobCreateFailed"
+READY: Final = ("ScaledJobReady", "ScaledJob is defined correctly and is ready for scaling")
+ENDS: Final = ("Complete", "Failed")
+
+
+class ScaledJobController(Controller[Config]):
+    name = "keda-scaled-jobs"
+    watches = (SCALED_JOBS, AUTHENTICATIONS, CLUSTER_AUTHENTICATIONS, OPERATORS, ENDPOINT_SLICES, JOBS, PODS)
+    writes = (SCALED_JOBS, JOBS)
+    http: ClassVar[HttpClient] = StreamHttp()
+    network: ClassVar[Network] = Http2Network()
+
+    def __init__(self, context: Context[Config]) -> None:
+        super().__init__(context)
+        self._objects, self._jobs, self._pods = map(self.informer, (SCALED_JOBS, JOBS, PODS))
+        for informer in (self._jobs, self._pods):
+            informer.add_index(CONTROLLER_INDEX, by_controller)
+        self._objects.add_handler(added=self.enqueue, updated=self._changed, deleted=self.enqueue)
+        credentials = Credentials(
+            context.client,
+            self.config.filepath_auth_root_path,
+            self.informer(AUTHENTICATIONS).get,
+            self.informer(CLUSTER_AUTHENTICATIONS).get,
+        )
+        services = ServiceLookup(self.informer(ENDPOINT_SLICES))
+        self._poller = TriggerPoller(credentials, self.http, self.network, services, self.host.clock)
+
+    @property
+    def workers(self) -> int:
+        return self.config.concurrent_scaled_object_syncs
+
+    def _changed(self, old: JsonObject, new: JsonObject) -> None:
+        # Each look may make Jobs: its own writes of status must not bring the next.
+        if any(part(old) != part(new) for part in (meta.spec, meta.annotations, meta.uid)):
+            self.enqueue(new)
+
+    async def reconcile(self, key: str) -> float | None:
+        item, is_behind = self._objects.get(key), self.is_behind(key)
+        if item is None or meta.is_deleting(item):
+            self._poller.forget(key)
+            return None
+        if is_there(self.informer(OPERATORS), self.host.clock):
+            return AWAY_AFTER_S
+        if is_behind:
+            return BRIEFLY_S
+        try:
+            scaled = scaled_job_of(item)
+        except TriggerError as error:
+            await self._refuse(item, str(error))
+            return None  # Only a change of the object can help.
+        try:
+            return await self._look(item, scaled)
+        except TriggerError as error:
+            await self._refuse(item, str(error))
+            return scaled.polling_s
+
+    async def _look(self, item: JsonObject, scaled: ScaledJob) -> float | None:
+        """Gives seconds until the next. Raises TriggerError, ApiError."""
+        if scaled.is_paused:
+            await self._write(item, {}, ("Ready", True, READY), words.paused(item, KIND, is_paused=True))
+            return None
+        notes = [
+            f"spec.triggers[{index}] is asked each pollingInterval: a ScaledJob takes no pushes"
+            for index, trigger in enumerate(meta.spec(item)["triggers"])
+            if trigger["type"] == "external-push"
+        ]
+
+        async def template() -> JsonObject:
+            return dict(meta.spec(item)["jobTargetRef"].get("template") or {})
+
+        workload = Workload(template, str(meta.spec(item).get("envSourceContainerName") or ""))
+        polled = await self._poller.ask(item, workload, notes, is_keda=True)
+        jobs = await self._rolled_out(item, scaled)
+        running = [job for job in jobs if not _end_of(job)]
+        count = scaled.strategy.new_jobs(
+            [reading for each in polled for reading in each.readings],
+            len(running),
+            sum(not self._is_under_way(job, scaled) for job in running),
+        )
+        refusal = await self._create(item, count)
+        await self._report(item, scaled, polled, notes, refusal)
+        for end, kept in scaled.history.items():
+            ended = sorted((job for job in jobs if _end_of(job) == end), key=_ended_at, reverse=True)
+            await self._delete(ended[kept:], "Background")
+        return scaled.polling_s
+
+    async def _rolled_out(self, item: JsonObject, scaled: ScaledJob) -> list[JsonObject]:
+        """Its Jobs, less those of an earlier spec that are deleted now. Raises ApiError."""
+        jobs = [job for job in self._jobs.by_index(CONTROLLER_INDEX, meta.uid(item)) if not meta.is_deleting(job)]
+        if scaled.is_gradual:
+            return jobs
+        generation = str(meta.generation(item))
+        if earlier := [job for job in jobs if meta.annotations(job).get(GENERATION) != generation]:
+            await self._delete(earlier, scaled.propagation)
+            message = f"Deleted {len(earlier)} jobs owned by the previous version of the scaledJob"
+            self.events.event(item, "Normal", "ScaledJobRolloutCleanupCompleted", message)
+        return [job for job in jobs if meta.annotations(job).get(GENERATION) == generation]
+
+    def _is_under_way(self, job: JsonObject, scaled: ScaledJob) -> bool:
+        pods = self._pods.by_index(CONTROLLER_INDEX, meta.uid(job))
+        if scaled.pending_conditions:
+            return any(all(conditions.is_true(pod, each) for each in scaled.pending_conditions) for pod in pods)
+        return any(meta.status(pod).get("phase") in ("Running", "Succeeded") for pod in pods)
+
+    async def _create(self, item: JsonObject, count: int) -> str:
+        """Up to the first that is refused; gives why it is."""
+        job, made, refusal = job_of(item), 0, ""
+        try:
+            while made < count:
+                self.wrote(meta.key(item), JOBS, await self.writer(JOBS).create(job))
+                made += 1
+        except ApiError as error:
+            refusal = f"Failed to create job {meta.name(item)}-: {error.message}"
+            self.events.event(item, "Warning", CREATE_FAILED, refusal)
+        if made:
+            self.events.event(item, "Normal", "KEDAJobsCreated", f"Created {made} jobs")
+        return refusal
+
+    async def _delete(self, jobs: Sequence[JsonObject], propagation: str) -> None:
+        """Raises ApiError."""
+        for job in jobs:
+            try:
+                await self.writer(JOBS).delete(
+                    meta.name(job), namespace=meta.namespace(job), uid=meta.uid(job), propagation=propagation
+                )
+            except ApiError as error:
+                if error.code not in (404, 409):
+                    raise
+
+    async def _report(
+        self, item: JsonObject, scaled: ScaledJob, polled: Sequence[Polled], notes: Sequence[str], refusal: str
+    ) -> None:
+        active = scaled.strategy.least > 0 or any(each.active for each in polled)
+        ready: words.Said = ("Ready", True, (READY[0], "; ".join((READY[1], *notes))))
+        if problems := "; ".join(each.problem for each in polled if each.problem):
+            self.events.event(item, "Warning", words.SCALER_FAILED, problems)
+            partly = ("Ready", "Unknown", ("PartialTriggerError", problems))
+            ready = partly if active else ("Ready", False, (words.TRIGGER_ERROR, problems))
+        if refusal:
+            ready = ("Ready", False, (CREATE_FAILED, refusal))
+        names = words.metric_names(meta.spec(item)["triggers"])
+        fields = {
+            "triggersActivity": {name: {"isActive": each.active} for name, each in zip(names, polled, strict=True)},
+            **({"lastActiveTime": rfc3339(self.host.clock.now())} if active else {}),
+        }
+        activity: words.Said = ("Active", active, words.ACTIVE if active else words.INACTIVE)
+        await self._write(item, fields, ready, activity, words.paused(item, KIND, is_paused=False))
+
+    async def _write(self, item: JsonObject, fields: JsonObject, *said: words.Said) -> None:
+        status = {
+            **meta.status(item),
+            **words.described(meta.spec(item)["triggers"]),
+            **fields,
+            "conditions": words.with_conditions(item, True, rfc3339(self.host.clock.now()), *said),
+        }
+        await write_status(self.writer(SCALED_JOBS), item, status)
+
+    async def _refuse(self, item: JsonObject, message: str) -> None:
+        self.events.event(item, "Warning", CHECK_FAILED, message)
+        status = words.refused_status(item, KIND, True, (CHECK_FAILED, message), rfc3339(self.host.clock.now()))
+        await write_status(self.writer(SCALED_JOBS), item, status)
+
+
+def _end_of(job: JsonObject) -> str:
+    """The condition that ended it; empty while it runs."""
+    return next((end for end in ENDS if conditions.is_true(job, end)), "")
+
+
+def _ended_at(job: JsonObject) -> tuple[str, str]:
+    found = conditions.get(job, _end_of(job)) or {}
+    return (str(found.get("lastTransitionTime") or ""), str(meta.metadata(job).get("creationTimestamp") or ""))

@@ -1,0 +1,120 @@
+"""What a ScaledJob asks for, and the Job that is made of it. Pure.
+
+Defaults, labels and annotations are KEDA's (`apis/keda/v1alpha1/scaledjob_types.go`, `pkg/scaling/executor`), so
+that its operator can take over.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final
+
+from argosy.control_plane.autoscaler.event_driven.argosy_crd import DEFAULT_MAX_REPLICAS, DEFAULT_POLLING_S
+from argosy.control_plane.autoscaler.event_driven.keda_words import PAUSED, is_set
+from argosy.control_plane.autoscaler.event_driven.scaled_jobs.strategy import CALCULATIONS, STRATEGIES, Strategy
+from argosy.control_plane.autoscaler.event_driven.triggers.all import check_together
+from argosy.control_plane.autoscaler.event_driven.triggers.parameters import decimal_of
+from argosy.control_plane.autoscaler.event_driven.triggers.resource import OF_RESOURCES
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerError
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+
+NAME_LABEL: Final = "scaledjob.keda.sh/name"
+GENERATION: Final = "scaledjob.keda.sh/generation"
+EXCLUDED_LABELS: Final = "scaledjob.keda.sh/job-excluded-labels"
+DEFAULT_HISTORY: Final = 100
+
+
+@dataclass(frozen=True)
+class ScaledJob:
+    polling_s: float
+    strategy: Strategy
+    pending_conditions: frozenset[str]
+    """What a pod must have for its Job to be under way; none: it must run."""
+    history: dict[str, int]
+    """How many Jobs are kept, by the condition that ended them."""
+    is_gradual: bool
+    """Jobs of an earlier spec run to their end."""
+    propagation: str
+    """With which they are deleted otherwise."""
+    is_paused: bool
+
+
+def scaled_job_of(item: JsonObject) -> ScaledJob:
+    """Raises TriggerError naming what cannot be."""
+    spec = meta.spec(item)
+    _check_triggers(spec["triggers"])
+    scaling, rollout = spec.get("scalingStrategy") or {}, spec.get("rollout") or {}
+    way = spec.get("rolloutStrategy") or rollout.get("strategy")
+    return ScaledJob(
+        float(spec.get("pollingInterval") or DEFAULT_POLLING_S),
+        _strategy(spec, scaling),
+        frozenset(scaling.get("pendingPodConditions") or ()),
+        {
+            "Complete": max(0, int(spec.get("successfulJobsHistoryLimit", DEFAULT_HISTORY))),
+            "Failed": max(0, int(spec.get("failedJobsHistoryLimit", DEFAULT_HISTORY))),
+        },
+        _choice("rollout.strategy", way, "default", "immediate", "gradual") == "gradual",
+        _choice("rollout.propagationPolicy", rollout.get("propagationPolicy"), "background", "foreground").title(),
+        is_set(meta.annotations(item), PAUSED),
+    )
+
+
+def _choice(name: str, given: object, *choices: str) -> str:
+    """The first is the default."""
+    if given and given not in choices:
+        raise TriggerError(f"spec.{name}: {given!r} is not supported, only {', '.join(choices)}")
+    return str(given or choices[0])
+
+
+def _strategy(spec: JsonObject, given: JsonObject) -> Strategy:
+    name = _choice("scalingStrategy.strategy", given.get("strategy"), *STRATEGIES)
+    share = decimal_of(given.get("customScalingRunningJobPercentage") or "")
+    if name == "custom" and share is None:
+        raise TriggerError('spec.scalingStrategy.customScalingRunningJobPercentage must be a number, such as "0.5"')
+    least, most = int(spec.get("minReplicaCount") or 0), spec.get("maxReplicaCount")
+    if most is not None:
+        least = min(least, int(most))
+    return Strategy(
+        name,
+        _choice("scalingStrategy.multipleScalersCalculation", given.get("multipleScalersCalculation"), *CALCULATIONS),
+        least,
+        DEFAULT_MAX_REPLICAS if most is None else int(most) - least,
+        int(given.get("customScalingQueueLengthDeduction") or 0),
+        share or 0.0,
+    )
+
+
+def _check_triggers(triggers: list[JsonObject]) -> None:
+    check_together(triggers)
+    for index, trigger in enumerate(triggers):
+        if trigger["type"] in OF_RESOURCES:
+            raise TriggerError(f"spec.triggers[{index}].type: {trigger['type']!r} is not supported in a ScaledJob")
+        if trigger.get("metricType"):
+            raise TriggerError(f"spec.triggers[{index}].metricType is not supported in a ScaledJob")
+
+
+def job_of(item: JsonObject) -> JsonObject:
+    name, annotations = meta.name(item), meta.annotations(item)
+    spec = meta.copy_object(meta.spec(item)["jobTargetRef"])
+    template = spec.get("template") or {}
+    spec["template"] = {
+        "metadata": {**meta.metadata(template), "labels": {**meta.labels(template), NAME_LABEL: name}},
+        "spec": {"restartPolicy": "OnFailure", **meta.spec(template)},
+    }
+    excluded = {label.strip() for label in annotations.get(EXCLUDED_LABELS, "").split(",")}
+    labels = {
+        "app.kubernetes.io/name": name,
+        "app.kubernetes.io/part-of": name,
+        "app.kubernetes.io/managed-by": "keda-operator",
+        **{key: value for key, value in meta.labels(item).items() if key not in excluded},
+        NAME_LABEL: name,
+    }
+    metadata = {
+        "generateName": f"{name}-",
+        "namespace": meta.namespace(item),
+        "labels": labels,
+        "annotations": {**annotations, GENERATION: str(meta.generation(item))},
+        "ownerReferences": [meta.owner_reference(item)],
+    }
+    return {"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": spec}

@@ -1,0 +1,1 @@
+"""What workloads are scaled by: one trigger a file, each with its parameters and the way to ask it."""

@@ -1,0 +1,66 @@
+"""Listens to an `external-push` trigger between two looks, so that its workload starts at once."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from collections.abc import Callable
+from typing import Final
+
+from google.protobuf.message import DecodeError
+
+from argosy import logs
+from argosy.control_plane.autoscaler.event_driven.triggers.external import ExternalTrigger
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import Reach, TriggerFailure
+from argosy.service_lookup import NoEndpoint
+from argosy.wire.rpc import RpcError
+
+log = logs.get("autoscaler.event_driven.pushes")
+
+FIRST_RETRY_S: Final = 2.0
+LAST_RETRY_S: Final = 60.0
+WAKE_EVERY_S: Final = 1.0
+"""At most, however much a scaler pushes."""
+
+
+class Listener:
+    """Keeps a stream open, from its making until `stop`."""
+
+    def __init__(self, trigger: ExternalTrigger, reach: Reach, wake: Callable[[float], None]) -> None:
+        """`wake` asks for a look within so many seconds."""
+        self.trigger = trigger
+        self._reach = reach
+        self._wake = wake
+        self._has_work = False
+        self._taken_s = -math.inf
+        self._retry_s = FIRST_RETRY_S
+        self._task = asyncio.get_running_loop().create_task(self._listen())
+
+    def take(self) -> bool:
+        """Whether work was pushed since the last time."""
+        had_work, self._has_work = self._has_work, False
+        if had_work:
+            self._taken_s = self._reach.clock.now()
+        return had_work
+
+    def stop(self) -> asyncio.Task[None]:
+        """Gives what is to end."""
+        self._task.cancel()
+        return self._task
+
+    def _heard(self, active: bool) -> None:
+        self._retry_s = FIRST_RETRY_S
+        if active and not self._has_work:
+            self._has_work = True
+            self._wake(min(max(0.0, self._taken_s + WAKE_EVERY_S - self._reach.clock.now()), WAKE_EVERY_S))
+
+    async def _listen(self) -> None:
+        while True:
+            try:
+                await self.trigger.listen(self._reach, self._heard)
+            except (RpcError, DecodeError, TriggerFailure, NoEndpoint, OSError) as error:
+                log.warning(
+                    "a scaler's stream broke", owner=f"{self._reach.namespace}/{self._reach.name}", error=error
+                )
+            await asyncio.sleep(self._retry_s)
+            self._retry_s = min(self._retry_s * 2, LAST_RETRY_S)

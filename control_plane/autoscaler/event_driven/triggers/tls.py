@@ -1,0 +1,68 @@
+"""TLS to what triggers ask, out of the PEM texts that they were given."""
+
+from __future__ import annotations
+
+import functools
+import socket
+import ssl
+import tempfile
+from dataclasses import dataclass, field
+from typing import Any
+
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerFailure
+
+
+@dataclass(frozen=True)
+class Tls:
+    """PEM texts, from a TriggerAuthentication."""
+
+    ca: str = ""
+    certificate: str = ""
+    key: str = field(default="", repr=False)
+    key_password: str = field(default="", repr=False)
+    unsafe: bool = False
+    """Whoever answers is trusted."""
+    checks_name: bool = True
+
+    @property
+    def is_given(self) -> bool:
+        return bool(self.ca or self.certificate)
+
+
+class _NamedContext(ssl.SSLContext):
+    """Expects one name, whatever was dialled: libraries are given an endpoint's address, and the certificate is
+    that of its Service."""
+
+    name = ""
+
+    def wrap_bio(self, incoming: ssl.MemoryBIO, outgoing: ssl.MemoryBIO, *_args: Any, **_more: Any) -> ssl.SSLObject:
+        return super().wrap_bio(incoming, outgoing, server_hostname=self.name)
+
+    def wrap_socket(self, sock: socket.socket, *_args: Any, **_more: Any) -> ssl.SSLSocket:
+        return super().wrap_socket(sock, server_hostname=self.name)
+
+
+@functools.lru_cache(64)
+def context_of(tls: Tls, name: str) -> ssl.SSLContext:
+    """For the server of this name. Raises TriggerFailure for texts that are no certificates or keys."""
+    context = _NamedContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.name = name
+    context.hostname_checks_common_name = False
+    context.check_hostname = tls.checks_name and not tls.unsafe
+    try:
+        if tls.unsafe:
+            context.verify_mode = ssl.CERT_NONE
+        elif tls.ca:
+            context.load_verify_locations(cadata=tls.ca)
+            context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+        else:
+            context.load_default_certs()
+        if tls.certificate:
+            # OpenSSL reads a chain from files only. This one is its owner's alone, and gone at once.
+            with tempfile.NamedTemporaryFile("w", encoding="ascii", suffix=".pem") as file:
+                file.write(f"{tls.certificate.strip()}\n{tls.key.strip()}\n")
+                file.flush()
+                context.load_cert_chain(file.name, password=lambda: tls.key_password)
+    except (ValueError, TypeError, OSError) as error:
+        raise TriggerFailure(f"ca, cert or key of the authentication cannot be used: {error}") from None
+    return context

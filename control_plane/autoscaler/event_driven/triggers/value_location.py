@@ -1,0 +1,184 @@
+"""Finds the number that a `valueLocation` names in JSON, YAML, XML or Prometheus' text. Pure.
+
+Paths are GJSON's, as far as they lead to one number: keys and indexes between dots, `#` for an array's length, and
+`#(key=="text")` for the first element that matches.
+"""
+
+from __future__ import annotations
+
+import json
+import operator
+import re
+from collections.abc import Callable, Sequence
+from typing import Any, Final
+from xml.etree import ElementTree
+
+from argosy.control_plane.autoscaler.event_driven.triggers.parameters import decimal_of
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerFailure
+from argosy.objects import quantity
+
+Finder = Callable[[bytes], float]
+"""Raises TriggerFailure."""
+Step = Callable[[Any], Any]
+"""Gives None where there is nothing."""
+
+MAX_YAML_BYTES: Final = 128 << 10
+"""It is read by PyYAML's slow loader, which unlike the fast one survives any depth."""
+_QUOTED: Final = r'"(?:[^"\\]|\\.)*"'
+_STEP: Final = re.compile(
+    rf"(?:#\(\s*(?P<path>[\w.-]*)\s*(?P<sign>==|!=|<=|>=|<|>|=)\s*(?P<literal>{_QUOTED}|[\w.+-]+)\s*\)"
+    r"|(?P<count>#$)|(?P<key>(?![@!\[{#])(?:[^.\\*?|]|\\.)+))(?:\.(?!$)|$)"
+)
+_SIGNS: Final[dict[str, Callable[[Any, Any], bool]]] = {
+    "==": operator.eq, "=": operator.eq, "!=": operator.ne,
+    "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge,
+}  # fmt: skip
+_LABEL: Final = rf"\s*+(\w+)\s*+=\s*+({_QUOTED}|'[^']*')\s*+"
+_SELECTOR: Final = re.compile(rf"([\w:]+)\s*+(?:\{{((?:{_LABEL},?)*)\s*+\}})?")
+
+
+class LocationError(ValueError):
+    """A location that cannot be, or is not served."""
+
+
+def _steps(location: str) -> list[Step]:
+    steps: list[Step] = []
+    at = 0
+    while at < len(location):
+        found = _STEP.match(location, at)
+        if found is None:
+            raise LocationError(
+                f'is not supported from {location[at:]!r} on, only keys, indexes, a last # and #(key=="text")'
+            )
+        if found["key"]:
+            steps.append(_child(re.sub(r"\\(.)", r"\1", found["key"])))
+        elif found["count"]:
+            steps.append(lambda value: len(value) if isinstance(value, list) else None)
+        else:
+            steps.append(_first(_steps(found["path"]), found["sign"], _literal(found["literal"])))
+        at = found.end()
+    return steps
+
+
+def _literal(text: str) -> Any:
+    try:
+        return json.loads(text)
+    except ValueError:
+        return text.strip("\"'")
+
+
+def _child(key: str) -> Step:
+    def step(value: Any) -> Any:
+        if isinstance(value, list):
+            return value[int(key)] if key.isdecimal() and float(key) < len(value) else None
+        return value.get(key) if isinstance(value, dict) else None
+
+    return step
+
+
+def _first(path: Sequence[Step], sign: str, wanted: Any) -> Step:
+    def matches(item: Any) -> bool:
+        found = _follow(path, item)
+        if isinstance(wanted, str):
+            return isinstance(found, str | int) and _SIGNS[sign](str(found), wanted)
+        number = decimal_of(found) if isinstance(found, str) else found
+        return isinstance(number, int | float) and wanted is not None and _SIGNS[sign](number, wanted)
+
+    return lambda value: next(filter(matches, value), None) if isinstance(value, list) else None
+
+
+def _follow(steps: Sequence[Step], value: Any) -> Any:
+    for step in steps:
+        value = step(value)
+    return value
+
+
+def _number(location: str, value: Any) -> float:
+    if value is None:
+        raise TriggerFailure(f"the answer has nothing at valueLocation {location!r}")
+    text = str(value).strip() if isinstance(value, str | int | float) else ""
+    try:
+        number = decimal_of(text)
+        return quantity.milli(text) / 1000 if number is None else number
+    except (quantity.QuantityError, OverflowError):
+        raise TriggerFailure(
+            f"valueLocation {location!r} must point to a numeric value or a string parseable as a Quantity"
+        ) from None
+
+
+def _by_path(language: str, load: Callable[[bytes], Any]) -> Callable[[str], Finder]:
+    def finder(location: str) -> Finder:
+        steps = _steps(location)
+
+        def find(body: bytes) -> float:
+            try:
+                document = load(body)
+            except (ValueError, LookupError, RecursionError, ElementTree.ParseError):
+                raise TriggerFailure(f"the answer is no {language}: is `format` right?") from None
+            return _number(location, _follow(steps, document))
+
+        return find
+
+    return finder
+
+
+def _load_yaml(body: bytes) -> Any:
+    import yaml
+
+    if len(body) > MAX_YAML_BYTES:
+        raise TriggerFailure(f"the answer is larger than {MAX_YAML_BYTES >> 10} KiB, the most for YAML")
+    try:
+        return yaml.load(body, Loader=yaml.BaseLoader)  # noqa: S506  # it makes strings, lists and dicts only
+    except yaml.YAMLError as error:
+        raise ValueError(error) from None
+
+
+def _load_xml(body: bytes) -> Any:
+    """Paths may begin with the root's name, or below it."""
+    root = ElementTree.fromstring(body)  # noqa: S314  # expat fetches no entities, and bounds their growth
+    content = _content(root)
+    return {**(content if isinstance(content, dict) else {}), _local_name(root): content}
+
+
+def _local_name(element: ElementTree.Element) -> str:
+    return element.tag.rpartition("}")[2]
+
+
+def _content(element: ElementTree.Element) -> Any:
+    """Its text, or its children by name; those of the same name are an array."""
+    children: dict[str, list[Any]] = {}
+    for child in element:
+        children.setdefault(_local_name(child), []).append(_content(child))
+    return {name: same if len(same) > 1 else same[0] for name, same in children.items()} or element.text
+
+
+def _by_selector(location: str) -> Finder:
+    found = _SELECTOR.fullmatch(location)
+    if found is None:
+        raise LocationError('must be a metric\'s name, with or without {label="text",…}')
+    name = found[1]
+    labels = {label: str(_literal(text)) for label, text in re.findall(_LABEL, found[2] or "")}
+
+    def find(body: bytes) -> float:
+        from prometheus_client.parser import text_string_to_metric_families
+
+        lines = (line.strip() for line in body.decode("utf-8-sig", "replace").split("\n"))
+        try:
+            for family in text_string_to_metric_families("\n".join(each for each in lines if each.startswith(name))):
+                for sample in family.samples:
+                    if sample.name == name and labels.items() <= sample.labels.items():
+                        return float(sample.value)
+        except (ValueError, IndexError):
+            raise TriggerFailure("the answer is not in Prometheus' text format: is `format` right?") from None
+        return _number(location, None)
+
+    return find
+
+
+FORMATS: Final[dict[str, Callable[[str], Finder]]] = {
+    "json": _by_path("JSON", json.loads),
+    "yaml": _by_path("YAML", _load_yaml),
+    "xml": _by_path("XML", _load_xml),
+    "prometheus": _by_selector,
+}
+"""Each makes the finder of a location, or raises LocationError."""

@@ -1,0 +1,438 @@
+"""KEDA's ScaledObjects, written as its documentation writes them, over an API in memory."""
+
+import base64
+import json
+from typing import Any, ClassVar
+
+import pytest
+
+from argosy.control_plane.autoscaler.config import Config
+from argosy.control_plane.autoscaler.event_driven import keda_crds
+from argosy.control_plane.autoscaler.event_driven.scaled_jobs.controller import ScaledJobController
+from argosy.control_plane.autoscaler.event_driven.scaled_objects.keda import KedaController
+from argosy.controller import Context, run_controllers
+from argosy.objects import conditions, meta
+from argosy.objects.times import rfc3339, rfc3339_micro
+from argosy.objects.types import JsonObject
+from argosy.wire.http import HttpClient, MemoryHttp, Request, Response
+from tests.scene import scene
+from tests.unit.control_plane.autoscaler.event_driven.queues import SetQueues
+from tests.unit.control_plane.autoscaler.horizontal.test_controller import SetMetrics, autoscaler, started_long_ago
+from tests.unit.control_plane.controllers.world import World, deployment, run
+
+REDIS = {
+    "type": "redis",
+    "metadata": {
+        "address": "redis.default.svc.cluster.local:6379",
+        "listName": "mylist", "listLength": "10", "activationListLength": "5",
+        "enableTLS": "false", "databaseIndex": "0",
+    },
+}  # fmt: skip
+PROMETHEUS = {
+    "type": "prometheus",
+    "metadata": {
+        "serverAddress": "http://prometheus.monitoring.svc:9090",
+        "query": 'sum(rate(http_requests_total{deployment="my-deployment"}[2m]))',
+        "threshold": "100.50", "activationThreshold": "5.5",
+    },
+}  # fmt: skip
+CPU = {"type": "cpu", "metricType": "Utilization", "metadata": {"value": "50"}}
+
+
+def scaled(name: str = "web", notes: dict[str, str] | None = None, **spec: Any) -> JsonObject:
+    return {
+        "apiVersion": "keda.sh/v1alpha1",
+        "kind": "ScaledObject",
+        "metadata": {"name": name, "namespace": "default", "annotations": notes or {}},
+        "spec": {"scaleTargetRef": {"name": "web"}, "triggers": [REDIS], **spec},
+    }
+
+
+class Scaler(KedaController):
+    http: ClassVar[HttpClient] = MemoryHttp()
+    metrics_source = SetMetrics
+
+
+async def started(world: World, replicas: int = 0, **config: Any) -> SetQueues:
+    queues = SetQueues()
+    Scaler.http, Scaler.network = MemoryHttp(), world.network.host("one")
+    SetMetrics.usage_milli, SetMetrics.broken = 0, ""
+    if not world.api.all("deployments"):
+        world.api.put("deployments", deployment(replicas=replicas))
+    for space, name, address, port in (
+        ("default", "redis", "10.244.0.7", 6379),
+        ("monitoring", "prometheus", "10.244.0.8", 9090),
+    ):
+        item: JsonObject = {
+            "metadata": {"name": name, "namespace": space, "labels": {"kubernetes.io/service-name": name}},
+            "endpoints": [{"addresses": [address], "conditions": {"ready": True}}],
+            "ports": [{"port": port}],
+        }
+        world.api.put("endpointslices", item)
+    context = Context(Config(api_servers=("api:6444",), **config), world.host, world.client)
+    world.start(run_controllers(context, [Scaler, ScaledJobController]))
+    return queues
+
+
+def replicas(world: World) -> int:
+    found = world.api.one("deployments", "default/web")
+    assert found is not None
+    return int(meta.spec(found)["replicas"])
+
+
+def status(world: World, name: str = "web") -> JsonObject:
+    item = world.api.one("scaledobjects", f"default/{name}")
+    assert item is not None
+    return meta.status(item)
+
+
+def said(world: World, type_: str, name: str = "web") -> tuple[str, str, str]:
+    found = conditions.get({"status": status(world, name)}, type_)
+    assert found is not None
+    return found["status"], found.get("reason", ""), found.get("message", "")
+
+
+@scene(run)
+async def test_what_never_had_work_goes_down_at_once(world: World) -> None:
+    await started(world, replicas=3)
+    world.api.put("scaledobjects", scaled(cooldownPeriod=300))
+    await world.settle(3)
+    assert replicas(world) == 0
+    assert said(world, "Active")[:2] == ("False", "ScalerNotActive")
+    assert world.events("KEDAScaleTargetDeactivated") == ["Scaled apps/v1.Deployment default/web from 3 to 0"]
+    found = status(world)
+    assert (found["scaleTargetKind"], found["triggersTypes"]) == ("apps/v1.Deployment", "redis")
+    assert found["originalReplicaCount"] == 3
+
+
+@scene(run)
+async def test_the_first_cool_down_is_asked_for(world: World) -> None:
+    await started(world, replicas=3)
+    world.api.put("scaledobjects", scaled(initialCooldownPeriod=120, pollingInterval=10))
+    await world.settle(100)
+    assert replicas(world) == 3
+    await world.settle(40)
+    assert replicas(world) == 0
+
+
+@scene(run)
+async def test_the_cool_down_follows_a_trigger(world: World) -> None:
+    queues = await started(world)
+    queues.jobs = 35
+    down = {"scaleDown": {"stabilizationWindowSeconds": 30}}
+    advanced = {"horizontalPodAutoscalerConfig": {"behavior": down}}
+    world.api.put("scaledobjects", scaled(cooldownPeriod=120, pollingInterval=10, advanced=advanced))
+    await world.settle(3)
+    assert replicas(world) == 4
+    queues.jobs = 0
+    await world.settle(60)
+    assert replicas(world) == 1, "sized by its triggers until the cool-down is over"
+    assert said(world, "Active")[:2] == ("False", "ScalerCooldown")
+    await world.settle(90)
+    assert replicas(world) == 0
+
+
+@scene(run)
+async def test_a_pace_that_is_asked_for_is_kept(world: World) -> None:
+    queues = await started(world)
+    queues.jobs = 1000
+    up = {"scaleUp": {"policies": [{"type": "Pods", "value": 2, "periodSeconds": 10}]}}
+    advanced = {"horizontalPodAutoscalerConfig": {"behavior": up}}
+    world.api.put("scaledobjects", scaled(pollingInterval=10, advanced=advanced))
+    seen = []
+    for _ in range(4):
+        await world.settle(9.9)
+        seen.append(replicas(world))
+    assert seen == [1, 3, 5, 7]
+
+
+@scene(run)
+async def test_idle_replicas_are_fewer_than_the_least(world: World) -> None:
+    queues = await started(world, replicas=5)
+    world.api.put(
+        "scaledobjects", scaled(idleReplicaCount=0, minReplicaCount=4, cooldownPeriod=20, pollingInterval=5)
+    )
+    await world.settle(3)
+    assert replicas(world) == 0
+    queues.jobs = 6
+    await world.settle(6)
+    assert replicas(world) == 4
+    queues.jobs = 0
+    await world.settle(40)
+    assert replicas(world) == 0
+
+
+@scene(run)
+async def test_a_fallback_stands_for_a_trigger_that_fails(world: World) -> None:
+    queues = await started(world, replicas=1)
+    queues.jobs = None
+    fallback = {"failureThreshold": 3, "replicas": 6}
+    world.api.put("scaledobjects", scaled(fallback=fallback, pollingInterval=10))
+    await world.settle(25)
+    assert replicas(world) == 1 and status(world)["health"]["s0-redis-mylist"] == {
+        "numberOfFailures": 3, "status": "Failing",
+    }  # fmt: skip
+    assert said(world, "Ready") == (
+        "False",
+        "TriggerError",
+        "redis.default.svc.cluster.local:6379: connection refused",
+    )
+    await world.settle(10)
+    assert replicas(world) == 6 and said(world, "Fallback")[:2] == ("True", "FallbackExists")
+    queues.jobs = 10
+    await world.settle(10)
+    assert said(world, "Fallback")[:2] == ("False", "NoFallbackFound")
+    assert said(world, "Ready")[0] == "True"
+
+
+@pytest.mark.parametrize(
+    ("notes", "expected"),
+    [
+        ({"autoscaling.keda.sh/paused": "true"}, 2),
+        ({"autoscaling.keda.sh/paused": "false"}, 10),
+        ({"autoscaling.keda.sh/paused-replicas": "0"}, 0),
+        ({"autoscaling.keda.sh/paused-replicas": "5", "autoscaling.keda.sh/paused": "true"}, 5),
+        ({"autoscaling.keda.sh/paused-scale-out": "true"}, 2),
+        ({"autoscaling.keda.sh/paused-scale-in": "true"}, 10),
+    ],
+)
+@scene(run)
+async def test_pausing(world: World, *, notes: dict[str, str], expected: int) -> None:
+    queues = await started(world, replicas=2)
+    queues.jobs = 100
+    world.api.put("scaledobjects", scaled(notes=notes))
+    await world.settle(3)
+    assert replicas(world) == expected
+    paused = "False" if notes == {"autoscaling.keda.sh/paused": "false"} else "True"
+    assert said(world, "Paused")[0] == paused
+    free: dict[str, None] = dict.fromkeys(notes)
+    world.api.change("scaledobjects", "default/web", {"metadata": {"annotations": free}})
+    await world.settle(3)
+    assert replicas(world) == 10 and said(world, "Paused")[0] == "False"
+
+
+@scene(run)
+async def test_activation_can_be_forced(world: World) -> None:
+    await started(world)
+    world.api.put("scaledobjects", scaled(notes={"autoscaling.keda.sh/force-activation": "true"}))
+    await world.settle(3)
+    assert replicas(world) == 1
+    assert "forced by annotation" in said(world, "Active")[2]
+
+
+@scene(run)
+async def test_a_prometheus_that_wants_to_know_who_asks(world: World) -> None:
+    asked: list[Request] = []
+
+    async def answer(request: Request) -> Response:
+        asked.append(request)
+        result = {"resultType": "vector", "result": [{"metric": {}, "value": [1, "301.6"]}]}
+        return Response(200, {}, json.dumps({"status": "success", "data": result}).encode())
+
+    await started(world)
+    assert isinstance(Scaler.http, MemoryHttp)
+    Scaler.http.serve("10.244.0.8:9090", answer)
+    world.api.put("secrets", secret("prom", user="me", password="pass"))
+    references = [
+        {"parameter": "username", "name": "prom", "key": "user"},
+        {"parameter": "password", "name": "prom", "key": "password"},
+    ]
+    world.api.put("triggerauthentications", authentication("keda-prom-creds", secretTargetRef=references))
+    metadata = {**PROMETHEUS["metadata"], "authModes": "basic", "customHeaders": "X-Scope-OrgID=a"}  # type: ignore[dict-item]
+    trigger = {**PROMETHEUS, "metadata": metadata, "authenticationRef": {"name": "keda-prom-creds"}}
+    world.api.put("scaledobjects", scaled(triggers=[trigger]))
+    await world.settle(3)
+    assert replicas(world) == 4, "301.6 of 100.5 each"
+    assert asked[0].headers["Authorization"] == "Basic " + base64.b64encode(b"me:pass").decode()
+    assert (asked[0].headers["X-Scope-OrgID"], asked[0].headers["Host"]) == ("a", "prometheus.monitoring.svc:9090")
+    assert status(world)["authenticationsTypes"] == "keda-prom-creds"
+
+
+def secret(name: str, **data: str) -> JsonObject:
+    encoded = {key: base64.b64encode(value.encode()).decode() for key, value in data.items()}
+    return {"metadata": {"name": name, "namespace": "default"}, "data": encoded}
+
+
+def authentication(name: str, **spec: Any) -> JsonObject:
+    return {"metadata": {"name": name, "namespace": "default"}, "spec": spec}
+
+
+@scene(run)
+async def test_a_password_of_the_workloads_environment(world: World) -> None:
+    made = deployment(replicas=0)
+    made["spec"]["template"]["spec"]["containers"][0]["env"] = [
+        {"name": "REDIS_PASSWORD", "valueFrom": {"secretKeyRef": {"name": "redis", "key": "password"}}}
+    ]
+    world.api.put("deployments", made)
+    queues = await started(world)
+    queues.jobs = 6
+    trigger = {**REDIS, "metadata": {**REDIS["metadata"], "passwordFromEnv": "REDIS_PASSWORD"}}  # type: ignore[dict-item]
+    world.api.put("scaledobjects", scaled(triggers=[trigger], pollingInterval=5))
+    await world.settle(3)
+    assert said(world, "Ready") == ("False", "TriggerError", 'secrets "redis" not found')
+    world.api.put("secrets", secret("redis", password="hush"))
+    await world.settle(6)
+    assert replicas(world) == 1 and queues.password == "hush"
+
+
+@scene(run)
+async def test_cpu_sizes_what_runs_and_a_queue_starts_it(world: World) -> None:
+    world.controllers("deployment-controller", "replicaset-controller")
+    world.kubelet()
+    made = deployment(replicas=2)
+    made["spec"]["template"]["spec"]["containers"][0]["resources"] = {"requests": {"cpu": "1"}}
+    world.api.put("deployments", made)
+    await world.settle(20)
+    started_long_ago(world)
+    queues = await started(world)
+    queues.jobs = 6
+    SetMetrics.usage_milli = 900
+    world.api.put("scaledobjects", scaled(triggers=[REDIS, CPU], cooldownPeriod=30))
+    await world.settle(3)
+    assert replicas(world) == 4
+    SetMetrics.broken = "no metrics returned from resource metrics API"
+    await world.settle(16)
+    assert replicas(world) == 4, "held without data"
+    assert said(world, "HPAActive")[:2] == ("False", "FailedGetResourceMetric")
+    assert said(world, "Ready")[0] == "True"
+    queues.jobs = 0
+    await world.settle(50)
+    assert replicas(world) == 0, "cpu has no say in whether there is work"
+
+
+@scene(run)
+async def test_cpu_alone_never_goes_to_zero(world: World) -> None:
+    await started(world)
+    world.api.put("scaledobjects", scaled(triggers=[CPU]))
+    await world.settle(3)
+    assert replicas(world) == 1
+
+
+@pytest.mark.parametrize(
+    ("spec", "message"),
+    [
+        ({"triggers": [{"type": "nsq", "metadata": {}}]}, "spec.triggers[0].type: 'nsq' is not supported"),
+        (
+            {"advanced": {"scalingModifiers": {"formula": "a"}}},
+            "spec.advanced.scalingModifiers.target must be a number",
+        ),
+        ({"idleReplicaCount": 2, "minReplicaCount": 2}, "IdleReplicaCount=2 must be less than MinReplicaCount=2"),
+        ({"scaleTargetRef": {"name": "gone"}}, 'deployments.apps "gone" not found'),
+        ({"triggers": [{**REDIS, "authenticationRef": {"name": "vault"}}]}, "spec.hashiCorpVault is not supported"),
+        (
+            {"triggers": [CPU], "fallback": {"failureThreshold": 1, "replicas": 1}},
+            "spec.fallback needs at least one trigger that is not cpu or memory",
+        ),
+    ],
+)
+@scene(run)
+async def test_what_is_not_served_is_refused_by_name(world: World, *, spec: dict[str, Any], message: str) -> None:
+    await started(world, replicas=2)
+    world.api.put("triggerauthentications", authentication("vault", hashiCorpVault={"address": "http://vault"}))
+    world.api.put("scaledobjects", scaled(**spec))
+    await world.settle(3)
+    ready = said(world, "Ready")
+    assert ready[:2] == ("False", "ScaledObjectCheckFailed") and message in ready[2]
+    assert said(world, "Active")[0] == "Unknown" and replicas(world) == 2
+    assert message in world.events("ScaledObjectCheckFailed")[0]
+
+
+@scene(run)
+async def test_no_two_masters_of_one_workload(world: World) -> None:
+    queues = await started(world, replicas=2)
+    queues.jobs = 100
+    world.api.put("horizontalpodautoscalers", autoscaler())
+    world.api.put("scaledobjects", scaled(pollingInterval=5))
+    await world.settle(3)
+    problem = "the workload 'web' of type 'apps/v1.Deployment' is already managed by the hpa 'web'"
+    assert said(world, "Ready")[2] == problem and replicas(world) == 2
+    world.api.remove("horizontalpodautoscalers", "default/web")
+    await world.settle(6)
+    assert replicas(world) == 10
+    world.api.put("scaledobjects", scaled("second"))
+    await world.settle(3)
+    assert said(world, "Ready", "second")[2].endswith("is already managed by the ScaledObject 'web'")
+
+
+@scene(run)
+async def test_the_real_keda_has_everything_while_it_is_there(world: World) -> None:
+    def lease() -> JsonObject:
+        spec = {"holderIdentity": "keda-operator-x", "renewTime": rfc3339_micro(world.host.clock.now())}
+        return {"metadata": {"name": "operator.keda.sh", "namespace": "keda"}, "spec": spec}
+
+    world.api.put("leases", lease())
+    queues = await started(world)
+    queues.jobs = 100
+    world.api.put("scaledobjects", scaled())
+    for _ in range(10):
+        await world.settle(15)
+        world.api.put("leases", lease())
+    assert replicas(world) == 0 and status(world) == {}
+    await world.settle(130)
+    assert replicas(world) == 10, "its operator is gone"
+
+
+@scene(run)
+async def test_the_first_size_comes_back_where_that_is_asked_for(world: World) -> None:
+    queues = await started(world, replicas=3)
+    queues.jobs = 80
+    world.api.put("scaledobjects", scaled(advanced={"restoreToOriginalReplicaCount": True}))
+    await world.settle(3)
+    item = world.api.one("scaledobjects", "default/web")
+    assert replicas(world) == 8 and item is not None and meta.finalizers(item) == ["finalizer.keda.sh"]
+    await world.client.resource("keda.sh", "v1alpha1", "scaledobjects").delete("web", namespace="default")
+    await world.settle(3)
+    assert replicas(world) == 3 and world.api.one("scaledobjects", "default/web") is None
+
+
+@scene(run)
+async def test_a_trigger_that_hangs_keeps_nobody_waiting(world: World) -> None:
+    async def never(_request: Request) -> Response:
+        await world.settle(10**6)
+        raise AssertionError
+
+    queues = await started(world)
+    assert isinstance(Scaler.http, MemoryHttp)
+    Scaler.http.serve("10.244.0.8:9090", never)
+    for number in range(50):
+        world.api.put("deployments", deployment(f"other-{number}", replicas=1))
+        target = {"scaleTargetRef": {"name": f"other-{number}"}}
+        world.api.put("scaledobjects", scaled(f"a-{number}", triggers=[PROMETHEUS] * 10, **target))
+    queues.jobs = 100
+    world.api.put("scaledobjects", scaled())
+    await world.settle(1)
+    assert replicas(world) == 10
+    await world.settle(5)
+    assert said(world, "Ready", "a-49")[:2] == ("False", "TriggerError")
+    assert "no answer within 3 s" in said(world, "Ready", "a-49")[2]
+
+
+@scene(run)
+async def test_a_prometheus_that_is_away_is_told_of_in_the_same_words_each_time(world: World) -> None:
+    """Other words at each look were an event and a status more each time."""
+    await started(world)
+    world.api.put("scaledobjects", scaled(triggers=[PROMETHEUS], pollingInterval=5))
+    await world.settle(100)
+    assert set(world.events("KEDAScalerFailed")) == {"http://10.244.0.8:9090/api/v1/query: connection refused"}
+    assert len([call for call in world.api.calls if call[1] == "scaledobjects"]) == 1
+
+
+def test_a_status_that_says_the_same_is_not_written_again() -> None:
+    @scene(run)
+    async def body(world: World) -> None:
+        await started(world)
+        world.api.put("scaledobjects", scaled(pollingInterval=1))
+        await world.settle(5)
+        before = len(world.api.calls)
+        await world.settle(30)
+        assert len(world.api.calls) == before
+
+    body()
+
+
+def test_the_definitions_are_named_as_kedas() -> None:
+    assert [meta.name(item) for item in keda_crds.ALL] == [
+        "scaledobjects.keda.sh", "scaledjobs.keda.sh",
+        "triggerauthentications.keda.sh", "clustertriggerauthentications.keda.sh",
+    ]  # fmt: skip
+    assert rfc3339(0.0)

@@ -1,0 +1,82 @@
+"""ScaledObjects with a formula, over an API in memory."""
+
+from typing import Any
+
+import pytest
+
+from argosy.objects.types import JsonObject
+from tests.scene import scene
+from tests.unit.control_plane.autoscaler.event_driven.scaled_objects.test_keda import (
+    REDIS,
+    replicas,
+    said,
+    scaled,
+    started,
+)
+from tests.unit.control_plane.controllers.world import World, run
+
+TRIGGERS = [
+    {"type": "redis", "name": name, "metadata": {"address": "redis.default:6379", "listName": name}} for name in "ab"
+]
+
+
+def with_formula(formula: str, activation: str = "", **spec: Any) -> JsonObject:
+    modifiers = {"formula": formula, "target": "2", "activationTarget": activation}
+    return scaled(
+        **{"triggers": TRIGGERS, "pollingInterval": 10, "advanced": {"scalingModifiers": modifiers}, **spec}
+    )
+
+
+@scene(run)
+async def test_the_formula_alone_starts_and_sizes(world: World) -> None:
+    queues = await started(world)
+    queues.others = {"a": 100, "b": 98}
+    world.api.put("scaledobjects", with_formula("a - b", activation="2"))
+    await world.settle(3)
+    assert replicas(world) == 0 and said(world, "Active")[0] == "False"
+    queues.others["b"] = 93
+    await world.settle(10)
+    assert replicas(world) == 4 and said(world, "Active")[0] == "True"
+
+
+@scene(run)
+async def test_a_trigger_that_is_given_up_is_nil(world: World) -> None:
+    queues = await started(world, replicas=1)
+    queues.others = {"a": None, "b": 6}
+    fallback = {"failureThreshold": 1, "replicas": 9, "behavior": "scalingModifiers"}
+    world.api.put("scaledobjects", with_formula("a ?? b", fallback=fallback))
+    await world.settle(3)
+    assert replicas(world) == 1, "held until the threshold"
+    await world.settle(10)
+    assert replicas(world) == 3
+    queues.others["b"] = None
+    await world.settle(20)
+    assert replicas(world) == 9
+
+
+@scene(run)
+async def test_another_fallback_stands_for_the_whole_formula(world: World) -> None:
+    queues = await started(world, replicas=1)
+    queues.others = {"a": None, "b": 60}
+    world.api.put("scaledobjects", with_formula("a + b", fallback={"failureThreshold": 0, "replicas": 5}))
+    await world.settle(3)
+    assert replicas(world) == 5 and said(world, "Fallback")[0] == "True"
+
+
+@pytest.mark.parametrize(
+    ("item", "problem"),
+    [
+        (with_formula("a / b"), "formula: nothing can be scaled by the value nan"),
+        (with_formula("nil"), "formula gives nil, and there is no spec.fallback"),
+        (with_formula("c"), "formula: unknown name c; the triggers are: a, b"),
+        (with_formula("1", triggers=[REDIS]), "spec.triggers[0].name is required"),
+        (with_formula("1", activation="few"), "activationTarget must be a number"),
+    ],
+)
+@scene(run)
+async def test_without_a_number_the_size_stays(world: World, *, item: JsonObject, problem: str) -> None:
+    await started(world, replicas=3)
+    world.api.put("scaledobjects", item)
+    await world.settle(3)
+    assert said(world, "Ready")[0] == "False" and problem in said(world, "Ready")[2]
+    assert replicas(world) == 3

@@ -1,0 +1,108 @@
+"""Asking one trigger, and real servers on loopback for it."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import signal
+import ssl
+import subprocess
+import tempfile
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import cast
+
+from argosy import pki
+from argosy.control_plane.autoscaler.event_driven.triggers.all import parse
+from argosy.control_plane.autoscaler.event_driven.triggers.parameters import Found
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import Reach, Reading, Source
+from argosy.host import real_host
+from argosy.service_lookup import NoEndpoint, ServiceLookup
+from argosy.wire.http import HttpClient, StreamHttp
+from argosy.wire.http2.network import Http2Network
+
+NAME = "server.default.svc"
+"""What certificates are made for."""
+AUTHORITY = pki.Authority.create("authority", real_host())
+CA = AUTHORITY.certificate.decode()
+STRANGER = pki.Authority.create("stranger", real_host()).certificate.decode()
+_CLIENT = AUTHORITY.issue("keda")
+CLIENT = {"ca": CA, "cert": _CLIENT.certificate.decode(), "key": _CLIENT.key.decode()}
+USER = "nobody" if os.geteuid() == 0 else None
+"""Servers do not run as root."""
+
+
+class Loopback:
+    """Every Service has its endpoint on this machine."""
+
+    def resolve(self, host: str, port: int) -> tuple[str, int]:
+        if host.startswith("gone."):
+            raise NoEndpoint(host)
+        return "127.0.0.1", port
+
+    def endpoints(self, host: str, port: int) -> list[tuple[str, int]]:
+        return [(f"127.0.0.{number}", port) for number in (1, 2, 3)]
+
+
+def trigger_of(type_: str, metadata: Mapping[str, str], auth: Mapping[str, str] | None = None) -> Source:
+    (trigger,) = parse([{"type": type_, "metadata": metadata}], [Found(auth=auth or {})], is_keda=True)
+    return cast(Source, trigger)
+
+
+async def read(
+    type_: str, metadata: Mapping[str, str], auth: Mapping[str, str] | None = None, http: HttpClient | None = None
+) -> Reading:
+    services = cast(ServiceLookup, Loopback())
+    reach = Reach(http or StreamHttp(), Http2Network(), services, real_host().clock, "default", "web")
+    (reading,) = await trigger_of(type_, metadata, auth).read(reach)
+    return reading
+
+
+@contextlib.contextmanager
+def server_folder() -> Iterator[Path]:
+    """USER's, with ca.crt, server.crt and server.key."""
+    with tempfile.TemporaryDirectory(prefix="argosy-test-") as name:
+        folder = Path(name)
+        AUTHORITY.issue("server", hosts=[NAME], server=True).write(str(folder / "server"))
+        (folder / "ca.crt").write_text(CA)
+        for path in (folder, *folder.iterdir()) if USER else ():
+            shutil.chown(path, USER)
+        yield folder
+
+
+def server_context() -> ssl.SSLContext:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    with server_folder() as folder:
+        context.load_cert_chain(folder / "server.crt", folder / "server.key")
+    return context
+
+
+def prepare(folder: Path, *line: str, given: str = "") -> None:
+    done = subprocess.run(line, cwd=folder, user=USER, input=given, text=True, capture_output=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+@contextlib.contextmanager
+def serving(
+    folder: Path, line: Sequence[str], ready: str, environment: Mapping[str, str] | None = None, log: str = "server"
+) -> Iterator[None]:
+    """From when its output has `ready`."""
+    said = folder / f"{log}.log"
+    with said.open("w") as output:
+        process = subprocess.Popen(
+            line, cwd=folder, user=USER, env=environment, stdout=output, stderr=output, start_new_session=True
+        )
+    try:
+        deadline = time.monotonic() + 240
+        while ready not in said.read_text():
+            assert process.poll() is None and time.monotonic() < deadline, said.read_text()
+            time.sleep(0.05)
+        yield
+    finally:
+        # SIGQUIT lets PostgreSQL end its children, which have sessions of their own.
+        for way in (signal.SIGQUIT, signal.SIGKILL):
+            with contextlib.suppress(ProcessLookupError, subprocess.TimeoutExpired):
+                os.killpg(process.pid, way)
+                process.wait(30)

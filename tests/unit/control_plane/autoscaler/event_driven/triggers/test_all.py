@@ -1,0 +1,101 @@
+"""What triggers demand, and which cannot be."""
+
+from datetime import UTC, datetime
+from typing import Any
+
+import pytest
+
+from argosy.control_plane.autoscaler.event_driven.triggers.all import parse
+from argosy.control_plane.autoscaler.event_driven.triggers.cron import CronTrigger
+from argosy.control_plane.autoscaler.event_driven.triggers.parameters import Found
+from argosy.control_plane.autoscaler.event_driven.triggers.prometheus import PrometheusTrigger
+from argosy.control_plane.autoscaler.event_driven.triggers.redis import RedisTrigger
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import IDLE, Demand, TriggerError
+from tests.unit.control_plane.autoscaler.event_driven.scaled_objects.test_controller import REDIS
+from tests.unit.control_plane.autoscaler.event_driven.scaled_objects.test_keda import PROMETHEUS
+
+CRON = {
+    "type": "cron",
+    "metadata": {"timezone": "Europe/Berlin", "start": "0 8 * * 1-5", "end": "0 18 * * 1-5", "desiredReplicas": "6"},
+}
+
+
+def test_a_queue_asks_for_a_replica_for_each_portion() -> None:
+    (trigger,) = parse([REDIS])
+    assert isinstance(trigger, RedisTrigger)
+    assert (trigger.host, trigger.port, trigger.goal.amount) == ("redis.default.svc", 6379, 10)
+    assert [trigger.goal.reading(length).demand() for length in (0, 1, 10, 11)] == [
+        IDLE, Demand(1, True), Demand(1, True), Demand(2, True),
+    ]  # fmt: skip
+
+
+@pytest.mark.parametrize(
+    ("when", "active"),
+    [
+        (datetime(2026, 11, 24, 6, 59, 59, tzinfo=UTC), False),  # Tuesday, 7:59:59 in Berlin
+        (datetime(2026, 11, 24, 7, 0, 1, tzinfo=UTC), True),
+        (datetime(2026, 11, 24, 16, 59, 59, tzinfo=UTC), True),
+        (datetime(2026, 11, 24, 17, 0, 1, tzinfo=UTC), False),
+        (datetime(2026, 11, 28, 12, tzinfo=UTC), False),  # Saturday
+        (datetime(2026, 7, 1, 6, 0, 1, tzinfo=UTC), True),  # summer time
+    ],
+)
+def test_a_schedule_is_in_its_own_time_zone(when: datetime, active: bool) -> None:
+    (trigger,) = parse([CRON])
+    assert isinstance(trigger, CronTrigger)
+    assert trigger.demand(when.timestamp()) == (Demand(6, True) if active else IDLE)
+
+
+@pytest.mark.parametrize(
+    ("trigger", "failure"),
+    [
+        ({"type": "kafka", "metadata": {}}, "type: 'kafka' is not supported"),
+        ({**REDIS, "metadata": {"listName": "x"}}, "metadata.address is required"),
+        ({**REDIS, "metadata": {"address": "redis", "listName": "x"}}, "metadata.address must be HOST:PORT"),
+        ({**REDIS, "metadata": {**REDIS["metadata"], "sentinelMaster": "x"}}, "metadata.sentinelMaster is not"),
+        ({**REDIS, "metadata": {**REDIS["metadata"], "listLength": "0"}}, "metadata.listLength must be"),
+        ({**CRON, "metadata": {**CRON["metadata"], "timezone": "Mars"}}, "metadata.timezone: "),
+        ({**CRON, "metadata": {**CRON["metadata"], "start": "never"}}, "metadata.start: "),
+    ],
+)
+def test_what_cannot_be_is_refused_by_name(trigger: dict[str, Any], failure: str) -> None:
+    with pytest.raises(TriggerError) as found:
+        parse([trigger])
+    assert str(found.value).startswith(f"spec.triggers[0].{failure}")
+
+
+def test_host_and_port_are_an_address_too() -> None:
+    metadata = {"host": "redis.default", "port": "6380", "listName": "l", "enableTLS": "true", "password": "x"}
+    (trigger,) = parse([{"type": "redis", "metadata": metadata}], is_keda=True)
+    assert isinstance(trigger, RedisTrigger)
+    assert (trigger.host, trigger.port, trigger.goal.amount, trigger.tls is not None) == (
+        "redis.default",
+        6380,
+        5,
+        True,
+    )
+
+
+@pytest.mark.parametrize(
+    ("change", "auth", "problem"),
+    [
+        ({"authModes": "oauth"}, {}, "authModes 'oauth' is not supported"),
+        ({"authModes": "bearer"}, {}, "authenticationRef: the parameter bearerToken is required"),
+        ({"awsRegion": "x"}, {}, "awsRegion is not supported"),
+        ({"threshold": "0"}, {}, "threshold must be more than 0"),
+        ({"serverAddress": "file:///etc/passwd"}, {}, "serverAddress must begin with http"),
+        ({"timeout": "-3s"}, {}, "timeout must be more than 0"),
+    ],
+)
+def test_prometheus_settings_are_refused_by_name(change: dict[str, str], auth: dict[str, str], problem: str) -> None:
+    trigger = {**PROMETHEUS, "metadata": {**PROMETHEUS["metadata"], **change}}  # type: ignore[dict-item]
+    with pytest.raises(TriggerError, match=problem):
+        parse([trigger], [Found(auth=auth)], is_keda=True)
+
+
+def test_names_that_keda_does_not_know_are_told() -> None:
+    trigger = {**PROMETHEUS, "metadata": {**PROMETHEUS["metadata"], "metricName": "old", "treshold": "1"}}  # type: ignore[dict-item]
+    notes: list[str] = []
+    (found,) = parse([trigger], is_keda=True, notes=notes)
+    assert isinstance(found, PrometheusTrigger) and found.goal.amount == 100.5
+    assert notes == ["spec.triggers[0].metadata.treshold is unknown and has no effect"]

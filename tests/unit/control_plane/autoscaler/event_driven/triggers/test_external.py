@@ -1,0 +1,108 @@
+"""The triggers external and external-push: with gRPC's own server, and over an API in memory."""
+
+import asyncio
+from collections.abc import AsyncIterator
+
+import grpc
+import pytest
+
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerError, TriggerFailure
+from argosy.pb import external_scaler_pb2 as pb
+from argosy.wire.rpc import Call, Methods
+from tests.scene import real_time, scene
+from tests.unit.control_plane.autoscaler.event_driven.scaled_objects.test_keda import replicas, scaled, started
+from tests.unit.control_plane.autoscaler.event_driven.triggers.asking import (
+    AUTHORITY,
+    CA,
+    CLIENT,
+    NAME,
+    STRANGER,
+    read,
+    trigger_of,
+)
+from tests.unit.control_plane.controllers.world import World, run
+
+SERVICE = "externalscaler.ExternalScaler"
+
+
+def answer(method: str, request: bytes) -> bytes:
+    """Never active; the metadata say how much work there is."""
+    if method == "GetMetricSpec":
+        return pb.GetMetricSpecResponse(
+            metric_specs=[pb.MetricSpec(metric_name="m", target_size=2)]
+        ).SerializeToString()
+    if method == "IsActive":
+        return b""
+    asked = pb.GetMetricsRequest.FromString(request)
+    assert (asked.metric_name, asked.scaled_object_ref.namespace, asked.scaled_object_ref.name) == (
+        "m",
+        "default",
+        "web",
+    )
+    value = pb.MetricValue(metric_value_float=float(asked.scaled_object_ref.scaler_metadata["work"]))
+    return pb.GetMetricsResponse(metric_values=[value]).SerializeToString()
+
+
+@scene(real_time)
+async def test_a_scaler_with_and_without_tls() -> None:
+    def handler(method: str) -> object:
+        async def handle(request: bytes, _context: object) -> bytes:
+            return answer(method, request)
+
+        return grpc.unary_unary_rpc_method_handler(handle)
+
+    handlers = {method: handler(method) for method in ("GetMetricSpec", "IsActive", "GetMetrics")}
+    server = grpc.aio.server(handlers=[grpc.method_handlers_generic_handler(SERVICE, handlers)])
+    pair = AUTHORITY.issue("server", hosts=[NAME], server=True)
+    credentials = grpc.ssl_server_credentials([(pair.key, pair.certificate)], CA.encode(), require_client_auth=True)
+    ports = server.add_insecure_port("127.0.0.1:0"), server.add_secure_port("127.0.0.1:0", credentials)
+    plain, secure = ({"scalerAddress": f"{NAME}:{port}", "work": "4.5"} for port in ports)
+    auth = {"caCert": CA, "tlsClientCert": CLIENT["cert"], "tlsClientKey": CLIENT["key"]}
+    await server.start()
+    try:
+        for found in (await read("external", plain), await read("external", secure, auth)):
+            assert (found.value, found.demand().replicas, found.active) == (4.5, 3, False)
+        for metadata, more in ((secure, {**auth, "caCert": STRANGER}), ({**secure, "enableTLS": "true"}, {})):
+            with pytest.raises(TriggerFailure, match="certificate verify failed"):
+                await read("external", metadata, more)
+    finally:
+        await server.stop(None)
+
+
+@pytest.mark.parametrize("more", [{"tlsCertFile": "/a"}, {"caCert": CA}, {"enableTLS": "true", "unsafeSsl": "true"}])
+def test_tls_that_cannot_be_had_is_refused(more: dict[str, str]) -> None:
+    with pytest.raises(TriggerError, match=f"{[*more][-1]} is not supported"):
+        trigger_of("external", {"scalerAddress": "a:1", **more})
+
+
+@scene(run)
+async def test_a_push_starts_the_workload_at_once(world: World) -> None:
+    pushes, streams = asyncio.Queue[bool | None](), list[bytes]()
+
+    async def unary(request: bytes, call: Call) -> bytes:
+        return answer(call.method.rpartition("/")[2], request)
+
+    async def stream(requests: AsyncIterator[bytes], _call: Call) -> AsyncIterator[bytes]:
+        streams.append(await anext(requests))
+        try:
+            while (active := await pushes.get()) is not None:
+                yield pb.IsActiveResponse(result=active).SerializeToString()
+        finally:
+            streams.pop()
+
+    unaries = {f"/{SERVICE}/{method}": unary for method in ("GetMetricSpec", "IsActive", "GetMetrics")}
+    await world.network.host("scaler").serve("scaler:6000", Methods(unaries, {f"/{SERVICE}/StreamIsActive": stream}))
+    await started(world)
+    trigger = {"type": "external-push", "metadata": {"scalerAddress": "scaler:6000", "work": "3"}}
+    world.api.put("scaledobjects", scaled(triggers=[trigger], pollingInterval=600))
+    await world.settle(3)
+    for push in (False, None):
+        pushes.put_nowait(push)
+    await world.settle(5)
+    assert (replicas(world), len(streams)) == (0, 1), "a stream that ends is opened again"
+    pushes.put_nowait(True)
+    await world.settle(0.5)
+    assert (replicas(world), len(streams)) == (2, 1)
+    world.api.remove("scaledobjects", "default/web")
+    await world.settle(1)
+    assert not streams

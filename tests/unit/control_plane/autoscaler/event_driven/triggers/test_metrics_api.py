@@ -1,0 +1,81 @@
+"""The trigger metrics-api: who it says it is, and whom it asks."""
+
+import asyncio
+
+import pytest
+
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerError, TriggerFailure
+from argosy.wire.http import MemoryHttp, Request, Response
+from tests.scene import real_time, scene
+from tests.unit.control_plane.autoscaler.event_driven.triggers.asking import (
+    CLIENT,
+    NAME,
+    read,
+    server_context,
+    trigger_of,
+)
+
+METADATA = {"url": "http://api.default:80/stats?of=a b", "valueLocation": "tasks", "targetValue": "2"}
+
+
+def servers(*values: int) -> tuple[MemoryHttp, list[Request]]:
+    http, asked = MemoryHttp(), list[Request]()
+    for number, value in enumerate(values, 1):
+
+        async def serve(request: Request, value: int = value) -> Response:
+            asked.append(request)
+            return Response(200, {}, b'{"tasks": %d}' % value)
+
+        http.serve(f"127.0.0.{number}:80", serve)
+    return http, asked
+
+
+@pytest.mark.parametrize(
+    ("metadata", "auth", "sent"),
+    [
+        ({"authMode": "apiKey"}, {"apiKey": "hush\n"}, "'X-API-KEY': 'hush'"),
+        ({"authMode": "apiKey", "method": "query", "keyParamName": "k"}, {"apiKey": "a&b"}, "?of=a%20b&k=a%26b'"),
+        ({"authMode": "bearer"}, {"token": "hush"}, "'Bearer hush'"),
+        ({"authMode": "basic"}, {"username": "me", "password": "p@ss"}, "'Basic bWU6cEBzcw=='"),
+    ],
+)
+@scene(real_time)
+async def test_modes_of_authentication(*, metadata: dict[str, str], auth: dict[str, str], sent: str) -> None:
+    http, asked = servers(5)
+    assert (await read("metrics-api", {**METADATA, **metadata}, auth, http)).demand().replicas == 3
+    assert sent in repr(asked[0])
+
+
+@scene(real_time)
+async def test_a_failure_does_not_show_the_key() -> None:
+    with pytest.raises(TriggerFailure) as found:
+        await read(
+            "metrics-api", {**METADATA, "authMode": "apiKey", "method": "query"}, {"apiKey": "a"}, MemoryHttp()
+        )
+    assert str(found.value) == "http://api.default:80/stats: connection refused"
+
+
+@pytest.mark.parametrize(("way", "value"), [("", 3), ("sum", 6), ("min", 1), ("max", 5)])
+@scene(real_time)
+async def test_the_endpoints_that_answer_come_to_one_value(*, way: str, value: int) -> None:
+    metadata = {**METADATA, "aggregateFromKubeServiceEndpoints": "true", "aggregationType": way}
+    assert (await read("metrics-api", metadata, http=servers(1, 5)[0])).value == value
+    with pytest.raises(TriggerFailure, match="none of 3 endpoints"):
+        await read("metrics-api", metadata, http=MemoryHttp())
+
+
+@scene(real_time)
+async def test_a_service_shows_its_own_certificate() -> None:
+    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await reader.readuntil(b"\r\n\r\n")
+        writer.write(b'HTTP/1.1 200 OK\r\nContent-Length: 12\r\n\r\n{"tasks": 4}')
+        writer.close()
+
+    async with await asyncio.start_server(serve, "127.0.0.1", 0, ssl=server_context()) as server:
+        metadata = {**METADATA, "url": f"https://{NAME}:{server.sockets[0].getsockname()[1]}"}
+        assert (await read("metrics-api", {**metadata, "authMode": "tls"}, CLIENT)).value == 4
+        assert (await read("metrics-api", {**metadata, "unsafeSsl": "true"})).value == 4
+        with pytest.raises(TriggerFailure, match="certificate verify failed"):
+            await read("metrics-api", metadata)
+    with pytest.raises(TriggerError, match="must begin with https://"):
+        trigger_of("metrics-api", {**METADATA, "authMode": "tls"}, CLIENT)

@@ -1,0 +1,86 @@
+"""The trigger mysql, with Debian's MariaDB."""
+
+from collections.abc import Iterator
+
+import pytest
+
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerError, TriggerFailure
+from tests.ports import free_ports
+from tests.scene import real_time, scene
+from tests.unit.control_plane.autoscaler.event_driven.triggers.asking import (
+    CA,
+    CLIENT,
+    NAME,
+    prepare,
+    read,
+    server_folder,
+    serving,
+    trigger_of,
+)
+
+QUERY = {"query": "SELECT CEIL(13 / 2)", "queryValue": "2"}
+TLS_USED = {
+    **QUERY,
+    "query": "SELECT variable_value != '' FROM information_schema.session_status WHERE variable_name = 'Ssl_cipher'",
+}
+USERS = "CREATE USER app IDENTIFIED BY 'p@ss:/ü';\nCREATE USER keda REQUIRE X509;\n"
+
+
+@pytest.fixture(scope="module")
+def port() -> Iterator[int]:
+    (port,) = free_ports(1)
+    with server_folder() as folder:
+        (folder / "users.sql").write_text(f"SET NAMES utf8mb4;\n{USERS}")
+        shared = ("--no-defaults", f"--datadir={folder}/data", "--innodb-log-file-size=4M")
+        prepare(folder, "mariadb-install-db", *shared, "--skip-test-db")
+        files = {"socket": "socket", "init-file": "users.sql", "ssl-ca": "ca.crt"}
+        files |= {"ssl-cert": "server.crt", "ssl-key": "server.key"}
+        line = ["/usr/sbin/mariadbd", *shared, "--bind-address=127.0.0.1", f"--port={port}", "--skip-name-resolve"]
+        with serving(folder, [*line, *(f"--{key}={folder}/{name}" for key, name in files.items())], "ready for conn"):
+            yield port
+
+
+def dsn(port: int, options: str = "", login: str = "app:p@ss:/ü", host: str = NAME) -> dict[str, str]:
+    return {"connectionString": f"{login}@tcp({host}:{port})/information_schema?parseTime=true{options}"}
+
+
+@scene(real_time)
+async def test_each_way_to_name_the_server(*, port: int) -> None:
+    parts = {"host": NAME, "port": str(port), "username": "app", "dbName": "information_schema"}
+    for metadata, auth in (({}, dsn(port)), (parts, {"password": "p@ss:/ü"})):
+        found = await read("mysql", {**QUERY, **metadata}, auth)
+        assert (found.value, found.demand().replicas) == (7, 4)
+    with pytest.raises(TriggerFailure, match="Unknown column 'missing'"):
+        await read("mysql", {**QUERY, "query": "SELECT missing"}, dsn(port))
+
+
+@scene(real_time)
+async def test_tls_is_as_the_connection_string_says(*, port: int) -> None:
+    for auth, used in (
+        (dsn(port), 0),
+        (dsn(port, "&tls=preferred"), 1),
+        (dsn(port, "&tls=skip-verify"), 1),
+        ({**dsn(port, login="keda"), **CLIENT}, 1),
+    ):
+        assert (await read("mysql", TLS_USED, auth)).value == used
+    for auth, problem in (
+        (dsn(port, "&tls=true"), "certificate verify failed"),
+        ({**dsn(port, "&tls=true", host="other.default.svc"), "ca": CA}, "mismatch"),
+        (dsn(port, login="app:wrong"), "Access denied"),
+    ):
+        with pytest.raises(TriggerFailure, match=problem):
+            await read("mysql", TLS_USED, auth)
+
+
+@pytest.mark.parametrize(
+    ("auth", "problem"),
+    [
+        ({"connectionString": "root@unix(/run/mysqld/mysqld.sock)/a"}, "must be USER:PASSWORD@tcp"),
+        (dsn(1, "&tls=custom"), "has tls=custom"),
+        (dsn(1, "&allowAllFiles=true"), "has allowAllFiles, which is not supported"),
+        ({**dsn(1, "&tls=false"), "ca": CA}, "asks for TLS, which would not be used"),
+    ],
+)
+def test_what_cannot_be_is_refused_by_name(auth: dict[str, str], problem: str) -> None:
+    with pytest.raises(TriggerError, match=problem):
+        trigger_of("mysql", QUERY, auth)

@@ -1,0 +1,118 @@
+"""The trigger postgresql, with Debian's server."""
+
+import glob
+import importlib.util
+from collections.abc import Iterator
+
+import pytest
+
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerError, TriggerFailure
+from tests.ports import free_ports
+from tests.scene import real_time, scene
+from tests.unit.control_plane.autoscaler.event_driven.triggers.asking import (
+    CA,
+    CLIENT,
+    NAME,
+    STRANGER,
+    prepare,
+    read,
+    server_folder,
+    serving,
+    trigger_of,
+)
+
+QUERY = {"query": "SELECT ceil(count(*)::decimal / 2) FROM generate_series(1, 13)", "targetQueryValue": "2"}
+TLS_USED = {**QUERY, "query": "SELECT ssl::int FROM pg_stat_ssl WHERE pid = pg_backend_pid()"}
+RULES = """hostssl all keda 127.0.0.1/32 cert
+hostnossl all plain 127.0.0.1/32 trust
+host all app 127.0.0.1/32 scram-sha-256
+"""
+
+
+@pytest.fixture(scope="module")
+def port() -> Iterator[int]:
+    programs, (port,) = max(glob.glob("/usr/lib/postgresql/*/bin")), free_ports(1)
+    with server_folder() as folder:
+        prepare(folder, f"{programs}/initdb", "--no-sync", "--no-locale", "data")
+        (folder / "data/pg_hba.conf").write_text(RULES)
+        users = "CREATE USER app PASSWORD 'it''s p@ss';\nCREATE USER keda;\nCREATE USER plain;\n"
+        prepare(folder, f"{programs}/postgres", "--single", "-F", "-D", "data", "postgres", given=users)
+        settings = ("ssl=on", "ssl_cert_file=../server.crt", "ssl_key_file=../server.key", "ssl_ca_file=../ca.crt")
+        line = [f"{programs}/postgres", "-F", "-D", "data", "-h", "127.0.0.1", "-p", str(port), "-k", ""]
+        with serving(folder, [*line, *(f"--{each}" for each in settings)], "ready to accept connections"):
+            yield port
+
+
+def url(port: int, mode: str, login: str = "app:it's%20p%40ss", host: str = NAME) -> dict[str, str]:
+    return {"connection": f"postgresql://{login}@{host}:{port}/postgres?sslmode={mode}\n"}
+
+
+@scene(real_time)
+async def test_each_way_to_name_the_server(*, port: int) -> None:
+    words = {"connection": rf"host={NAME} port = {port} user=app password='it\'s p@ss' dbname=postgres"}
+    parts = {"host": NAME, "port": str(port), "userName": "app", "dbName": "postgres", "sslmode": "disable"}
+    for metadata, auth in (({}, url(port, "disable")), ({}, words), (parts, {"password": "it's p@ss"})):
+        found = await read("postgresql", {**QUERY, **metadata}, auth)
+        assert (found.value, found.demand().replicas) == (7, 4)
+
+
+@scene(real_time)
+async def test_tls_is_as_sslmode_says(*, port: int) -> None:
+    for auth, used in (
+        (url(port, "disable"), 0),
+        (url(port, "prefer"), 1),
+        (url(port, "prefer", "plain"), 0),
+        (url(port, "require"), 1),
+        ({**url(port, "verify-ca", host="other.default.svc"), "ca": CA}, 1),
+        ({**url(port, "verify-full", "keda"), **CLIENT}, 1),
+    ):
+        assert (await read("postgresql", TLS_USED, auth)).value == used
+    for auth, problem in (
+        (url(port, "require", "plain"), "no pg_hba.conf entry"),
+        (url(port, "verify-full"), "certificate verify failed"),
+        ({**url(port, "require"), "ca": STRANGER}, "certificate verify failed"),
+        ({**url(port, "verify-full", host="other.default.svc"), "ca": CA}, "mismatch"),
+        (url(port, "prefer", "app:wrong"), "password authentication failed"),
+    ):
+        with pytest.raises(TriggerFailure, match=problem):
+            await read("postgresql", TLS_USED, auth)
+
+
+@pytest.mark.parametrize(
+    ("query", "problem"),
+    [
+        ("SELECT 1 WHERE false", "gives no row"),
+        ("SELECT 1, 2", "gives 2 columns"),
+        ("SELECT NULL", "gives NULL"),
+        ("SELECT 'private'", "gives no number"),
+        ("SELECT * FROM missing", '"missing" does not exist'),
+    ],
+)
+@scene(real_time)
+async def test_a_query_must_give_one_number(*, port: int, query: str, problem: str) -> None:
+    with pytest.raises(TriggerFailure, match=problem):
+        await read("postgresql", {**QUERY, "query": query}, url(port, "disable"))
+
+
+@pytest.mark.parametrize(
+    ("auth", "problem"),
+    [
+        ({"connection": "host=/run/postgresql user=a"}, "must be HOST:PORT"),
+        ({"connection": "host=a,b user=a"}, "must be HOST:PORT"),
+        ({"connection": "host=a user=a sslkey=/etc/key"}, "has sslkey, a file"),
+        ({"connection": "host=a user=a channel_binding=require"}, "has channel_binding, which is not supported"),
+        ({"connection": "mysql://a:hush@b"}, "must be postgresql://"),
+        ({**url(1, "disable"), "ca": CA}, "asks for TLS, which would not be used"),
+        ({**url(1, "disable"), "sslmode": "require"}, "differs from that of the connection"),
+        ({**url(1, "prefer"), "tls": "enable"}, "the parameter tls is not supported"),
+    ],
+)
+def test_what_cannot_be_is_refused_by_name(auth: dict[str, str], problem: str) -> None:
+    with pytest.raises(TriggerError, match=problem):
+        trigger_of("postgresql", QUERY, auth)
+
+
+def test_a_missing_library_is_told_with_the_command_that_installs_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(importlib.util, "find_spec", lambda name: None if name == "asyncpg" else name)
+    with pytest.raises(TriggerError, match=r"needs asyncpg, .* -m pip install 'argosy\[keda\]'"):
+        trigger_of("postgresql", QUERY, url(1, "disable"))

@@ -1,0 +1,94 @@
+"""How long a queue is, asked of a small Redis on loopback, with and without TLS."""
+
+from __future__ import annotations
+
+import asyncio
+import ssl
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from argosy import pki
+from argosy.control_plane.autoscaler.event_driven.triggers.redis import RedisTrigger, length
+from argosy.control_plane.autoscaler.event_driven.triggers.tls import Tls
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import Goal, TriggerFailure, talking_to
+from argosy.host import real_host
+from tests.scene import real_time, scene
+
+KINDS = {"jobs": (b"+list", b"LLEN"), "names": (b"+zset", b"ZCARD"), "text": (b"+string", b"")}
+PASSWORD = "hush"
+
+
+async def redis(tls: ssl.SSLContext | None = None, length: bytes = b":7") -> asyncio.Server:
+    """Knows a few keys, and the commands that are asked of it."""
+
+    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        allowed = False
+        while line := await reader.readline():
+            words = []
+            for _ in range(int(line[1:])):
+                size = int((await reader.readline())[1:])
+                words.append((await reader.readexactly(size + 2))[:-2])
+            name, rest = words[0].upper(), [word.decode() for word in words[1:]]
+            if name == b"AUTH":
+                allowed = rest[-1] == PASSWORD
+                answer = b"+OK" if allowed else b"-WRONGPASS invalid password"
+            elif name in (b"CLIENT", b"SELECT"):
+                answer = b"+OK"
+            elif name == b"HELLO":
+                allowed = PASSWORD in rest
+                answer = b"%1\r\n$5\r\nproto\r\n:3" if allowed else b"-WRONGPASS invalid password"
+            elif not allowed:
+                answer = b"-NOAUTH Authentication required."
+            elif name == b"TYPE":
+                answer = KINDS[rest[0]][0]
+            else:
+                answer = length if KINDS[rest[0]][1] == name else b"-ERR what?"
+            writer.write(answer + b"\r\n")
+        writer.close()
+
+    return await asyncio.start_server(serve, "127.0.0.1", 0, ssl=tls)
+
+
+async def asked(server: asyncio.Server, key: str = "jobs", password: str = PASSWORD, tls: Tls | None = None) -> int:
+    port = server.sockets[0].getsockname()[1]
+    trigger = RedisTrigger("redis.default.svc", port, key, Goal(5), 1, password=password, tls=tls)
+    async with talking_to("redis"):
+        return await length(trigger, "127.0.0.1", port)
+
+
+@scene(real_time)
+async def test_whatever_has_a_length_has_it() -> None:
+    server = await redis()
+    assert [await asked(server, key) for key in ("jobs", "names")] == [7, 7]
+    with pytest.raises(TriggerFailure, match="text is a string, which has no length"):
+        await asked(server, "text")
+    with pytest.raises(TriggerFailure, match="invalid password"):
+        await asked(server, password="other")
+    server.close()
+    with pytest.raises(TriggerFailure, match="-1 makes no sense"):
+        await asked(await redis(length=b":-1"))
+
+
+@scene(real_time)
+async def test_a_service_shows_its_own_certificate(*, tmp_path: Path) -> None:
+    authority = pki.Authority.create("redis-ca", real_host())
+    authority.issue("redis", hosts=["redis.default.svc"], server=True).write(str(tmp_path / "server"))
+    client, stranger = authority.issue("me"), pki.Authority.create("stranger", real_host())
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(tmp_path / "server.crt", tmp_path / "server.key")
+    context.load_verify_locations(cadata=authority.certificate.decode())
+    context.verify_mode = ssl.CERT_REQUIRED
+    server = await redis(context)
+    text: Callable[[bytes], str] = bytes.decode
+    pair = (text(client.certificate), text(client.key))
+    assert await asked(server, tls=Tls(text(authority.certificate), *pair)) == 7
+    assert await asked(server, tls=Tls(text(stranger.certificate), *pair, unsafe=True)) == 7
+    for tls, problem in (
+        (Tls(text(stranger.certificate), *pair), "certificate verify failed"),
+        (Tls("no certificate"), "ca, cert or key of the authentication cannot be used"),
+    ):
+        with pytest.raises(TriggerFailure, match=problem):
+            await asked(server, tls=tls)
+    server.close()
