@@ -1,20 +1,24 @@
 """Flags from dataclasses: each field of a process's Config is one `--kebab-case` flag.
 
 A field is declared with `option(default, help)`; without a default the flag is required. Types: str, int, float, bool
-(`--flag` / `--no-flag`) and tuple[str, ...] (comma-separated, or `repeated`: one flag a value). A flag that
-is of no use alone names those that it `needs`, and no process starts without them: half a set of TLS files must never
-mean plain text. Every process has one flag more, which is about its machine and not about what it does:
-`--fault-controls` (argosy.daemon.fault_controls).
+(`--flag` / `--no-flag`, or Go's `--flag=false`), tuple[str, ...] (comma-separated), and whatever its own function can
+`read`. One that is `repeated` is given once for each value of its tuple. A flag that is of no use alone names those
+that it `needs`, and no process starts without them: half a set of TLS files must never mean plain text. Every process
+has one flag more, which is about its machine and not about what it does: `--fault-controls`
+(argosy.daemon.fault_controls).
 """
 
 from __future__ import annotations
 
 import argparse
 import dataclasses
-from collections.abc import Sequence
+import math
+import sys
+from collections.abc import Callable, Sequence
 from typing import Any, Final, TypeVar, cast, get_type_hints
 
 from argosy.daemon import fault_controls
+from argosy.objects import booleans, durations
 
 C = TypeVar("C")
 FAULT_CONTROLS: Final = "--fault-controls"
@@ -25,14 +29,41 @@ def option(
     help: str = "",  # noqa: A002  # argparse's own word
     needs: Sequence[str] = (),
     repeated: bool = False,
+    read: Callable[[str], object] | None = None,
 ) -> Any:
     """Declare one flag; units belong into the field's name (`lease_ms`) or the help.
 
-    `needs` are the fields that must be given with it."""
-    metadata = {"help": help, "needs": tuple(needs), "repeated": repeated}
+    `needs` are the fields that must be given with it; `read` raises ValueError saying what is wanted."""
+    metadata = {"help": help, "needs": tuple(needs), "repeated": repeated, "read": read}
     if default is dataclasses.MISSING:
         return dataclasses.field(metadata=metadata)
     return dataclasses.field(default=default, metadata=metadata)
+
+
+def seconds(text: str) -> float:
+    """A `read` for times: a number, or a duration as Go's programs take it."""
+    try:
+        found = float(text)
+    except ValueError:
+        try:
+            found = durations.parse_go(text)
+        except ValueError:
+            found = math.nan
+    if not found >= 0:
+        raise ValueError(f"{text!r} is neither seconds nor a duration such as 10m")
+    return found
+
+
+def _telling(read: Callable[[str], object]) -> Callable[[str], object]:
+    """argparse passes on the message of its own error only."""
+
+    def convert(text: str) -> object:
+        try:
+            return read(text)
+        except ValueError as error:
+            raise argparse.ArgumentTypeError(str(error)) from None
+
+    return convert
 
 
 class _Repeated(argparse.Action):
@@ -52,10 +83,15 @@ def parser(config: type[object], program: str, description: str) -> argparse.Arg
         required = item.default is dataclasses.MISSING and item.default_factory is dataclasses.MISSING
         text = item.metadata.get("help", "")
         default = None if required else item.default
+        read = _telling(item.metadata["read"]) if item.metadata.get("read") else None
         if hint is bool:
             result.add_argument(flag, action=argparse.BooleanOptionalAction, default=default, help=text)
         elif item.metadata.get("repeated"):
-            result.add_argument(flag, action=_Repeated, default=default, required=required, help=text)
+            result.add_argument(
+                flag, action=_Repeated, type=read or str, default=default, required=required, help=text
+            )
+        elif read is not None:
+            result.add_argument(flag, type=read, default=default, required=required, help=text)
         elif hint == tuple[str, ...]:
             result.add_argument(flag, type=_list, default=default, required=required, help=text)
         elif hint in (str, int, float):
@@ -65,11 +101,23 @@ def parser(config: type[object], program: str, description: str) -> argparse.Arg
     return result
 
 
+def plain(config: type[object], argument: str) -> str:
+    """`--flag` or `--no-flag` for a switch that is given Go's way; any other argument as it is."""
+    flag, _, value = argument.partition("=")
+    name = flag.removeprefix("--").replace("-", "_")
+    if value not in (*booleans.TRUE, *booleans.FALSE) or not flag.startswith("--"):
+        return argument
+    if not isinstance(getattr(config, name, None), bool):
+        return argument
+    return flag if value in booleans.TRUE else f"--no-{flag[2:]}"
+
+
 def parse(config: type[C], program: str, description: str, arguments: Sequence[str] | None = None) -> C:
     """Parse `arguments` (default: the process's). Exits with 2 and a message on a bad flag."""
     reading = parser(config, program, description)
     reading.add_argument(FAULT_CONTROLS, metavar="FILE", default="", help="faults of its clock and disk, for tests")
-    values = vars(reading.parse_args(arguments))
+    given = sys.argv[1:] if arguments is None else arguments
+    values = vars(reading.parse_args([plain(config, argument) for argument in given]))
     controls = str(values.pop("fault_controls"))
     result = config(**values)
     if problem := missing(result):

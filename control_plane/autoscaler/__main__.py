@@ -12,6 +12,7 @@ import uvloop
 from argosy import logs
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.manager import AutoscalerManager
+from argosy.control_plane.autoscaler.nodes.provider import Prices
 from argosy.control_plane.autoscaler.nodes.provider_choice import open_provider
 from argosy.daemon import flags
 from argosy.daemon.entry import client_of, until_signalled
@@ -26,7 +27,7 @@ def main() -> int:
     host = real_host()
     try:
         options.validate()
-        if options.cloud_provider:
+        if options.has_node_groups:
             uvloop.run(_try_provider(options, host))
     except ValueError as error:
         print(error, file=sys.stderr)
@@ -37,7 +38,10 @@ def main() -> int:
 
 async def _try_provider(options: Config, host: Host) -> None:
     """A wrong flag or file is told at the start, not when this replica comes to lead."""
-    await open_provider(options, host).close()
+    provider = open_provider(options, host)
+    await provider.close()
+    if "price" in options.expander and not isinstance(provider, Prices):
+        raise ValueError(f"--expander price: the nodes of {options.cloud_provider or 'these groups'} have no prices")
 
 
 async def _run(options: Config, host: Host) -> None:

@@ -13,7 +13,7 @@ from typing import Any
 from argosy.control_plane.apiserver.pipeline.allocate import services
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
 from argosy.control_plane.apiserver.state.cache.watcher import Watcher
-from argosy.control_plane.autoscaler.nodes.removal import Removal
+from argosy.control_plane.autoscaler.nodes.down.removal import Removal
 from argosy.control_plane.controllers.garbage_collection.controller import GarbageCollector
 from argosy.control_plane.controllers.job.cron_job import CronJobController
 from argosy.control_plane.controllers.statefulset.controller import StatefulSetController

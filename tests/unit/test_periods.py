@@ -58,6 +58,7 @@ PERIODS = {
         "max_pod_eviction_time": 2 * 60,
         "max_graceful_termination_sec": 600,
         "node_delete_delay_after_taint": 5,
+        "node_deletion_delay_timeout": 2 * 60,
     },
     Scheduler: {
         **{f"leader_elect_{key}_s": value for key, value in LEADER.items()},

@@ -33,8 +33,7 @@ def read(given: list[str]) -> dict[str, list[str]]:
         if kind not in PROCESSES or re.fullmatch(r"(agent|proxy)-\d+", process):
             names = ", ".join(PROCESSES)
             raise ValueError(f"--flag {item}: there is no process {process!r}; there are: {names}, and etcd-1, …")
-        _check_flag(kind, flag)
-        result.setdefault(process, []).append(flag)
+        result.setdefault(process, []).append(_checked(kind, flag))
     return result
 
 
@@ -52,13 +51,14 @@ def merged(there: dict[str, list[str]], given: dict[str, list[str]]) -> dict[str
     return result
 
 
-def _check_flag(process: str, flag: str) -> None:
-    """Raises ValueError for one that the process would end with."""
+def _checked(process: str, flag: str) -> str:
+    """As it is kept. Raises ValueError for one that the process would end with."""
     import importlib
 
     from argosy.daemon import flags as entry_point_flags
 
-    reading = entry_point_flags.parser(importlib.import_module(PROCESSES[process]).Config, process, "")
+    config = importlib.import_module(PROCESSES[process]).Config
+    reading = entry_point_flags.parser(config, process, "")
     for action in reading._actions:
         action.required = False
 
@@ -69,4 +69,6 @@ def _check_flag(process: str, flag: str) -> None:
     from argosy.config_file.schema import suggestion
 
     reading.error = refuse  # type: ignore[method-assign]
-    reading.parse_args([flag])
+    kept = entry_point_flags.plain(config, flag)
+    reading.parse_args([kept])
+    return kept

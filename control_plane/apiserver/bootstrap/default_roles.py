@@ -518,6 +518,7 @@ ROLES: Final[dict[tuple[str, str], tuple[JsonObject, ...]]] = {
     (_SYSTEM, "argosy:autoscaler"): (
         rule("create", "", "configmaps"),
         rule("get patch", "", "configmaps", "cluster-autoscaler-status"),
+        rule("get", "", "configmaps", "cluster-autoscaler-priority-expander"),
     ),
     (_SYSTEM, "system::leader-locking-kube-scheduler"): (
         rule("watch", "", "configmaps"),

@@ -10,9 +10,11 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
+from argosy.control_plane.autoscaler.node_config import Settings
+from argosy.control_plane.autoscaler.nodes import gpus
 from argosy.control_plane.autoscaler.nodes.backoff import Backoff
 from argosy.control_plane.autoscaler.nodes.provider import Group, Instance, InstanceState, Offer
-from argosy.control_plane.autoscaler.nodes.settings import Settings
+from argosy.control_plane.autoscaler.nodes.taints import is_startup
 from argosy.objects import conditions, meta
 from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
@@ -31,6 +33,8 @@ class GroupState:
     group: Group
     problem: str = ""
     """Why it is left alone."""
+    settings: Settings = field(default_factory=Settings)
+    """The flags, with the group's own options in their place."""
     ready: list[JsonObject] = field(default_factory=list)
     starting: list[JsonObject] = field(default_factory=list)
     """Registered, not ready yet, and young."""
@@ -85,11 +89,17 @@ class ClusterStateRegistry:
         self._missing_s: dict[str, float] = {}
         """Since when a group's target is above what stands for it."""
 
-    def asked(self, group: str, count: int, now_s: float) -> None:
-        before = self.requests.get(group)
+    def asked(self, group: Group, count: int, now_s: float) -> None:
+        before = self.requests.get(group.name)
         total = count + (before.increase if before is not None else 0)
-        self.requests[group] = ScaleUpRequest(total, now_s, now_s + self._settings.max_node_provision_time)
-        self._missing_s.pop(group, None)
+        expected_s = now_s + group.options.over(self._settings).max_node_provision_time
+        self.requests[group.name] = ScaleUpRequest(total, now_s, expected_s)
+        self._missing_s.pop(group.name, None)
+
+    def failed(self, group: str, now_s: float, code: str, message: str) -> None:
+        """What was asked for will not come, and the group is left alone for a while."""
+        self.requests.pop(group, None)
+        self.backoff.fail(group, now_s, code, message)
 
     def look(
         self, offer: Offer, nodes: Iterable[JsonObject], going: Mapping[str, bool], now_s: float
@@ -107,7 +117,7 @@ class ClusterStateRegistry:
         states = {}
         seen: dict[str, None] = {}
         for name, group in offer.groups.items():
-            state = states[name] = GroupState(group, offer.problems.get(name, ""))
+            state = states[name] = GroupState(group, offer.problems.get(name, ""), group.options.over(self._settings))
             for instance in offer.instances.get(name, ()):
                 found = by_provider.get(instance.provider_id) or by_name.get(instance.name)
                 if found is not None:
@@ -137,7 +147,7 @@ class ClusterStateRegistry:
         elif node is not None:
             if is_ready(node):
                 state.ready.append(node)
-            elif now_s - created_s(node, now_s) < self._settings.max_node_startup_time:
+            elif now_s - created_s(node, now_s) < state.settings.max_node_startup_time:
                 state.starting.append(node)
             else:
                 state.unready.append(node)
@@ -146,7 +156,7 @@ class ClusterStateRegistry:
         else:
             seen[instance.name] = None
             since_s = self._unregistered_s.setdefault(instance.name, now_s)
-            late = now_s - since_s >= self._settings.max_node_provision_time
+            late = now_s - since_s >= state.settings.max_node_provision_time
             (state.overdue if late else state.unregistered).append(instance)
 
     def _count_missing(self, state: GroupState, instances: int, now_s: float) -> None:
@@ -156,7 +166,7 @@ class ClusterStateRegistry:
             self._missing_s.pop(name, None)
             return
         since_s = self._missing_s.setdefault(name, now_s)
-        if now_s - since_s >= self._settings.max_node_provision_time:
+        if now_s - since_s >= state.settings.max_node_provision_time:
             state.not_coming = missing
 
     def _settle(self, states: Mapping[str, GroupState], now_s: float) -> list[TimedOut]:
@@ -190,6 +200,16 @@ def is_ready(node: JsonObject) -> bool:
     if any(taint.get("key") in NOT_READY_TAINTS for taint in meta.spec(node).get("taints") or ()):
         return False
     return conditions.is_true(node, "Ready") and not any(conditions.is_true(node, kind) for kind in NOT_READY_WITH)
+
+
+def as_counted(node: JsonObject, settings: Settings, gpu_label: str) -> JsonObject:
+    """A node that still has a startup taint, or whose GPUs have no driver yet, is as one that is not ready: the pods
+    that it came for bring no other meanwhile."""
+    is_starting = any(is_startup(taint, settings) for taint in meta.spec(node).get("taints") or ())
+    lacks_driver = gpu_label in meta.labels(node) and not gpus.resource(node)
+    if not is_starting and not lacks_driver:
+        return node
+    return {**node, "status": {**meta.status(node), "conditions": [{"type": "Ready", "status": "False"}]}}
 
 
 def is_healthy(nodes: Iterable[JsonObject], settings: Settings, now_s: float) -> bool:

@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Sequence
-from dataclasses import asdict, dataclass, field, fields
+from dataclasses import asdict, dataclass, field, fields, replace
 from enum import Enum
 from typing import Final, Protocol, runtime_checkable
 
+from argosy.control_plane.autoscaler.node_config import Settings
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling import resources
@@ -71,8 +72,13 @@ class GroupOptions:
     zero_or_max_node_scaling: bool | None = None
     """The group has all its nodes or none. There is no flag for it."""
 
+    def over(self, settings: Settings) -> Settings:
+        """What holds for the group."""
+        own = {name: value for name, value in vars(self).items() if value is not None and hasattr(settings, name)}
+        return replace(settings, **own) if own else settings
+
     @staticmethod
-    def of_flags(flags: object) -> GroupOptions:
+    def of_flags(flags: Settings) -> GroupOptions:
         """What holds for a group that says nothing."""
         return GroupOptions(**{item.name: getattr(flags, item.name, None) for item in fields(GroupOptions)})
 
@@ -143,6 +149,10 @@ class Offer:
     instances: dict[str, tuple[Instance, ...]] = field(default_factory=dict)
     problems: dict[str, str] = field(default_factory=dict)
     """Groups that are left alone, and why."""
+
+    @property
+    def gpu_label(self) -> str:
+        return next((group.gpu_label for group in self.groups.values() if group.gpu_label), "")
 
 
 async def read(provider: NodeProvider) -> Offer:

@@ -21,10 +21,6 @@ from argosy.objects.types import JsonObject
 from argosy.scheduling import node_affinity, taints
 
 HOSTNAME: Final = "kubernetes.io/hostname"
-TO_BE_DELETED: Final = "ToBeDeletedByClusterAutoscaler"
-DELETION_CANDIDATE: Final = "DeletionCandidateOfClusterAutoscaler"
-STARTUP_TAINTS: Final = ("node.kubernetes.io/", "node.cloudprovider.kubernetes.io/")
-"""Begin the keys of taints that come and go with a node's condition."""
 
 
 class Simulation:
@@ -101,18 +97,13 @@ class Simulation:
 def fresh_node(template: JsonObject, name: str) -> JsonObject:
     """A new node like `template` (a Node of the group, or what the provider says of one), empty and ready."""
     labels = {**meta.labels(template), HOSTNAME: name}
-    kept = [taint for taint in meta.spec(template).get("taints") or () if not _is_passing(taint)]
-    spec = {"taints": kept} if kept else {}
+    kept = meta.spec(template).get("taints")
+    spec = {"taints": list(kept)} if kept else {}
     status = {key: meta.status(template).get(key) or {} for key in ("capacity", "allocatable")}
     if not status["allocatable"]:
         status["allocatable"] = status["capacity"]
     metadata = {"name": name, "labels": labels, "annotations": meta.annotations(template)}
     return {"apiVersion": "v1", "kind": "Node", "metadata": metadata, "spec": spec, "status": status}
-
-
-def _is_passing(taint: JsonObject) -> bool:
-    key = str(taint.get("key", ""))
-    return key in (TO_BE_DELETED, DELETION_CANDIDATE) or key.startswith(STARTUP_TAINTS)
 
 
 def daemon_pods(node: JsonObject, daemon_sets: Sequence[JsonObject]) -> list[JsonObject]:

@@ -16,6 +16,11 @@ NAMESPACE: Final = "kube-system"
 LAST_UPDATED: Final = "cluster-autoscaler.kubernetes.io/last-updated"
 
 
+def reference(name: str) -> JsonObject:
+    """Of a ConfigMap of the autoscaler's; events on the whole are about that of the status."""
+    return {"apiVersion": "v1", "kind": "ConfigMap", "namespace": NAMESPACE, "name": name}
+
+
 @dataclass
 class Report:
     """What one look came to."""
@@ -26,7 +31,7 @@ class Report:
     scale_up: str = "NoActivity"
     states: Mapping[str, GroupState] = field(default_factory=dict)
     pauses: Mapping[str, Pause] = field(default_factory=dict)
-    candidates: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    candidates: dict[str, list[str]] = field(default_factory=dict)
     """Nodes that are not needed, by group."""
     kept: Mapping[str, str] = field(default_factory=dict)
     """Why other nodes stay."""

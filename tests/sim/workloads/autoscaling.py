@@ -18,7 +18,7 @@ from argosy.control_plane.autoscaler.horizontal.replica_calculator import Calcul
 from argosy.control_plane.autoscaler.nodes.controller import NodeAutoscaler
 from argosy.control_plane.autoscaler.nodes.hollow_provider import HollowProvider
 from argosy.control_plane.autoscaler.nodes.provider import Group
-from argosy.control_plane.autoscaler.nodes.simulation import TO_BE_DELETED
+from argosy.control_plane.autoscaler.nodes.taints import TO_BE_DELETED
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
 from tests.sim.patience import insist

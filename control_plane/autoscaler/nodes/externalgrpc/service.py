@@ -149,8 +149,7 @@ class _Service:
         return pb.Nothing()
 
     async def gpu_label(self, _request: pb.Nothing) -> Message:
-        groups = (await self._look()).offer.groups.values()
-        return pb.GpuLabel(label=next((group.gpu_label for group in groups if group.gpu_label), ""))
+        return pb.GpuLabel(label=(await self._look()).offer.gpu_label)
 
     async def groups(self, _request: pb.Nothing) -> Message:
         offer = (await self._look()).offer

@@ -2,28 +2,32 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from dataclasses import replace
 from typing import Any
 
 from argosy.control_plane.autoscaler.config import Config
+from argosy.control_plane.autoscaler.node_config import Settings
 from argosy.control_plane.autoscaler.nodes.controller import NodeAutoscaler
 from argosy.control_plane.autoscaler.nodes.hollow_provider import HollowProvider, provider_id
-from argosy.control_plane.autoscaler.nodes.provider import Group, NodeProvider
-from argosy.control_plane.autoscaler.nodes.scale_up import is_unschedulable
-from argosy.control_plane.autoscaler.nodes.settings import Settings
+from argosy.control_plane.autoscaler.nodes.provider import Group, GroupOptions, NodeProvider
 from argosy.control_plane.autoscaler.nodes.simulation import Simulation, fresh_node
+from argosy.control_plane.autoscaler.nodes.up.scale_up import is_unschedulable
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.controller import Context, run_controllers
 from argosy.objects import meta
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
+from argosy.scheduling import resources
 from tests.unit.control_plane.controllers.world import World
 from tests.unit.control_plane.controllers.world import run as run_world
 
 
 def node(name: str, cpu: str = "2", memory: str = "4Gi", ready: bool = True, **more: Any) -> JsonObject:
-    """`more`: labels, annotations, taints."""
+    """`more`: labels, annotations, taints, gpus."""
     labels = {"kubernetes.io/hostname": name, **more.get("labels", {})}
     capacity = {"cpu": cpu, "memory": memory, "pods": "110"}
+    if "gpus" in more:
+        capacity["nvidia.com/gpu"] = more["gpus"]
     return {
         "apiVersion": "v1", "kind": "Node",
         "metadata": {"name": name, "labels": labels, "annotations": more.get("annotations", {})},
@@ -36,7 +40,7 @@ def node(name: str, cpu: str = "2", memory: str = "4Gi", ready: bool = True, **m
 
 
 def pod(name: str, cpu: str = "1", memory: str = "128Mi", owner: str = "ReplicaSet", **more: Any) -> JsonObject:
-    """`more`: labels, annotations, namespace, uid; anything else is of the spec."""
+    """`more`: labels, annotations, namespace, uid, gpus; anything else is of the spec."""
     metadata: JsonObject = {
         "name": name, "namespace": more.pop("namespace", "default"), "uid": more.pop("uid", f"uid-{name}"),
         "labels": more.pop("labels", {"app": "web"}), "annotations": more.pop("annotations", {}),
@@ -46,12 +50,32 @@ def pod(name: str, cpu: str = "1", memory: str = "128Mi", owner: str = "ReplicaS
             {"apiVersion": "apps/v1", "kind": owner, "name": "web", "uid": f"u-{owner}", "controller": True}
         ]
     requests = {"requests": {"cpu": cpu, "memory": memory}}
+    if "gpus" in more:
+        requests["requests"]["nvidia.com/gpu"] = more.pop("gpus")
     spec = {"containers": [{"name": "app", "image": "app:1", "resources": requests}], **more}
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec, "status": {"phase": "Pending"}}
 
 
 def group(name: str = "small", least: int = 0, most: int = 5, target: int = 0, **template: Any) -> Group:
     return Group(name, least, most, target, node(f"template-{name}", **template))
+
+
+def with_options(made: Group, **options: Any) -> Group:
+    return replace(made, options=GroupOptions(**options))
+
+
+def gpu_group(name: str, kind: str = "l4") -> Group:
+    return replace(group(name, labels={"accelerator": kind}, gpus="2"), gpu_label="accelerator")
+
+
+class Priced(HollowProvider):
+    """A core costs one an hour, times a node's label `rate`."""
+
+    async def node_price(self, node: JsonObject) -> float:
+        return resources.allocatable(node)["cpu"] / 1000 * float(meta.labels(node).get("rate", "1"))
+
+    async def pod_price(self, pod: JsonObject) -> float:
+        return resources.pod_requests(pod)["cpu"] / 1000
 
 
 class Machines:
@@ -147,6 +171,10 @@ class NodesWorld:
             made = pod(f"web-{number}", **more)
             made["metadata"]["creationTimestamp"] = now
             self.api.put("pods", made)
+
+    def remove_pods(self) -> None:
+        for item in self.api.all("pods"):
+            self.api.remove("pods", meta.key(item))
 
     def nodes(self) -> list[str]:
         return sorted(meta.name(item) for item in self.api.all("nodes"))

@@ -1,7 +1,7 @@
 """Nodes that are to come, those on their way out, and how many may be unready."""
 
-from argosy.control_plane.autoscaler.nodes import scale_down
 from argosy.control_plane.autoscaler.nodes.cluster_state import ClusterStateRegistry, is_healthy
+from argosy.control_plane.autoscaler.nodes.down import scale_down
 from argosy.control_plane.autoscaler.nodes.provider import Instance, InstanceState, Offer
 from argosy.objects.types import JsonObject
 from tests.unit.control_plane.autoscaler.nodes_world import SETTINGS, group, node

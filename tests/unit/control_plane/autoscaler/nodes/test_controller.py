@@ -4,8 +4,7 @@ import pytest
 import yaml
 
 from argosy.control_plane.autoscaler.nodes.provider import ErrorClass
-from argosy.control_plane.autoscaler.nodes.simulation import DELETION_CANDIDATE, TO_BE_DELETED
-from argosy.objects import meta
+from argosy.control_plane.autoscaler.nodes.taints import DELETION_CANDIDATE, TO_BE_DELETED
 from tests.scene import scene
 from tests.unit.control_plane.autoscaler.nodes_world import NodesWorld, group, node, pod, run
 
@@ -30,8 +29,7 @@ async def test_nodes_that_are_not_needed_go_down_to_zero(cluster: NodesWorld) ->
     cluster.begin(group("small"))
     cluster.pods(3)
     await cluster.settle(60)
-    for item in cluster.api.all("pods"):
-        cluster.api.remove("pods", meta.key(item))
+    cluster.remove_pods()
     await cluster.settle(595)
     assert cluster.nodes() == ["small-1", "small-2"]
     assert all(cluster.taints(name) == [DELETION_CANDIDATE] for name in cluster.nodes())
@@ -94,8 +92,7 @@ async def test_a_group_stays_between_its_bounds_and_pods_are_told_why(cluster: N
     await cluster.settle(60)
     assert len(cluster.nodes()) == 2
     assert "pod didn't trigger scale-up: 1 max node group size reached" in cluster.events("NotTriggerScaleUp")
-    for item in cluster.api.all("pods"):
-        cluster.api.remove("pods", meta.key(item))
+    cluster.remove_pods()
     await cluster.settle(2000)
     assert len(cluster.nodes()) == 1
 
@@ -174,8 +171,7 @@ async def test_a_provider_that_is_away_is_waited_for(cluster: NodesWorld) -> Non
     cluster.pods(2)
     await cluster.settle(60)
     assert cluster.nodes() == ["small-1"]
-    for item in cluster.api.all("pods"):
-        cluster.api.remove("pods", meta.key(item))
+    cluster.remove_pods()
     cluster.provider.faults.away = True
     await cluster.settle(2000)
     assert cluster.nodes() == ["small-1"]
@@ -340,3 +336,23 @@ async def test_a_node_is_given_back_by_the_providers_name_for_it(cluster: NodesW
     await cluster.settle(700)
     assert cluster.provider.calls == ["increase small 1", "delete small small-1"]
     assert cluster.nodes() == []
+
+
+@scene(run)
+async def test_only_pods_of_allowed_schedulers_bring_nodes(cluster: NodesWorld) -> None:
+    cluster.begin(group("small"), allowed_scheduler_names=("default-scheduler",))
+    cluster.pods(4, schedulerName="batch")
+    cluster.pods(1, first=4)
+    await cluster.settle(20)
+    assert cluster.provider.calls == ["increase small 1"]
+
+
+@scene(run)
+async def test_a_cluster_without_nodes_can_be_left_so(cluster: NodesWorld) -> None:
+    cluster.begin(group("small"), scale_up_from_zero=False)
+    cluster.pods(1, cpu="2")
+    await cluster.settle(30)
+    assert cluster.provider.calls == []
+    cluster.api.put("nodes", node("fixed", cpu="1"))
+    await cluster.settle(20)
+    assert cluster.provider.calls == ["increase small 1"]

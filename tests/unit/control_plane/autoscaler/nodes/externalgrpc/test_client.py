@@ -35,8 +35,7 @@ async def test_nodes_come_and_go(cluster: NodesWorld) -> None:
     cluster.pods(3, nodeSelector={"pool": "small"})
     await cluster.settle(60)
     assert set(cluster.where().values()) == {"host-of-small-1", "host-of-small-2"}
-    for item in cluster.api.all("pods"):
-        cluster.api.remove("pods", meta.key(item))
+    cluster.remove_pods()
     await cluster.settle(700)
     assert cluster.nodes() == []
     assert cluster.provider.listed["small"].target_size == 0

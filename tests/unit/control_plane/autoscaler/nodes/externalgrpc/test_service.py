@@ -8,22 +8,11 @@ import pytest
 from argosy.control_plane.autoscaler.nodes.externalgrpc import messages, service
 from argosy.control_plane.autoscaler.nodes.hollow_provider import HollowProvider
 from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, GroupOptions, ProviderError, read
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
 from argosy.pb import externalgrpc_pb2 as pb
-from argosy.scheduling import resources
 from argosy.wire.rpc import Call
 from tests.scene import scene
 from tests.unit.control_plane.autoscaler.externalgrpc_pair import connected
-from tests.unit.control_plane.autoscaler.nodes_world import NodesWorld, group, pod, run
-
-
-class Priced(HollowProvider):
-    async def node_price(self, node: JsonObject) -> float:
-        return resources.allocatable(node)["cpu"] / 1000 * (0.5 if "spot" in meta.labels(node) else 1)
-
-    async def pod_price(self, pod: JsonObject) -> float:
-        return resources.pod_requests(pod)["cpu"] / 1000
+from tests.unit.control_plane.autoscaler.nodes_world import NodesWorld, Priced, group, pod, run
 
 
 class Slow(HollowProvider):
@@ -85,7 +74,7 @@ async def test_options_of_a_group_are_filled_up_with_the_askers_own(cluster: Nod
 
 @scene(run)
 async def test_prices_are_those_of_the_groups_template(cluster: NodesWorld) -> None:
-    groups = [group("usual", cpu="4"), group("spot", cpu="6", labels={"spot": ""})]
+    groups = [group("usual", cpu="4"), group("spot", cpu="6", labels={"rate": "0.5"})]
     client = await connected(cluster, Priced(cluster.machines, groups))
     assert [await client.node_price(item.template) for item in await client.groups()] == [4, 3]
     assert await client.pod_price(pod("a", cpu="250m")) == 0.25

@@ -6,17 +6,17 @@ Upstream: core/scaledown/actuation (actuator.go, drain.go).
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from typing import Final
 
 from argosy import logs
 from argosy.client import Resource
-from argosy.control_plane.autoscaler.nodes import drain
-from argosy.control_plane.autoscaler.nodes.drain import Budgets
+from argosy.control_plane.autoscaler.node_config import Settings
+from argosy.control_plane.autoscaler.nodes.down import drain
+from argosy.control_plane.autoscaler.nodes.down.drain import Budgets
+from argosy.control_plane.autoscaler.nodes.down.scale_down import Unneeded
 from argosy.control_plane.autoscaler.nodes.provider import NodeProvider, ProviderError
-from argosy.control_plane.autoscaler.nodes.scale_down import Unneeded
-from argosy.control_plane.autoscaler.nodes.settings import Settings
-from argosy.control_plane.autoscaler.nodes.simulation import TO_BE_DELETED
+from argosy.control_plane.autoscaler.nodes.taints import TO_BE_DELETED, set_taint
 from argosy.events import EventRecorder
 from argosy.host import Host
 from argosy.objects import meta
@@ -28,40 +28,38 @@ log = logs.get("autoscaler.nodes.removal")
 EVICTION_RETRY_S: Final = 10.0
 GONE_POLL_S: Final = 5.0
 POD_GONE_HEADROOM_S: Final = 30.0
-TAINT_TRIES: Final = 5
+DELAY_DELETION: Final = "delay-deletion.cluster-autoscaler.kubernetes.io/"
+"""Begins the keys of annotations by which others ask for time before a drained node goes."""
 
 
 class RemovalError(Exception):
     """The node stays; the message says why."""
 
 
-async def set_taint(nodes: Resource, name: str, key: str, value: str | None, effect: str) -> None:
-    """Add the taint, or take it off (`value` None); other taints stay. Raises ApiError."""
-    for attempt in range(TAINT_TRIES):
-        node = await nodes.get(name)
-        before = meta.spec(node).get("taints") or []
-        kept = [taint for taint in before if taint.get("key") != key]
-        if value is None and len(kept) == len(before):
-            return
-        if value is not None and len(kept) < len(before):
-            return
-        added = [] if value is None else [{"key": key, "value": value, "effect": effect}]
-        try:
-            await nodes.update({**node, "spec": {**meta.spec(node), "taints": [*kept, *added]}})
-            return
-        except ApiError as error:
-            if error.reason != "Conflict" or attempt == TAINT_TRIES - 1:
-                raise
+async def remove(removals: Sequence[Removal], provider: NodeProvider) -> bool:
+    """Nodes of one group: all go, in one request, or none. Whether they went."""
+    items = [removal.item for removal in removals]
+    try:
+        for result in await asyncio.gather(*(removal.vacate() for removal in removals), return_exceptions=True):
+            if isinstance(result, BaseException):
+                raise result
+        await provider.delete_nodes(items[0].group, [item.instance for item in items])
+    except (RemovalError, ProviderError, ApiError) as error:
+        for removal in removals:
+            await removal.give_up(error.message if isinstance(error, ApiError | ProviderError) else str(error))
+        return False
+    for removal in removals:
+        removal.say_end()
+    return True
 
 
 class Removal:
-    """One node's way out. `run` gives whether it went."""
+    """The steps of one node's way out."""
 
     def __init__(
         self,
         item: Unneeded,
         *,
-        provider: NodeProvider,
         nodes: Resource,
         pods: Resource,
         pods_on: Callable[[str], Iterable[JsonObject]],
@@ -72,8 +70,7 @@ class Removal:
         settings: Settings,
     ) -> None:
         """`pods_on` gives what the cache holds of a node; `log_object` is what events on the whole are about."""
-        self._item = item
-        self._provider = provider
+        self.item = item
         self._nodes = nodes
         self._pods = pods
         self._pods_on = pods_on
@@ -83,26 +80,23 @@ class Removal:
         self._host = host
         self._settings = settings
 
-    async def run(self) -> bool:
-        item, kind = self._item, "delete empty" if self._item.move.empty else "drain and delete"
+    async def vacate(self) -> None:
+        """Raises RemovalError, ApiError."""
         self._say_begin()
-        try:
-            await self._taint()
-            await asyncio.sleep(self._settings.node_delete_delay_after_taint)
-            self._check_again()
-            await self._drain()
-            await self._provider.delete_nodes(item.group, [item.instance])
-        except (RemovalError, ProviderError, ApiError) as error:
-            message = error.message if isinstance(error, ApiError | ProviderError) else str(error)
-            self._recorder.event(item.node, "Warning", "ScaleDownFailed", f"failed to {kind} node: {message}")
-            log.warning("a node was not removed", node=item.name, error=message)
-            await self._untaint()
-            return False
-        self._say_end()
-        return True
+        await self._taint()
+        await asyncio.sleep(self._settings.node_delete_delay_after_taint)
+        self._check_again()
+        await self._drain()
+        await self._wait_for_others()
+
+    async def give_up(self, message: str) -> None:
+        item, kind = self.item, "delete empty" if self.item.move.empty else "drain and delete"
+        self._recorder.event(item.node, "Warning", "ScaleDownFailed", f"failed to {kind} node: {message}")
+        log.warning("a node was not removed", node=item.name, error=message)
+        await self._untaint()
 
     def _say_begin(self) -> None:
-        item = self._item
+        item = self.item
         if item.move.empty:
             text, reason = f'Scale-down: removing empty node "{item.name}"', "ScaleDownEmpty"
         else:
@@ -111,8 +105,8 @@ class Removal:
             text, reason = f"{text}pods to reschedule: {names}", "ScaleDown"
         self._recorder.event(self._log_object, "Normal", reason, text)
 
-    def _say_end(self) -> None:
-        item = self._item
+    def say_end(self) -> None:
+        item = self.item
         self._recorder.event(item.node, "Normal", "ScaleDown", "node removed by cluster autoscaler")
         if item.move.empty:
             text, reason = f"Scale-down: empty node {item.name} removed", "ScaleDownEmpty"
@@ -121,24 +115,24 @@ class Removal:
         self._recorder.event(self._log_object, "Normal", reason, text)
 
     async def _taint(self) -> None:
-        name = self._item.name
+        value, cordon = str(int(self._host.clock.now())), self._settings.cordon_node_before_terminating
         try:
-            await set_taint(self._nodes, name, TO_BE_DELETED, str(int(self._host.clock.now())), "NoSchedule")
+            await set_taint(self._nodes, self.item.name, TO_BE_DELETED, value, "NoSchedule", cordon=cordon)
         except ApiError as error:
             raise RemovalError(f"failed to mark the node as toBeDeleted/unschedulable: {error.message}") from None
-        self._recorder.event(self._item.node, "Normal", "ScaleDown", "marked the node as toBeDeleted/unschedulable")
+        self._recorder.event(self.item.node, "Normal", "ScaleDown", "marked the node as toBeDeleted/unschedulable")
 
     async def _untaint(self) -> None:
         try:
-            await set_taint(self._nodes, self._item.name, TO_BE_DELETED, None, "")
+            await set_taint(self._nodes, self.item.name, TO_BE_DELETED, None, "")
         except ApiError as error:
-            log.warning("a taint was not taken off", node=self._item.name, error=error.message)
+            log.warning("a taint was not taken off", node=self.item.name, error=error.message)
 
     def _check_again(self) -> None:
         """Between the decision and the taint a pod may have come that nobody looked for a place for."""
-        uids = {meta.uid(pod) for pod in self._item.move.pods}
+        uids = {meta.uid(pod) for pod in self.item.move.pods}
         now_s = self._host.clock.now()
-        found = drain.move(self._pods_on(self._item.name), self._budgets(), self._settings, now_s)
+        found = drain.move(self._pods_on(self.item.name), self._budgets(), self._settings, now_s)
         if found.blocking is not None:
             reason, pod = found.blocking.reason.value, meta.key(found.blocking.pod)
             raise RemovalError(f"pod {pod} must stay: {reason}")
@@ -148,12 +142,12 @@ class Removal:
 
     async def _drain(self) -> None:
         """Raises RemovalError when a pod cannot be evicted in time, or does not end."""
-        there = [pod for pod in self._item.move.pods if self._still(pod)]
-        settings, empty = self._settings, self._item.move.empty
+        there = [pod for pod in self.item.move.pods if self._still(pod)]
+        settings, empty = self._settings, self.item.move.empty
         usual = (
             settings.daemonset_eviction_for_empty_nodes if empty else settings.daemonset_eviction_for_occupied_nodes
         )
-        daemons = [pod for pod in self._item.move.daemons if drain.is_evicted_daemon(pod, usual)]
+        daemons = [pod for pod in self.item.move.daemons if drain.is_evicted_daemon(pod, usual)]
         deadline_s = self._host.clock.monotonic() + self._settings.max_pod_eviction_time
         results = await asyncio.gather(
             *(self._evict(pod, deadline_s) for pod in there if not meta.is_deleting(pod)), return_exceptions=True
@@ -205,5 +199,18 @@ class Removal:
                 raise RemovalError(f"pods remaining after timeout: {names}")
             await asyncio.sleep(poll_s)
 
+    async def _wait_for_others(self) -> None:
+        deadline_s = self._host.clock.monotonic() + self._settings.node_deletion_delay_timeout
+        while self._host.clock.monotonic() < deadline_s:
+            try:
+                node = await self._nodes.get(self.item.name)
+            except ApiError as error:
+                if error.code == 404:
+                    return
+                raise
+            if not any(key.startswith(DELAY_DELETION) for key in meta.annotations(node)):
+                return
+            await asyncio.sleep(GONE_POLL_S)
+
     def _still(self, pod: JsonObject) -> bool:
-        return any(meta.uid(other) == meta.uid(pod) for other in self._pods_on(self._item.name))
+        return any(meta.uid(other) == meta.uid(pod) for other in self._pods_on(self.item.name))

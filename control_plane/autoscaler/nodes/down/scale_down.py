@@ -7,23 +7,24 @@ eligibility, unneeded.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.control_plane.autoscaler.nodes import drain
+from argosy.control_plane.autoscaler.node_config import Settings
+from argosy.control_plane.autoscaler.nodes import gpus
 from argosy.control_plane.autoscaler.nodes.cluster_state import GroupState, is_ready
-from argosy.control_plane.autoscaler.nodes.drain import Budgets, Move
-from argosy.control_plane.autoscaler.nodes.settings import Settings
+from argosy.control_plane.autoscaler.nodes.down import drain
+from argosy.control_plane.autoscaler.nodes.down.drain import Budgets, Move
 from argosy.control_plane.autoscaler.nodes.simulation import Simulation
+from argosy.control_plane.autoscaler.nodes.totals import Totals
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling import resources
 
 DISABLED: Final = "cluster-autoscaler.kubernetes.io/scale-down-disabled"
-MAX_TRIED: Final = 30
-"""Nodes with pods whose removal is simulated in one look (upstream: scale-down-non-empty-candidates-count)."""
 
 
 @dataclass(frozen=True)
@@ -50,21 +51,24 @@ class ScaleDownVerdict:
 
 
 def utilization(node: JsonObject, pods: Iterable[JsonObject], settings: Settings) -> float:
-    """The larger of the shares of cpu and memory that pods ask for."""
-    room = resources.allocatable(node)
-    asked: dict[str, int] = {}
+    """The larger of the shares of cpu and memory that pods ask for; of a node with GPUs the share of those.
+
+    What pods ask for that do not count is no part of the node either.
+    """
+    room: Counter[str] = Counter(resources.allocatable(node))
+    asked: Counter[str] = Counter()
     for pod in pods:
-        if drain.is_over(pod) or drain.is_mirror(pod):
+        if drain.is_over(pod):
             continue
-        if settings.ignore_daemonsets_utilization and drain.is_daemon(pod):
-            continue
-        for name, amount in resources.pod_requests(pod).items():
-            asked[name] = asked.get(name, 0) + amount
-    shares = [
-        asked.get(name, 0) / room[name] if room.get(name, 0) > 0 else 1.0
-        for name in (resources.CPU, resources.MEMORY)
-    ]
-    return max(shares)
+        if (settings.ignore_daemonsets_utilization and drain.is_daemon(pod)) or (
+            settings.ignore_mirror_pods_utilization and drain.is_mirror(pod)
+        ):
+            room.subtract(resources.pod_requests(pod))
+        else:
+            asked.update(resources.pod_requests(pod))
+    gpu = gpus.resource(node)
+    names = (gpu,) if gpu else (resources.CPU, resources.MEMORY)
+    return max(asked[name] / room[name] if room[name] > 0 else float(asked[name] > 0) for name in names)
 
 
 def judge(
@@ -82,8 +86,8 @@ def judge(
         if state.problem:
             continue
         for node in [*state.ready, *state.unready]:
-            used = utilization(node, pods_on.get(meta.name(node), ()), settings)
-            reason = _stays(node, used, settings)
+            used = utilization(node, pods_on.get(meta.name(node), ()), state.settings)
+            reason = _stays(node, used, state.settings)
             if reason:
                 verdict.unremovable[meta.name(node)] = reason
             else:
@@ -99,7 +103,7 @@ def judge(
             verdict.unremovable[item.name] = f"{item.move.blocking.reason.value}: {meta.key(item.move.blocking.pod)}"
         elif item.name in taking:
             verdict.unremovable[item.name] = "it is to take pods of others"
-        elif not item.move.empty and tried >= MAX_TRIED:
+        elif not item.move.empty and 0 < settings.scale_down_non_empty_candidates_count <= tried:
             verdict.unremovable[item.name] = "not looked at yet"
         else:
             tried += not item.move.empty
@@ -124,9 +128,9 @@ def _stays(node: JsonObject, used: float, settings: Settings) -> str:
         return "its Node is being deleted"
     if not is_ready(node):
         return "" if settings.scale_down_unready_enabled else "it is not ready"
-    if used >= settings.scale_down_utilization_threshold:
-        return f"utilization {used:.2f}"
-    return ""
+    if gpus.resource(node):
+        return f"GPU utilization {used:.2f}" if used >= settings.scale_down_gpu_utilization_threshold else ""
+    return f"utilization {used:.2f}" if used >= settings.scale_down_utilization_threshold else ""
 
 
 def _try_removal(
@@ -183,38 +187,52 @@ class Waiting:
         self.since_s = {name: self.since_s.get(name, now_s) for name in unneeded}
 
     def due(
-        self,
-        verdict: ScaleDownVerdict,
-        states: Mapping[str, GroupState],
-        going: Going,
-        now_s: float,
-    ) -> list[Unneeded]:
-        """Those that go now: long enough unneeded, within the groups' minimum and what may go at once."""
-        settings = self._settings
+        self, verdict: ScaleDownVerdict, states: Mapping[str, GroupState], going: Going, totals: Totals, now_s: float
+    ) -> list[list[Unneeded]]:
+        """Those of `states` that go now, as they must go together: long enough unneeded, within the minimum of their
+        group and of the cluster, and within what may go at once. They are taken off `totals`."""
         room = {name: removable(state) for name, state in states.items()}
-        free, drains = (
-            settings.max_scale_down_parallelism - going.total,
-            settings.max_drain_parallelism - going.drained,
-        )
+        free = self._settings.max_scale_down_parallelism - going.total
+        drains = self._settings.max_drain_parallelism - going.drained
         found = []
+        for batch in self._batches(verdict, states, now_s):
+            state, nodes = states[batch[0].group], [item.node for item in batch]
+            drained = sum(not item.move.empty for item in batch)
+            if state.group.options.zero_or_max_node_scaling and len(batch) < len(state.registered_nodes):
+                reason = "its group goes only as a whole"
+            elif room[state.group.name] < len(batch):
+                reason = "its group is at its minimum size"
+            else:
+                reason = totals.keeps(nodes)
+            if reason:
+                verdict.unremovable.update((item.name, reason) for item in batch)
+            elif free > 0 and (drains > 0 or not drained):
+                room[state.group.name] -= len(batch)
+                free -= len(batch)
+                drains -= drained
+                totals.remove(nodes)
+                found.append(batch)
+        return found
+
+    def _batches(
+        self, verdict: ScaleDownVerdict, states: Mapping[str, GroupState], now_s: float
+    ) -> list[list[Unneeded]]:
+        """Of nodes that have waited long enough; each is alone, unless its group has all its nodes or none."""
+        batches: dict[tuple[str, str], list[Unneeded]] = {}
         for item in verdict.unneeded.values():
-            ready = is_ready(item.node)
-            wait_s = settings.scale_down_unneeded_time if ready else settings.scale_down_unready_time
+            state = states.get(item.group)
+            if state is None:
+                continue
+            settings = state.settings
+            wait_s = settings.scale_down_unneeded_time if is_ready(item.node) else settings.scale_down_unready_time
             if now_s - self.since_s[item.name] < wait_s:
                 continue
             if item.move.finishing:
                 verdict.unremovable[item.name] = f"it waits for {meta.key(item.move.finishing[0])} to complete"
                 continue
-            if room[item.group] <= 0:
-                verdict.unremovable[item.name] = "its group is at its minimum size"
-                continue
-            if free <= 0 or (not item.move.empty and drains <= 0):
-                continue
-            room[item.group] -= 1
-            free -= 1
-            drains -= not item.move.empty
-            found.append(item)
-        return found
+            key = (item.group, "" if state.group.options.zero_or_max_node_scaling else item.name)
+            batches.setdefault(key, []).append(item)
+        return list(batches.values())
 
 
 def removable(state: GroupState) -> int:

@@ -1,23 +1,22 @@
-"""Which group gets how many nodes for the pods that fit nowhere. Pure: simulation, sizes and a random number decide.
+"""How many nodes each group would need for the pods that fit nowhere. Pure.
 
 Each group is tried by binpacking: pods, large ones first, are put on new nodes like the group's template until it is
-full; the group whose new nodes would waste least is taken (upstream: core/scaleup/orchestrator, estimator,
-expander/waste).
+full (upstream: core/scaleup/orchestrator, estimator). Which of them is taken is the matter of `expanders`.
 """
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final
 
-from argosy.control_plane.autoscaler.nodes.drain import is_daemon
+from argosy.control_plane.autoscaler.node_config import Settings
+from argosy.control_plane.autoscaler.nodes.down.drain import is_daemon
 from argosy.control_plane.autoscaler.nodes.provider import Group
-from argosy.control_plane.autoscaler.nodes.settings import Settings
 from argosy.control_plane.autoscaler.nodes.simulation import Simulation, daemon_pods, fresh_node
+from argosy.control_plane.autoscaler.nodes.up import balancing
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
-from argosy.host import Rng
 from argosy.objects import durations, meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling import resources
@@ -33,18 +32,34 @@ TOTAL_REACHED: Final = "max total nodes in cluster reached"
 
 
 @dataclass(frozen=True)
+class Candidate:
+    """A group that may grow."""
+
+    group: Group
+    template: JsonObject
+    cluster_room: int
+    """How many such nodes the cluster may get now."""
+
+    @property
+    def room(self) -> int:
+        return self.group.max_size - self.group.target_size
+
+
+@dataclass(frozen=True)
 class Option:
     """What a group could do."""
 
     group: Group
+    template: JsonObject
     nodes: int
     pods: tuple[PodInfo, ...]
-    waste: float
+    similar: tuple[Group, ...] = ()
+    """Those that the nodes are shared with."""
 
 
 @dataclass
 class ScaleUpPlan:
-    option: Option | None = None
+    options: list[Option] = field(default_factory=list)
     reasons: dict[str, Counter[str]] = field(default_factory=dict)
     """By the uid of pods that no group helps: reasons, each with the number of groups."""
     helped: dict[str, None] = field(default_factory=dict)
@@ -69,6 +84,7 @@ def wanting(
     pods: Iterable[JsonObject], now_s: float, created_s: Mapping[str, float], settings: Settings
 ) -> list[PodInfo]:
     """Pods that may bring a node, in a steady order. `created_s`: when, by uid."""
+    schedulers = settings.allowed_scheduler_names
     found = [
         PodInfo.of(pod)
         for pod in pods
@@ -76,6 +92,7 @@ def wanting(
         and int(meta.spec(pod).get("priority") or 0) >= settings.expendable_pods_priority_cutoff
         # A daemon set's pod is for a node that there is: no other helps it.
         and not is_daemon(pod)
+        and (not schedulers or (meta.spec(pod).get("schedulerName") or "default-scheduler") in schedulers)
         and now_s - created_s.get(meta.uid(pod), now_s) >= max(settings.new_pod_scale_up_delay, delay_s(pod) or 0.0)
     ]
     return sorted(found, key=lambda info: (-info.priority, info.key))[:MAX_PODS]
@@ -91,48 +108,70 @@ def delay_s(pod: JsonObject) -> float | None:
 
 def left_over(pods: Sequence[PodInfo], simulation: Simulation) -> list[PodInfo]:
     """Pods without a place on the nodes of the simulation; the others take theirs."""
-    alike: dict[object, None] = {}
+    homeless: dict[object, None] = {}
     found = []
     for info in pods:
-        kind = _alike(info)
-        if kind in alike or not simulation.place(info):
-            alike[kind] = None
+        kind = alike(info)
+        if kind in homeless or not simulation.place(info):
+            homeless[kind] = None
             found.append(info)
     return found
 
 
 def plan(
     pods: Sequence[PodInfo],
-    groups: Mapping[str, Group],
-    templates: Mapping[str, JsonObject],
-    skipped: Mapping[str, str],
+    candidates: Sequence[Candidate],
+    refusals: Sequence[str],
     daemon_sets: Sequence[JsonObject],
     simulation: Simulation,
-    room: int,
     settings: Settings,
-    rng: Rng,
 ) -> ScaleUpPlan:
-    """`skipped`: groups that may not grow, and why; `room`: nodes that the cluster may still get.
-
-    The simulation is as before when it is done.
-    """
-    result = ScaleUpPlan(reasons={info.uid: Counter() for info in pods})
-    options = []
-    for name, group in groups.items():
-        reason = skipped.get(name) or (MAX_REACHED if group.target_size >= group.max_size else "")
-        reason = reason or (TOTAL_REACHED if room <= 0 else "")
-        if reason:
-            for info in pods:
-                result.reasons[info.uid][reason] += 1
+    """`refusals`: why each of the other groups may not grow. The simulation is as before when it is done."""
+    result = ScaleUpPlan(reasons={info.uid: Counter(refusals) for info in pods})
+    alike_groups = _similar(pods, candidates, daemon_sets, simulation, settings)
+    for candidate in candidates:
+        similar = alike_groups.get(candidate.group.name, [])
+        most = min(candidate.room + sum(other.room for other in similar), candidate.cluster_room)
+        most = min(most, settings.max_nodes_per_scaleup)
+        option = estimate(candidate.group, candidate.template, pods, daemon_sets, simulation, most, result)
+        if option is None:
             continue
-        most = min(group.max_size - group.target_size, room, settings.max_nodes_per_scaleup)
-        option = estimate(group, templates[name], pods, daemon_sets, simulation, most, result)
-        if option is not None:
-            options.append(option)
+        nodes = candidate.room if candidate.group.options.zero_or_max_node_scaling else option.nodes
+        result.options.append(replace(option, nodes=nodes, similar=tuple(other.group for other in similar)))
     for uid in result.helped:
         result.reasons.pop(uid, None)
-    result.option = least_waste(options, rng)
     return result
+
+
+def _similar(
+    pods: Sequence[PodInfo],
+    candidates: Sequence[Candidate],
+    daemon_sets: Sequence[JsonObject],
+    simulation: Simulation,
+    settings: Settings,
+) -> dict[str, list[Candidate]]:
+    """By group, the others whose nodes are like its own and would take every pod that those take."""
+    if not settings.balance_similar_node_groups:
+        return {}
+    kinds = list({alike(info): info for info in pods}.values())
+    tried = []
+    for candidate in candidates:
+        if not candidate.group.options.zero_or_max_node_scaling:
+            name = _name(candidate.group, 0)
+            node = fresh_node(candidate.template, name)
+            daemons = daemon_pods(node, daemon_sets)
+            simulation.add_node(node, daemons)
+            taken = {info.uid for info in kinds if simulation.fits(info, name)}
+            simulation.remove_node(name)
+            tried.append((candidate, balancing.Shape.of(node, daemons), taken))
+    return {
+        candidate.group.name: [
+            other
+            for other, its_shape, it_takes in tried
+            if other is not candidate and taken <= it_takes and balancing.are_similar(shape, its_shape, settings)
+        ]
+        for candidate, shape, taken in tried
+    }
 
 
 def estimate(
@@ -159,7 +198,7 @@ def estimate(
         return name
 
     for info in sorted(pods, key=lambda info: -_share(info, room)):
-        kind = _alike(info)
+        kind = alike(info)
         if kind in misfits:
             result.reasons[info.uid].update(misfits[kind])
             continue
@@ -185,25 +224,7 @@ def estimate(
         simulation.remove_node(name)
     if not placed:
         return None
-    return Option(group, len(names), tuple(placed), _waste(placed, room, len(names)))
-
-
-def least_waste(options: Sequence[Option], rng: Rng) -> Option | None:
-    """The one that leaves the smallest share of cpu and memory unused; at random among equals."""
-    if not options:
-        return None
-    least = min(option.waste for option in options)
-    best = [option for option in options if option.waste - least < 1e-9]
-    return best[0] if len(best) == 1 else rng.choice(best)
-
-
-def _waste(pods: Sequence[PodInfo], room: Mapping[str, int], nodes: int) -> float:
-    total = 0.0
-    for name in (resources.CPU, resources.MEMORY):
-        there = room.get(name, 0) * nodes
-        asked = sum(info.requests.get(name, 0) for info in pods)
-        total += (there - asked) / there if there else 0.0
-    return total
+    return Option(group, template, len(names), tuple(placed))
 
 
 def _share(info: PodInfo, room: Mapping[str, int]) -> float:
@@ -216,7 +237,7 @@ def _name(group: Group, number: int) -> str:
     return f"template-node-for-{group.name}-{number}"
 
 
-def _alike(info: PodInfo) -> object:
+def alike(info: PodInfo) -> object:
     """Pods of one controller with one specification are one question."""
     owner = meta.controller_of(info.pod)
     if owner is None:

@@ -2,9 +2,9 @@
 
 import pytest
 
-from argosy.control_plane.autoscaler.nodes import drain
-from argosy.control_plane.autoscaler.nodes.drain import Blocked, Budgets
-from argosy.control_plane.autoscaler.nodes.settings import Settings
+from argosy.control_plane.autoscaler.node_config import Settings
+from argosy.control_plane.autoscaler.nodes.down import drain
+from argosy.control_plane.autoscaler.nodes.down.drain import Blocked, Budgets
 from argosy.objects import meta
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject

@@ -5,12 +5,11 @@ import functools
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from argosy.control_plane.autoscaler.nodes import scale_up
-from argosy.control_plane.autoscaler.nodes.settings import Settings
+from argosy.control_plane.autoscaler.node_config import Settings
 from argosy.control_plane.autoscaler.nodes.simulation import Simulation
+from argosy.control_plane.autoscaler.nodes.up import scale_up
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
-from argosy.host import SeededRng
-from tests.unit.control_plane.autoscaler.nodes.test_scale_down_properties import CPUS
+from tests.unit.control_plane.autoscaler.nodes.down.test_scale_down_properties import CPUS
 from tests.unit.control_plane.autoscaler.nodes_world import group, pod
 
 
@@ -25,15 +24,15 @@ def test_no_group_grows_above_its_maximum(cpus: list[str], sizes: list[tuple[int
         f"g{number}": group(f"g{number}", most=max(target, most), target=target, cpu=str(cpu))
         for number, (cpu, target, most) in enumerate(sizes)
     }
-    templates = {name: item.template for name, item in groups.items()}
+    candidates = [scale_up.Candidate(item, item.template, room) for item in groups.values()]
     infos = [PodInfo.of(pod(f"p-{number}", cpu=cpu, owner="")) for number, cpu in enumerate(cpus)]
-    plan = scale_up.plan(infos, groups, templates, {}, [], Simulation([], []), room, Settings(), SeededRng(1))
-    if plan.option is not None:
-        chosen = plan.option.group
-        assert 1 <= plan.option.nodes <= min(room, chosen.max_size - chosen.target_size)
+    plan = scale_up.plan(infos, candidates, [], [], Simulation([], []), Settings())
+    for option in plan.options:
+        chosen = option.group
+        assert 1 <= option.nodes <= min(room, chosen.max_size - chosen.target_size)
         room_of_one = int(chosen.template["status"]["capacity"]["cpu"]) * 1000
-        wanted = sorted((info.requests["cpu"] for info in plan.option.pods), reverse=True)
-        assert fit(wanted, [room_of_one] * plan.option.nodes), "what is counted as helped fits on the new nodes"
+        wanted = sorted((info.requests["cpu"] for info in option.pods), reverse=True)
+        assert fit(wanted, [room_of_one] * option.nodes), "what is counted as helped fits on the new nodes"
 
 
 def fit(wanted: list[int], rooms: list[int]) -> bool:

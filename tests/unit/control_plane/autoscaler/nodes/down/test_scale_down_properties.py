@@ -7,12 +7,13 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from argosy.control_plane.autoscaler.nodes import scale_down
+from argosy.control_plane.autoscaler.node_config import Settings
 from argosy.control_plane.autoscaler.nodes.cluster_state import GroupState
-from argosy.control_plane.autoscaler.nodes.drain import Budgets
-from argosy.control_plane.autoscaler.nodes.scale_down import Going, Waiting
-from argosy.control_plane.autoscaler.nodes.settings import Settings
+from argosy.control_plane.autoscaler.nodes.down import scale_down
+from argosy.control_plane.autoscaler.nodes.down.drain import Budgets
+from argosy.control_plane.autoscaler.nodes.down.scale_down import Going, Waiting
 from argosy.control_plane.autoscaler.nodes.simulation import Simulation
+from argosy.control_plane.autoscaler.nodes.totals import Totals
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.objects.types import JsonObject
 from tests.unit.control_plane.autoscaler.nodes_world import group, node, pod
@@ -40,12 +41,13 @@ def test_nodes_that_go_leave_room_for_their_pods(use: list[list[str]], least: in
             if fitting.place(PodInfo.of(made)):
                 pods_on[name].append({**made, "spec": {**made["spec"], "nodeName": name}})
     placed = [(PodInfo.of(item), name) for name, items in pods_on.items() for item in items]
-    state = GroupState(group("g", least=min(least, len(nodes)), most=9, target=len(nodes)), ready=nodes)
     options = Settings(scale_down_unneeded_time=0, max_drain_parallelism=3)
+    state = GroupState(group("g", min(least, len(nodes)), 9, len(nodes)), settings=options, ready=nodes)
     waiting = Waiting(options)
     verdict = scale_down.judge({"g": state}, pods_on, Budgets([]), Simulation(nodes, placed), options, 0.0)
     waiting.look(verdict.unneeded, 0.0)
-    due = waiting.due(verdict, {"g": state}, Going(min(going, 3), going), 0.0)
+    batches = waiting.due(verdict, {"g": state}, Going(min(going, 3), going), Totals(options, "", nodes), 0.0)
+    due = [item for batch in batches for item in batch]
 
     assert len(nodes) - len(due) >= state.group.min_size
     assert sum(not item.move.empty for item in due) <= 3 - min(going, 3)

@@ -11,8 +11,8 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import Final
 
+from argosy.control_plane.autoscaler.node_config import Settings
 from argosy.control_plane.autoscaler.nodes.cluster_state import created_s
-from argosy.control_plane.autoscaler.nodes.settings import Settings
 from argosy.objects import meta, selectors
 from argosy.objects.selectors import Selector, SelectorError
 from argosy.objects.types import JsonObject
@@ -21,6 +21,7 @@ SAFE_TO_EVICT: Final = "cluster-autoscaler.kubernetes.io/safe-to-evict"
 ON_COMPLETION: Final = "on-completion"
 """A value of it: the pod is not evicted, its node goes when it is done."""
 DAEMON_EVICTION: Final = "cluster-autoscaler.kubernetes.io/enable-ds-eviction"
+LIKE_A_DAEMON: Final = "cluster-autoscaler.kubernetes.io/daemonset-pod"
 SAFE_VOLUMES: Final = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"
 MIRROR: Final = "kubernetes.io/config.mirror"
 SYSTEM: Final = "kube-system"
@@ -169,5 +170,5 @@ def is_evicted_daemon(pod: JsonObject, usual: bool) -> bool:
 
 
 def is_daemon(pod: JsonObject) -> bool:
-    owner = meta.controller_of(pod)
-    return owner is not None and owner.get("kind") == "DaemonSet"
+    owner = meta.controller_of(pod) or {}
+    return owner.get("kind") == "DaemonSet" or meta.annotations(pod).get(LIKE_A_DAEMON) == "true"

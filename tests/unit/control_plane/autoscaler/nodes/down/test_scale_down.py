@@ -2,10 +2,10 @@
 
 import pytest
 
-from argosy.control_plane.autoscaler.nodes import scale_down
+from argosy.control_plane.autoscaler.node_config import Settings
 from argosy.control_plane.autoscaler.nodes.cluster_state import GroupState
-from argosy.control_plane.autoscaler.nodes.drain import Budgets
-from argosy.control_plane.autoscaler.nodes.settings import Settings
+from argosy.control_plane.autoscaler.nodes.down import scale_down
+from argosy.control_plane.autoscaler.nodes.down.drain import Budgets
 from argosy.control_plane.autoscaler.nodes.simulation import Simulation
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.objects.types import JsonObject
@@ -63,3 +63,9 @@ def test_one_budget_is_not_spent_twice() -> None:
     verdict = judged(nodes, pods, budget(1))
     assert list(verdict.unneeded) == ["a"]
     assert verdict.unremovable["b"] == "NotEnoughPdb: default/q"
+
+
+def test_what_does_not_count_is_no_part_of_the_node() -> None:
+    used = [pod("a", cpu="500m"), pod("b", cpu="1", annotations={"kubernetes.io/config.mirror": "x"})]
+    assert scale_down.utilization(node("n"), used, SETTINGS) == 0.75
+    assert scale_down.utilization(node("n"), used, Settings(ignore_mirror_pods_utilization=True)) == 0.5

@@ -4,44 +4,28 @@ from typing import Any
 
 import pytest
 
-from argosy.control_plane.autoscaler.nodes import scale_up
+from argosy.control_plane.autoscaler.node_config import Settings
 from argosy.control_plane.autoscaler.nodes.provider import Group
-from argosy.control_plane.autoscaler.nodes.scale_up import ScaleUpPlan
-from argosy.control_plane.autoscaler.nodes.settings import Settings
 from argosy.control_plane.autoscaler.nodes.simulation import Simulation, daemon_pods, fresh_node
+from argosy.control_plane.autoscaler.nodes.up import scale_up
+from argosy.control_plane.autoscaler.nodes.up.scale_up import Candidate, ScaleUpPlan
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
-from argosy.host import SeededRng
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from tests.unit.control_plane.autoscaler.nodes_world import NOW, SETTINGS, group, node, pod
 
 
-def planned(
-    pods: list[JsonObject], *groups: Group, nodes: list[JsonObject] | None = None, **more: Any
-) -> ScaleUpPlan:
+def planned(pods: list[JsonObject], *groups: Group, **more: Any) -> ScaleUpPlan:
+    candidates = [Candidate(item, item.template, more.get("room", 100)) for item in groups]
+    infos, simulation = [PodInfo.of(item) for item in pods], more.get("simulation") or Simulation([], [])
     return scale_up.plan(
-        [PodInfo.of(item) for item in pods],
-        {item.name: item for item in groups},
-        {item.name: item.template for item in groups},
-        more.get("skipped", {}),
-        more.get("daemon_sets", []),
-        Simulation(nodes or [], []),
-        more.get("room", 100),
-        SETTINGS,
-        SeededRng(1),
+        infos, candidates, more.get("refusals", []), more.get("daemon_sets", []), simulation, SETTINGS
     )
 
 
 def chosen(plan: ScaleUpPlan) -> tuple[str, int]:
-    assert plan.option is not None
-    return plan.option.group.name, plan.option.nodes
-
-
-def test_the_group_that_wastes_least_is_taken() -> None:
-    large, small = group("large", cpu="16", memory="64Gi"), group("small", cpu="2", memory="4Gi")
-    assert chosen(planned([pod("a", cpu="1500m", memory="3Gi")], large, small)) == ("small", 1)
-    many = [pod(f"p-{number}", cpu="4", memory="16Gi") for number in range(4)]
-    assert chosen(planned(many, large, small)) == ("large", 1)
+    (option,) = plan.options
+    return option.group.name, option.nodes
 
 
 def test_binpacking_fills_nodes() -> None:
@@ -53,7 +37,7 @@ def test_no_more_nodes_than_the_maximum_and_the_room() -> None:
     pods = [pod(f"p-{number}", cpu="2") for number in range(7)]
     assert chosen(planned(pods, group("small", most=5, target=2))) == ("small", 3)
     assert chosen(planned(pods, group("small", most=5), room=2)) == ("small", 2)
-    assert planned(pods, group("small", most=5), room=0).option is None
+    assert planned(pods, group("small", most=5), room=0).options == []
 
 
 def test_selectors_taints_and_affinity_decide() -> None:
@@ -61,8 +45,8 @@ def test_selectors_taints_and_affinity_decide() -> None:
     plain, tainted = group("plain"), group("gpu", taints=[{"key": "gpu", "value": "", "effect": "NoSchedule"}])
     assert chosen(planned([pod("a", nodeSelector={"disk": "ssd"})], plain, ssd, tainted)) == ("ssd", 1)
     tolerant = pod("b", tolerations=[{"operator": "Exists"}], nodeSelector={})
-    assert planned([tolerant], tainted).option is not None
-    assert planned([pod("c")], tainted).option is None
+    assert planned([tolerant], tainted).options
+    assert planned([pod("c")], tainted).options == []
     term = {"labelSelector": {"matchLabels": {"app": "web"}}, "topologyKey": "kubernetes.io/hostname"}
     apart = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
     pods = [pod(f"p-{number}", cpu="100m", affinity=apart) for number in range(3)]
@@ -86,15 +70,14 @@ def test_daemon_sets_take_their_part_of_a_new_node() -> None:
     assert len(daemon_pods(node("n"), [daemon_set, elsewhere])) == 1
     assert chosen(planned([pod("a", cpu="2")], group("small"))) == ("small", 1)
     plan = planned([pod("a", cpu="2")], group("small"), daemon_sets=[daemon_set])
-    assert plan.option is None
+    assert plan.options == []
     assert plan.refusal("uid-a") == "1 Insufficient cpu"
 
 
 def test_each_refusal_counts_groups() -> None:
     plan = planned(
-        [pod("a", cpu="50")], group("one"), group("two"), group("full", most=1, target=1), group("ill"),
-        skipped={"ill": scale_up.BACKOFF},
-    )  # fmt: skip
+        [pod("a", cpu="50")], group("one"), group("two"), refusals=[scale_up.BACKOFF, scale_up.MAX_REACHED]
+    )
     said = "2 Insufficient cpu, 1 in backoff after failed scale-up, 1 max node group size reached"
     assert sorted(plan.refusal("uid-a").split(", ")) == sorted(said.split(", "))
 
@@ -108,8 +91,7 @@ def test_what_fits_on_nodes_that_are_coming_brings_no_more() -> None:
 def test_a_plan_leaves_the_simulation_as_it_was() -> None:
     simulation = Simulation([node("a")], [])
     infos = [PodInfo.of(pod("p", cpu="2"))]
-    made = group("small")
-    scale_up.plan(infos, {"small": made}, {"small": made.template}, {}, [], simulation, 9, SETTINGS, SeededRng(1))
+    planned([infos[0].pod], group("small"), simulation=simulation)
     assert "template-node-for-small-0" not in simulation
     assert simulation.fits(infos[0], "a")
 

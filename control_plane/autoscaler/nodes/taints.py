@@ -1,0 +1,80 @@
+"""Taints that say how a node is just now and not what kind it is: the autoscaler's own, and those of others."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from argosy.client import Resource
+from argosy.control_plane.autoscaler.node_config import Settings
+from argosy.objects import meta
+from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
+
+TO_BE_DELETED: Final = "ToBeDeletedByClusterAutoscaler"
+DELETION_CANDIDATE: Final = "DeletionCandidateOfClusterAutoscaler"
+CORDONED_WITH: Final = "argosy.dev/cordoned-with-taint"
+"""An annotation: the cordon goes with this taint. One that an administrator has set stays."""
+TRIES: Final = 5
+_STARTUP: Final = (
+    "startup-taint.cluster-autoscaler.kubernetes.io/",
+    "ignore-taint.cluster-autoscaler.kubernetes.io/",
+)
+_PASSING: Final = (
+    "status-taint.cluster-autoscaler.kubernetes.io/",
+    "node.kubernetes.io/",
+    "node.cloudprovider.kubernetes.io/",
+)
+_PASSING_KEYS: Final = (
+    TO_BE_DELETED,
+    DELETION_CANDIDATE,
+    "cloud.google.com/impending-node-termination",
+    "NodeWithImpairedVolumes",
+)
+
+
+def has_taint(node: JsonObject, key: str) -> bool:
+    return any(taint.get("key") == key for taint in meta.spec(node).get("taints") or ())
+
+
+def is_startup(taint: JsonObject, settings: Settings) -> bool:
+    key = str(taint.get("key", ""))
+    prefixes = (*_STARTUP, *filter(None, settings.startup_taint_prefix))
+    return key in settings.startup_taint or key in settings.ignore_taint or key.startswith(prefixes)
+
+
+def with_lasting_taints(node: JsonObject, settings: Settings) -> JsonObject:
+    """The node with only those that the next of its group will have too, once it is ready."""
+
+    def lasts(taint: JsonObject) -> bool:
+        key = str(taint.get("key", ""))
+        passes = key in _PASSING_KEYS or key in settings.status_taint or key.startswith(_PASSING)
+        return not passes and not is_startup(taint, settings)
+
+    return {**node, "spec": {**meta.spec(node), "taints": list(filter(lasts, meta.spec(node).get("taints") or ()))}}
+
+
+async def set_taint(
+    nodes: Resource, name: str, key: str, value: str | None, effect: str, *, cordon: bool = False
+) -> None:
+    """Add the taint, or take it off (`value` None); other taints stay. Raises ApiError."""
+    for attempt in range(TRIES):
+        node = await nodes.get(name)
+        if has_taint(node, key) == (value is not None):
+            return
+        taints = [taint for taint in meta.spec(node).get("taints") or () if taint.get("key") != key]
+        spec, annotations = {**meta.spec(node), "taints": taints}, dict(meta.annotations(node))
+        if value is not None:
+            taints.append({"key": key, "value": value, "effect": effect})
+            if cordon and not spec.get("unschedulable"):
+                spec["unschedulable"], annotations[CORDONED_WITH] = True, key
+        elif annotations.get(CORDONED_WITH) == key:
+            spec.pop("unschedulable", None)
+            del annotations[CORDONED_WITH]
+        try:
+            await nodes.update(
+                {**node, "metadata": {**meta.metadata(node), "annotations": annotations}, "spec": spec}
+            )
+            return
+        except ApiError as error:
+            if error.reason != "Conflict" or attempt == TRIES - 1:
+                raise

@@ -1,0 +1,97 @@
+"""`--balance-similar-node-groups`: which groups are alike but for where they are, and how new nodes are shared out.
+
+Pure. Upstream: processors/nodegroupset.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from argosy.control_plane.autoscaler.node_config import Settings
+from argosy.control_plane.autoscaler.nodes.provider import Group
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+from argosy.scheduling import resources
+
+_AZURE_POOL: Final = ("kubernetes.azure.com/agentpool", "agentpool")
+_IGNORED: Final = frozenset(
+    (
+        *("kubernetes.io/hostname", "topology.kubernetes.io/zone", "topology.kubernetes.io/region"),
+        *("failure-domain.beta.kubernetes.io/zone", "failure-domain.beta.kubernetes.io/region"),
+        *("beta.kubernetes.io/fluentd-ds-ready", "kops.k8s.io/instancegroup", "argosy.dev/node-group"),
+    )
+)
+"""Labels that say where a node is, or of which group."""
+_IGNORED_BY_CLOUD: Final = {
+    "aws": (
+        *("alpha.eksctl.io/instance-id", "alpha.eksctl.io/nodegroup-name", "eks.amazonaws.com/nodegroup"),
+        *("k8s.amazonaws.com/eniConfig", "lifecycle", "topology.ebs.csi.aws.com/zone", "topology.k8s.aws/zone-id"),
+    ),
+    "gce": ("topology.gke.io/zone",),
+    "azure": (
+        *_AZURE_POOL,
+        *("topology.disk.csi.azure.com/zone", "aksEngineVersion", "creationSource", "poolName", "resourceNameSuffix"),
+        *("kubernetes.azure.com/node-image-version", "kubernetes.azure.com/consolidated-additional-properties"),
+    ),
+}
+
+
+@dataclass(frozen=True)
+class Shape:
+    """What of a new node is compared."""
+
+    labels: Mapping[str, str]
+    capacity: Mapping[str, int]
+    allocatable: Mapping[str, int]
+    free: Mapping[str, int]
+
+    @staticmethod
+    def of(node: JsonObject, daemons: Iterable[JsonObject]) -> Shape:
+        allocatable = resources.allocatable(node)
+        free = Counter(allocatable)
+        for pod in daemons:
+            free.subtract(resources.pod_requests(pod))
+        return Shape(meta.labels(node), resources.amounts(meta.status(node).get("capacity")), allocatable, free)
+
+
+def are_similar(one: Shape, other: Shape, settings: Settings) -> bool:
+    def share(label: str) -> bool:
+        return label in one.labels and one.labels[label] == other.labels.get(label)
+
+    if settings.balancing_label:
+        return all(map(share, settings.balancing_label))
+    cloud = settings.cloud_provider.strip().lower()
+    if cloud == "azure" and any(map(share, _AZURE_POOL)):
+        return True
+    ignored = _IGNORED.union(_IGNORED_BY_CLOUD.get(cloud, ()), settings.balancing_ignore_label)
+    return (
+        all(map(share, {*one.labels, *other.labels} - ignored))
+        # Machines of one type differ a little in memory, and in nothing else.
+        and _are_close(one.capacity, other.capacity, 0.0, memory=settings.memory_difference_ratio)
+        and _are_close(one.allocatable, other.allocatable, settings.max_allocatable_difference_ratio)
+        and _are_close(one.free, other.free, settings.max_free_difference_ratio)
+    )
+
+
+def _are_close(one: Mapping[str, int], other: Mapping[str, int], ratio: float, **ratios: float) -> bool:
+    """A resource that is left out is one of which there is none, as templates leave out `hugepages-2Mi: 0`."""
+    pairs = ((name, one.get(name, 0), other.get(name, 0)) for name in {*one, *other})
+    return all(abs(a - b) <= max(a, b, 0) * ratios.get(name, ratio) for name, a, b in pairs)
+
+
+def share_out(groups: Sequence[Group], count: int) -> dict[str, int]:
+    """New nodes by group: each goes to the smallest that has room, the earlier among equals."""
+    added: Counter[str] = Counter()
+
+    def size(group: Group) -> int:
+        return group.target_size + added[group.name]
+
+    for _ in range(count):
+        smallest = min((group for group in groups if size(group) < group.max_size), key=size, default=None)
+        if smallest is None:
+            break
+        added[smallest.name] += 1
+    return dict(added)

@@ -1,0 +1,167 @@
+"""Asks the provider for nodes: for pods that fit nowhere, and for groups below their minimum. Tells the pods."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from argosy.control_plane.autoscaler.config import Config
+from argosy.control_plane.autoscaler.nodes import status
+from argosy.control_plane.autoscaler.nodes.cluster_state import ClusterStateRegistry, GroupState, is_healthy
+from argosy.control_plane.autoscaler.nodes.look import Look
+from argosy.control_plane.autoscaler.nodes.provider import MAX_SIZE, Group, NodeProvider, Prices, ProviderError
+from argosy.control_plane.autoscaler.nodes.simulation import Simulation, daemon_pods, fresh_node
+from argosy.control_plane.autoscaler.nodes.taints import with_lasting_taints
+from argosy.control_plane.autoscaler.nodes.totals import Totals
+from argosy.control_plane.autoscaler.nodes.up import balancing, expanders, scale_up
+from argosy.control_plane.autoscaler.nodes.up.price import Price
+from argosy.control_plane.autoscaler.nodes.up.priority import Priority
+from argosy.control_plane.autoscaler.nodes.up.scale_up import Candidate, Option
+from argosy.control_plane.scheduler.framework.pod_info import PodInfo
+from argosy.controller import Controller
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+from argosy.resource_names import CONFIG_MAPS, DAEMON_SETS
+
+
+class Growth:
+    def __init__(self, owner: Controller[Config], provider: NodeProvider, registry: ClusterStateRegistry) -> None:
+        """It reads, writes and tells as `owner`."""
+        self._owner = owner
+        self._settings = owner.config
+        self._events = owner.events
+        self._log_object = status.reference(owner.config.status_config_map_name)
+        self._provider = provider
+        self._registry = registry
+        self._templates: dict[str, JsonObject] = {}
+        """By group, what a new node will be like. One that it really had says more than the provider."""
+        self._seen: dict[str, JsonObject] = {}
+
+    async def grow(self, look: Look) -> list[str]:
+        """The groups that were asked for nodes."""
+        self._find_templates(look.states)
+        if look.pods:
+            daemon_sets = list(self._owner.informer(DAEMON_SETS).list())
+            simulation = look.simulate()
+            left = self._left_over(look, daemon_sets, simulation)
+            if left and (grown := await self._grow_for(left, look, daemon_sets, simulation)):
+                return grown
+        return await self._grow_to_minimum(look) if self._settings.enforce_node_group_min_size else []
+
+    def _find_templates(self, states: Mapping[str, GroupState]) -> None:
+        self._seen = {name: node for name, node in self._seen.items() if name in states}
+        self._seen |= {name: state.ready[0] for name, state in states.items() if state.ready}
+        self._templates = {
+            name: with_lasting_taints(node, self._settings)
+            for name, state in states.items()
+            if not state.problem and (node := self._seen.get(name) or state.group.template)
+        }
+
+    def _left_over(self, look: Look, daemon_sets: Sequence[JsonObject], simulation: Simulation) -> list[PodInfo]:
+        """Pods that nodes on their way will not take either."""
+        pods = []
+        for info in look.pods:
+            # Those that wait for others to be evicted have their place.
+            nominated = str(meta.status(info.pod).get("nominatedNodeName") or "")
+            if nominated in simulation:
+                simulation.put(info, nominated)
+            if not nominated:
+                pods.append(info)
+        for name, template in self._templates.items():
+            for number in range(look.states[name].upcoming):
+                node = fresh_node(template, f"upcoming-{name}-{number}")
+                simulation.add_node(node, daemon_pods(node, daemon_sets))
+        return scale_up.left_over(pods, simulation)
+
+    async def _grow_for(
+        self, pods: Sequence[PodInfo], look: Look, daemon_sets: Sequence[JsonObject], simulation: Simulation
+    ) -> list[str]:
+        candidates, refusals = self._candidates(look, [])
+        plan = scale_up.plan(pods, list(candidates.values()), refusals, daemon_sets, simulation, self._settings)
+        for info in pods:
+            if info.uid in plan.reasons:
+                text = f"pod didn't trigger scale-up: {plan.refusal(info.uid)}"
+                self._events.event(info.pod, "Normal", "NotTriggerScaleUp", text)
+        if not plan.options:
+            return []
+        option = await self._choose(plan.options, look)
+        grown: dict[str, str] = {}
+        added: list[JsonObject] = []
+        for name, share in balancing.share_out([option.group, *option.similar], option.nodes).items():
+            # Groups that are similar by a label alone may have larger nodes than the one that was counted with.
+            candidate = self._candidates(look, added)[0].get(name) if added else candidates[name]
+            if candidate is None:
+                continue
+            group, count = candidate.group, min(share, candidate.cluster_room)
+            if await self._increase(group, count, look.now_s):
+                added += [candidate.template] * count
+                grown[name] = f"{{{name} {group.target_size}->{group.target_size + count} (max: {group.max_size})}}"
+        for info in option.pods if grown else ():
+            text = f"pod triggered scale-up: [{' '.join(grown.values())}]"
+            self._events.event(info.pod, "Normal", "TriggeredScaleUp", text)
+        return list(grown)
+
+    async def _choose(self, options: Sequence[Option], look: Look) -> Option:
+        config_maps = self._owner.writer(CONFIG_MAPS)
+        asking: dict[str, expanders.Expander] = {"priority": Priority(config_maps, self._events, self._log_object)}
+        if isinstance(self._provider, Prices):
+            asking["price"] = Price(self._provider, len(look.nodes), self._events, self._log_object)
+        return await expanders.choose(options, self._settings.expander, asking, self._owner.host.rng)
+
+    def _candidates(self, look: Look, added: Sequence[JsonObject]) -> tuple[dict[str, Candidate], list[str]]:
+        """Groups that may grow, and why each of the others may not. `added`: nodes asked for since the look."""
+        coming = {name: max(0, state.upcoming - len(state.starting)) for name, state in look.states.items()}
+        there = [*look.nodes, *look.going, *added]
+        node_room = (self._settings.max_nodes_total or MAX_SIZE) - len(there) - sum(coming.values())
+        templates = [template for name, template in self._templates.items() for _ in range(coming[name])]
+        totals = Totals(self._settings, look.gpu_label, [*there, *templates])
+        candidates, refusals = {}, []
+        for name, state in look.states.items():
+            group = state.group
+            least = group.max_size - group.target_size if group.options.zero_or_max_node_scaling else 1
+            reason = self._not_now(state, look.now_s) or (scale_up.TOTAL_REACHED if node_room < least else "")
+            if reason := reason or totals.refusal(self._templates[name], least):
+                refusals.append(reason)
+            else:
+                template = self._templates[name]
+                candidates[name] = Candidate(group, template, min(node_room, totals.room(template)))
+        return candidates, refusals
+
+    def _not_now(self, state: GroupState, now_s: float) -> str:
+        group = state.group
+        if self._registry.backoff.current(group.name, now_s) is not None:
+            return scale_up.BACKOFF
+        if state.problem or not is_healthy(state.registered_nodes, state.settings, now_s):
+            return scale_up.NOT_READY
+        if group.target_size >= group.max_size:
+            return scale_up.MAX_REACHED
+        return "" if group.name in self._templates else scale_up.NO_TEMPLATE
+
+    async def _grow_to_minimum(self, look: Look) -> list[str]:
+        grown = []
+        added: list[JsonObject] = []
+        for name, state in look.states.items():
+            group = state.group
+            if group.target_size < group.min_size and (candidate := self._candidates(look, added)[0].get(name)):
+                size = group.max_size if group.options.zero_or_max_node_scaling else group.min_size
+                count = min(size - group.target_size, candidate.cluster_room)
+                if await self._increase(group, count, look.now_s):
+                    added += [candidate.template] * count
+                    grown.append(name)
+        return grown
+
+    async def _increase(self, group: Group, count: int, now_s: float) -> bool:
+        name = group.name
+        sizes = f"{group.target_size + count} instead of {group.target_size} (max: {group.max_size})"
+        text = f"Scale-up: setting group {name} size to {sizes}"
+        self._events.event(self._log_object, "Normal", "ScaledUpGroup", text)
+        try:
+            await self._provider.increase(name, count)
+        except ProviderError as error:
+            if not error.busy:
+                self._registry.failed(name, now_s, error.code, error.message)
+            text = f"Scale-up failed for group {name}: {error.message}"
+            self._events.event(self._log_object, "Warning", "FailedToScaleUpGroup", text)
+            return False
+        self._registry.asked(group, count, now_s)
+        self._events.event(self._log_object, "Normal", "ScaledUpGroup", f"Scale-up: group {name} size set to {sizes}")
+        return True

@@ -1,0 +1,75 @@
+"""The expander `price`: what the new nodes cost against what their pods would on machines that fit them exactly,
+made worse for nodes whose size does not suit the cluster's. Source: upstream's proposals/pricing.md."""
+
+from __future__ import annotations
+
+import bisect
+import math
+from collections.abc import Sequence
+from typing import Final
+
+from argosy.control_plane.autoscaler.nodes import gpus
+from argosy.control_plane.autoscaler.nodes.provider import Prices, ProviderError
+from argosy.control_plane.autoscaler.nodes.up.expanders import cheapest
+from argosy.control_plane.autoscaler.nodes.up.scale_up import Option, alike
+from argosy.events import EventRecorder
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+from argosy.scheduling import resources
+
+SMALL_POD: Final[JsonObject] = {
+    "metadata": {"name": "stabilize", "namespace": "default"},
+    "spec": {"containers": [{"resources": {"requests": {"cpu": "500m", "memory": "500Mi"}}}]},
+}
+"""Its price is added to both sides, so that pods that ask for next to nothing do not decide."""
+DOUBLING_ABOVE: Final = (2, 6, 20, 60, 200)
+"""Numbers of nodes. One core suits the smallest clusters, and twice as many those above each of these."""
+GPU_UNFITNESS: Final = 1000.0
+"""GPUs are for pods that no other node takes."""
+
+
+def unfitness(option: Option, cluster_nodes: int) -> float:
+    """1 for nodes of the size that suits; it matters the less, the more nodes come at once."""
+    if gpus.resource(option.template) or option.group.gpu_label in meta.labels(option.template):
+        return GPU_UNFITNESS
+    suiting = 1000 << bisect.bisect_left(DOUBLING_ABOVE, cluster_nodes)
+    cpu = resources.amounts(meta.status(option.template).get("capacity")).get(resources.CPU) or suiting
+    return (max(suiting / cpu, cpu / suiting) - 1) * (1 - math.tanh((option.nodes - 1) / 15)) + 1
+
+
+class Price:
+    """An `Expander`, for one choice."""
+
+    def __init__(self, prices: Prices, cluster_nodes: int, events: EventRecorder, log_object: JsonObject) -> None:
+        self._prices = prices
+        self._cluster_nodes = cluster_nodes
+        self._events = events
+        self._log_object = log_object
+
+    async def __call__(self, options: Sequence[Option]) -> Sequence[Option]:
+        kinds = {alike(info): info for option in options for info in option.pods}
+        try:
+            base = _checked(await self._prices.pod_price(SMALL_POD))
+            pods = {kind: _checked(await self._prices.pod_price(info.pod)) for kind, info in kinds.items()}
+        except ProviderError as error:
+            self._warn(f"Price expander skipped: pods have no price: {error.message}")
+            return options
+        costs = []
+        for option in options:
+            try:
+                paid = _checked(await self._prices.node_price(option.template)) * option.nodes
+            except ProviderError as error:
+                self._warn(f"Price expander: group {option.group.name} has no price, and comes last: {error.message}")
+                continue
+            worth = sum(pods[alike(info)] for info in option.pods)
+            costs.append((option, (paid + base) / (worth + base or 1.0) * unfitness(option, self._cluster_nodes)))
+        return cheapest(costs) if costs else options
+
+    def _warn(self, text: str) -> None:
+        self._events.event(self._log_object, "Warning", "PriceUnknown", text)
+
+
+def _checked(price: float) -> float:
+    if not 0 <= price < math.inf:
+        raise ProviderError(f"{price} is no price")
+    return price

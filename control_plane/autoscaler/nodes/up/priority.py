@@ -1,0 +1,76 @@
+"""The expander `priority`: a ConfigMap ranks groups by regular expressions for their names, and the highest wins."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, Final
+
+import re2
+import yaml
+
+from argosy.client import Resource
+from argosy.control_plane.autoscaler.nodes.status import NAMESPACE
+from argosy.control_plane.autoscaler.nodes.up.expanders import cheapest
+from argosy.control_plane.autoscaler.nodes.up.scale_up import Option
+from argosy.events import EventRecorder
+from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
+
+CONFIG_MAP: Final = "cluster-autoscaler-priority-expander"
+KEY: Final = "priorities"
+_QUIET: Final = re2.Options()
+_QUIET.log_errors = False
+
+
+def parse(text: str) -> list[tuple[int, Any]]:
+    """Each expression, as Go reads it, with its priority. Raises ValueError."""
+    try:
+        # All as text: a group may be called `on` or `007`.
+        loaded = yaml.load(text, Loader=yaml.BaseLoader)  # noqa: S506  # it builds strings, lists and maps only
+    except yaml.YAMLError as error:
+        raise ValueError(f"`{KEY}` is no YAML: {' '.join(str(error).split())}") from None
+    if not isinstance(loaded, dict) or not loaded:
+        raise ValueError(f"`{KEY}` must map numbers to lists of regular expressions")
+    rules = []
+    for key, patterns in loaded.items():
+        if not key.removeprefix("-").isdecimal():
+            raise ValueError(f"priority {key!r} is no whole number")
+        if patterns and not (isinstance(patterns, list) and all(isinstance(item, str) for item in patterns)):
+            raise ValueError(f"priority {key} must have a list of regular expressions")
+        for pattern in patterns:
+            try:
+                rules.append((int(key), re2.compile(pattern, _QUIET)))
+            except re2.error:
+                raise ValueError(f"{pattern!r} of priority {key} is no regular expression") from None
+    return rules
+
+
+class Priority:
+    """An `Expander`. The ConfigMap is read when there is a choice to make, so a change holds at once."""
+
+    def __init__(self, config_maps: Resource, events: EventRecorder, log_object: JsonObject) -> None:
+        self._config_maps = config_maps
+        self._events = events
+        self._log_object = log_object
+
+    async def __call__(self, options: Sequence[Option]) -> Sequence[Option]:
+        about = self._log_object
+        try:
+            about = await self._config_maps.get(CONFIG_MAP, namespace=NAMESPACE)
+            rules = parse((about.get("data") or {}).get(KEY, ""))
+        except (ApiError, ValueError) as error:
+            problem = error.message if isinstance(error, ApiError) else error
+            self._events.event(about, "Warning", "PriorityConfigMapInvalid", f"Priority expander skipped: {problem}")
+            return options
+        ranked = []
+        for option in options:
+            priorities = [priority for priority, pattern in rules if pattern.search(option.group.name)]
+            if priorities:
+                ranked.append((option, -max(priorities)))
+            else:
+                text = f"Priority expander: node group {option.group.name} has no priority, and comes last"
+                self._events.event(about, "Warning", "PriorityConfigMapNotMatchedGroup", text)
+        if not ranked:
+            text = "Priority expander skipped: none of the node groups that could grow has a priority"
+            self._events.event(about, "Warning", "PriorityConfigMapNoGroupMatched", text)
+        return cheapest(ranked) if ranked else options

@@ -1,0 +1,66 @@
+"""What a provider says of one group holds instead of the flags."""
+
+from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, Group, impossible
+from tests.scene import scene
+from tests.unit.control_plane.autoscaler.nodes_world import NodesWorld, group, run, with_options
+
+
+def pool(name: str, **options: float) -> Group:
+    return with_options(group(name, most=3, labels={"pool": name}), **options)
+
+
+@scene(run)
+async def test_a_group_has_its_own_threshold_and_time(cluster: NodesWorld) -> None:
+    eager = pool("eager", scale_down_unneeded_time=30)
+    cluster.begin(
+        eager, pool("never", scale_down_utilization_threshold=0), pool("usual"), scale_down_delay_after_add=0
+    )
+    for number, name in enumerate(cluster.provider.listed):
+        cluster.pods(1, first=number, nodeSelector={"pool": name})
+    await cluster.settle(90)
+    cluster.remove_pods()
+    await cluster.settle(70)
+    assert [name[:5] for name in cluster.nodes()] == ["never", "usual"]
+    await cluster.settle(700)
+    assert [name[:5] for name in cluster.nodes()] == ["never"]
+
+
+@scene(run)
+async def test_a_group_has_its_own_time_for_nodes_to_come(cluster: NodesWorld) -> None:
+    cluster.begin(pool("quick", max_node_provision_time=60))
+    cluster.provider.faults.never_comes = True
+    cluster.pods(1)
+    await cluster.settle(100)
+    assert cluster.provider.calls == ["increase quick 1", "delete quick quick-1"]
+    assert cluster.events("ScaleUpTimedOut") == ["Nodes added to group quick failed to register within 60s"]
+
+
+@scene(run)
+async def test_a_group_of_all_or_none_comes_and_goes_as_a_whole(cluster: NodesWorld) -> None:
+    cluster.begin(pool("slice", zero_or_max_node_scaling=True), max_scale_down_parallelism=1)
+    cluster.pods(2)
+    await cluster.settle(700)
+    assert len(cluster.nodes()) == 3
+    assert "its group goes only as a whole" in cluster.status()
+    cluster.remove_pods()
+    await cluster.settle(650)
+    assert cluster.provider.calls == ["increase slice 3", "delete slice slice-1,slice-2,slice-3"]
+
+
+@scene(run)
+async def test_a_group_of_all_or_none_does_not_come_in_part(cluster: NodesWorld) -> None:
+    cluster.begin(pool("slice", zero_or_max_node_scaling=True), cores_total=(0, 5))
+    cluster.pods(1)
+    await cluster.settle(30)
+    assert cluster.provider.calls == []
+    await cluster.provider.increase("slice", 1)
+    cluster.provider.faults.cannot_make = ErrorClass.OUT_OF_RESOURCES
+    await cluster.provider.increase("slice", 2)
+    await cluster.settle(30)
+    assert cluster.provider.calls[2:] == ["delete slice slice-1,slice-2,slice-3"]
+
+
+def test_options_that_cannot_be() -> None:
+    said = "its option scale-down-utilization-threshold is 50"
+    assert impossible(pool("a", scale_down_utilization_threshold=50)) == said
+    assert impossible(pool("a", scale_down_unneeded_time=-1)) == "its option scale-down-unneeded-time is -1"

@@ -1,0 +1,89 @@
+"""Groups that are alike grow together."""
+
+from typing import Any
+
+import pytest
+
+from argosy.control_plane.autoscaler.node_config import Settings
+from argosy.control_plane.autoscaler.nodes.provider import Group
+from argosy.control_plane.autoscaler.nodes.up.balancing import Shape, are_similar, share_out
+from tests.scene import scene
+from tests.unit.control_plane.autoscaler.nodes_world import NodesWorld, group, node, pod, run
+
+ZONE = "topology.kubernetes.io/zone"
+
+
+def zone(name: str, **more: Any) -> Group:
+    return group(name, labels={ZONE: name, "kind": "worker"}, **more)
+
+
+def targets(cluster: NodesWorld) -> list[int]:
+    return [item.target_size for item in cluster.provider.listed.values()]
+
+
+@pytest.mark.parametrize(
+    ("other", "flags", "expected"),
+    [
+        ({"labels": {ZONE: "b", "argosy.dev/node-group": "b"}}, {}, True),
+        ({"memory": "4050Mi"}, {}, True),
+        ({"memory": "4000Mi"}, {}, False),
+        ({"memory": "4000Mi"}, {"memory_difference_ratio": 0.03}, True),
+        ({"cpu": "1999m"}, {}, False),
+        ({"gpus": "1"}, {}, False),
+        ({"gpus": "0"}, {}, True),
+        ({"labels": {"team": "a"}}, {}, False),
+        ({"labels": {"team": "a"}}, {"balancing_ignore_label": ("team",)}, True),
+        ({"labels": {"eks.amazonaws.com/nodegroup": "a"}}, {}, False),
+        ({"labels": {"eks.amazonaws.com/nodegroup": "a"}}, {"cloud_provider": "aws"}, True),
+        ({}, {"balancing_label": ("team",)}, False),
+    ],
+)
+def test_what_is_similar(other: dict[str, Any], flags: dict[str, Any], expected: bool) -> None:
+    one, two = Shape.of(node("one"), []), Shape.of(node("two", **other), [])
+    assert are_similar(one, two, Settings(**flags)) is are_similar(two, one, Settings(**flags)) is expected
+
+
+def test_daemon_sets_on_one_side_only_make_a_difference() -> None:
+    assert not are_similar(Shape.of(node("a"), [pod("agent", cpu="200m")]), Shape.of(node("b"), []), Settings())
+
+
+def test_the_smallest_groups_fill_up_first() -> None:
+    groups = [group("a", most=9, target=4), group("b", most=2, target=0), group("c", most=9, target=1)]
+    assert share_out(groups, 7) == {"b": 2, "c": 4, "a": 1}
+    assert sum(share_out(groups, 99).values()) == 15
+
+
+@scene(run)
+async def test_new_nodes_are_spread_over_zones_beyond_one_groups_maximum(cluster: NodesWorld) -> None:
+    cluster.begin(zone("a", most=3), zone("b", most=3), zone("c", most=1), balance_similar_node_groups=True)
+    cluster.pods(10)
+    await cluster.settle(11)
+    assert targets(cluster) == [2, 2, 1]
+    assert all(part in cluster.events("TriggeredScaleUp")[0] for part in ("{a 0->2 (max: 3)}", "{c 0->1 (max: 1)}"))
+    await cluster.settle(120)
+    assert len(cluster.nodes()) == 5 and "" not in cluster.where().values()
+
+
+@scene(run)
+async def test_without_the_flag_one_group_gets_all(cluster: NodesWorld) -> None:
+    cluster.begin(zone("a"), zone("b"))
+    cluster.pods(8)
+    await cluster.settle(60)
+    assert sorted(targets(cluster)) == [0, 4]
+
+
+@scene(run)
+async def test_no_node_goes_where_the_pods_cannot(cluster: NodesWorld) -> None:
+    cluster.begin(zone("a"), zone("b"), balance_similar_node_groups=True)
+    cluster.pods(4, nodeSelector={ZONE: "b"})
+    await cluster.settle(60)
+    assert targets(cluster) == [0, 2]
+
+
+@scene(run)
+async def test_groups_of_one_label_keep_within_the_clusters_cores(cluster: NodesWorld) -> None:
+    flags = {"balancing_label": ("kind",), "cores_total": (0, 10), "expander": ("least-waste",)}
+    cluster.begin(zone("small"), zone("large", cpu="5", memory="64Gi"), balance_similar_node_groups=True, **flags)
+    cluster.pods(8)
+    await cluster.settle(60)
+    assert targets(cluster) == [2, 1]
