@@ -15,6 +15,9 @@ from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 FINALIZER: Final = "service.kubernetes.io/load-balancer-cleanup"
+"""Every cloud's controller uses this one: only `NODE_ANNOTATION` says that it is ours."""
+EXCLUDE_LABEL: Final = "node.kubernetes.io/exclude-from-external-load-balancers"
+RANGES_ANNOTATION: Final = "service.beta.kubernetes.io/load-balancer-source-ranges"
 NODE_ANNOTATION: Final = "argosy.dev/load-balancer-node"
 """On the Service: the node that answers; `-NODE` for one that is to let go; empty while there is none."""
 HELD_ANNOTATION: Final = "argosy.dev/load-balancer-addresses"
@@ -41,6 +44,17 @@ def needs_address(service: JsonObject) -> bool:
     """Whether a load balancer of ours is asked for: one with a class is for somebody else."""
     spec = meta.spec(service)
     return spec.get("type") == "LoadBalancer" and not spec.get("loadBalancerClass") and not meta.is_deleting(service)
+
+
+def is_ours(service: JsonObject) -> bool:
+    """Whether our controller has taken it on."""
+    return NODE_ANNOTATION in meta.annotations(service)
+
+
+def annotated_ranges(service: JsonObject) -> list[str]:
+    """Who may come, in the older form that `loadBalancerSourceRanges` goes before."""
+    text = meta.annotations(service).get(RANGES_ANNOTATION, "")
+    return [cidr.strip() for cidr in text.split(",")] if text.strip() else []
 
 
 def address(service: JsonObject) -> str:

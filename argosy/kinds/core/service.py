@@ -3,7 +3,14 @@
 from __future__ import annotations
 
 from argosy.kinds import columns, warnings
-from argosy.kinds.core.service_validation import WITH_ADDRESS, validate, validate_status_update, validate_update
+from argosy.kinds.core.service_validation import (
+    TRAFFIC_POLICIES,
+    WITH_ADDRESS,
+    is_exposed,
+    validate,
+    validate_status_update,
+    validate_update,
+)
 from argosy.kinds.kind import AGE_COLUMN, Kind, drop_status, keep_status, proxy_subresource, status_subresource
 from argosy.objects import meta, names
 from argosy.objects.types import JsonObject
@@ -30,11 +37,12 @@ def default(obj: JsonObject) -> None:
         if config.get("timeoutSeconds") is None:
             config["timeoutSeconds"] = AFFINITY_TIMEOUT_S
     kind = spec["type"]
-    external = kind in WITH_PORTS or (kind == "ClusterIP" and bool(spec.get("externalIPs")))
-    if external and not spec.get("externalTrafficPolicy"):
+    if is_exposed(spec) and not spec.get("externalTrafficPolicy"):
         spec["externalTrafficPolicy"] = "Cluster"
     if kind in WITH_ADDRESS and spec.get("internalTrafficPolicy") is None:
         spec["internalTrafficPolicy"] = "Cluster"
+    elif kind == "ExternalName" and spec.get("internalTrafficPolicy") in TRAFFIC_POLICIES:
+        del spec["internalTrafficPolicy"]
     if kind == "LoadBalancer" and spec.get("allocateLoadBalancerNodePorts") is None:
         spec["allocateLoadBalancerNodePorts"] = True
     for port in spec.get("ports") or ():
@@ -70,12 +78,13 @@ def _drop_fields_of_type(new: JsonObject, old: JsonObject) -> None:
             if field in new and (not new[field] or new[field] == old.get(field)):
                 del new[field]
     if new.get("type") not in WITH_PORTS and old.get("type") in WITH_PORTS:
-        held = {port.get("nodePort") for port in old.get("ports") or ()}
-        for port in new.get("ports") or ():
-            if port.get("nodePort") in held:
-                del port["nodePort"]
-        if new.get("externalTrafficPolicy") == old.get("externalTrafficPolicy") and not new.get("externalIPs"):
-            new.pop("externalTrafficPolicy", None)
+        held, ports = {port.get("nodePort") for port in old.get("ports") or ()}, new.get("ports") or ()
+        if all(port["nodePort"] in held for port in ports if port.get("nodePort")):
+            for port in ports:
+                port.pop("nodePort", None)
+    policy_is_same = new.get("externalTrafficPolicy") == old.get("externalTrafficPolicy")
+    if is_exposed(old) and not is_exposed(new) and policy_is_same:
+        new.pop("externalTrafficPolicy", None)
     port_is_same = new.get("healthCheckNodePort") == old.get("healthCheckNodePort")
     if has_health_check(old) and not has_health_check(new) and port_is_same:
         new.pop("healthCheckNodePort", None)
@@ -123,6 +132,8 @@ def prepare_update(new: JsonObject, old: JsonObject) -> None:
     if isinstance(new.get("spec"), dict):
         _drop_fields_of_type(new["spec"], meta.spec(old))
         _keep_allocations(new["spec"], meta.spec(old))
+        if new["spec"].get("type") != "LoadBalancer":
+            new["status"] = {**meta.status(new), "loadBalancer": {}}
 
 
 def _cluster_ip(obj: JsonObject) -> str:

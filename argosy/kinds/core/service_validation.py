@@ -7,6 +7,7 @@ from argosy.kinds.core.endpoints import validate_address
 from argosy.kinds.label_rules import validate_labels
 from argosy.objects import meta, names
 from argosy.objects.errors import FieldError, duplicate, forbidden_field, invalid_value, not_supported, required
+from argosy.objects.load_balancer import RANGES_ANNOTATION, annotated_ranges
 from argosy.objects.types import JsonObject
 
 TYPES = ("ClusterIP", "ExternalName", "LoadBalancer", "NodePort")
@@ -22,8 +23,13 @@ FAMILY_POLICIES = ("PreferDualStack", "RequireDualStack", "SingleStack")
 TRAFFIC_POLICIES = ("Cluster", "Local")
 FOR_BALANCERS = "may only be used when `type` is 'LoadBalancer'"
 FIXED = "may not change once set"
-RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
 TOPOLOGY = ("service.kubernetes.io/topology-mode", "service.kubernetes.io/topology-aware-hints")
+
+
+def is_exposed(spec: JsonObject) -> bool:
+    """Whether there is a way to it from outside of the cluster."""
+    kind = spec.get("type")
+    return kind in NODE_PORT_TYPES or (kind == "ClusterIP" and bool(spec.get("externalIPs")))
 
 
 def _headless(spec: JsonObject) -> bool:
@@ -163,11 +169,10 @@ def _validate_source_ranges(obj: JsonObject, spec: JsonObject) -> list[FieldErro
     path, ranges = "spec.LoadBalancerSourceRanges", spec.get("loadBalancerSourceRanges") or []
     places = [(f"{path}[{index}]", str(cidr).strip()) for index, cidr in enumerate(ranges)]
     if not ranges:
-        text = meta.annotations(obj).get(RANGES)
-        if text is None:
+        if RANGES_ANNOTATION not in meta.annotations(obj):
             return []
-        path = f"metadata.annotations[{RANGES}]"
-        places = [(path, cidr.strip()) for cidr in text.split(",")] if text.strip() else []
+        path = f"metadata.annotations[{RANGES_ANNOTATION}]"
+        places = [(path, cidr) for cidr in annotated_ranges(obj)]
     errors = [] if spec.get("type") == "LoadBalancer" else [forbidden_field(path, FOR_BALANCERS)]
     return errors + [
         invalid_value(where, cidr, complaint) for where, cidr in places for complaint in names.check_cidr(cidr)
@@ -190,8 +195,7 @@ def _validate_balancer(spec: JsonObject) -> list[FieldError]:
 def _validate_policies(spec: JsonObject) -> list[FieldError]:
     errors: list[FieldError] = []
     kind, external, path = spec.get("type"), spec.get("externalTrafficPolicy"), "spec.externalTrafficPolicy"
-    exposed = kind in NODE_PORT_TYPES or (kind == "ClusterIP" and bool(spec.get("externalIPs")))
-    if external and not exposed:
+    if external and not is_exposed(spec):
         errors.append(invalid_value(path, external, "may only be set for externally-accessible services"))
     elif external and external not in TRAFFIC_POLICIES:
         errors.append(not_supported(path, external, TRAFFIC_POLICIES))

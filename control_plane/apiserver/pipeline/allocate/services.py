@@ -28,6 +28,7 @@ from argosy.objects import errors, meta
 from argosy.objects.errors import FieldError
 from argosy.objects.types import JsonObject
 
+PORT_TAKEN: Final = "provided port is already allocated"
 MAX_AVOIDED: Final = 4096
 MAX_CLAIMS: Final = 100
 """Addresses and ports taken or given back in one write: the store's transactions hold 128 operations."""
@@ -71,7 +72,7 @@ class ServiceAllocator:
                 detail = f"failed to allocate IP {name}: provided IP is already allocated"
                 failure = errors.invalid_value("spec.clusterIPs", [name], detail)
             else:
-                failure = errors.invalid_value("spec.ports.nodePort", int(name), "provided port is already allocated")
+                failure = errors.invalid_value("spec.ports.nodePort", int(name), PORT_TAKEN)
             raise errors.invalid("", "Service", claims.owner, [failure])
         if len(self._avoid) >= MAX_AVOIDED:
             self._avoid.clear()
@@ -91,7 +92,9 @@ class ServiceAllocator:
         try:
             if spec.get("type") in WITH_ADDRESS:
                 failures += self._give_addresses(spec, held)
-            failures += self._give_ports(spec)
+            failures += self._give_ports(spec) + ([] if old else _shared_by_two_ports(spec))
+            if has_health_check(spec) and not failures:
+                self._give_health_check_port(spec, meta.spec(old))
         except RangeExhausted:
             raise errors.internal("failed to allocate: the range is full") from None
         if failures:
@@ -141,16 +144,14 @@ class ServiceAllocator:
     def _give_ports(self, spec: JsonObject) -> list[FieldError]:
         failures: list[FieldError] = []
         fills = needs_node_ports(spec)
-        numbers = {port["nodePort"] for port in spec.get("ports") or () if port.get("nodePort")}
-        by_port: dict[int, int] = {}
+        numbers = {*_node_ports(spec), spec.get("healthCheckNodePort")}
+        by_port = {
+            port["port"]: port["nodePort"] for port in reversed(spec.get("ports") or ()) if port.get("nodePort")
+        }
         for index, port in enumerate(spec.get("ports") or ()):
             number = port.get("nodePort")
             if number and not self.port_range.contains(number):
-                detail = (
-                    "provided port is not in the valid range. The range of valid ports is "
-                    f"{self.port_range.low}-{self.port_range.high}"
-                )
-                failures.append(errors.invalid_value(f"spec.ports[{index}].nodePort", number, detail))
+                failures.append(errors.invalid_value(f"spec.ports[{index}].nodePort", number, self._out_of_range()))
             elif not number and fills:
                 avoid = self._recent_addresses() | {str(used) for used in numbers}
                 twin = by_port.get(port["port"])
@@ -158,10 +159,35 @@ class ServiceAllocator:
                 numbers.add(number)
             if number:
                 by_port.setdefault(port["port"], number)
-        if has_health_check(spec) and not spec.get("healthCheckNodePort"):
-            avoid = self._recent_addresses() | {str(used) for used in numbers}
-            spec["healthCheckNodePort"] = int(self.port_range.free(self._has_port, avoid))
         return failures
+
+    def _give_health_check_port(self, spec: JsonObject, old: JsonObject) -> None:
+        """Raises ApiError 500, as upstream, for a new one that cannot be had."""
+        number, used = spec.get("healthCheckNodePort"), _node_ports(spec)
+        if not number:
+            avoid = self._recent_addresses() | {str(each) for each in used}
+            spec["healthCheckNodePort"] = int(self.port_range.free(self._has_port, avoid))
+        elif number != old.get("healthCheckNodePort") and (number in used or not self.port_range.contains(number)):
+            why = PORT_TAKEN if number in used else self._out_of_range()
+            raise errors.internal(f"failed to allocate requested HealthCheck NodePort {number}: {why}")
+
+    def _out_of_range(self) -> str:
+        valid = f"{self.port_range.low}-{self.port_range.high}"
+        return f"provided port is not in the valid range. The range of valid ports is {valid}"
+
+
+def _node_ports(spec: JsonObject) -> set[int]:
+    return {port["nodePort"] for port in spec.get("ports") or () if port.get("nodePort")}
+
+
+def _shared_by_two_ports(spec: JsonObject) -> list[FieldError]:
+    """In a new Service only the protocols of one port may have the same node port."""
+    first: dict[int, int] = {}
+    return [
+        errors.invalid_value(f"spec.ports[{index}].nodePort", port["nodePort"], PORT_TAKEN)
+        for index, port in enumerate(spec.get("ports") or () if spec.get("type") in WITH_PORTS else ())
+        if port.get("nodePort") and first.setdefault(port["nodePort"], port["port"]) != port["port"]
+    ]
 
 
 def _is_service(request: Request) -> bool:

@@ -230,3 +230,68 @@ async def test_small_print_of_services(api) -> None:
     assert 'spec.trafficDistribution: Unsupported value: "PreferFar": supported values: "PreferClose"' in str(error)
     error = await refused(services.create(service("odd", externalIPs=["::ffff:1.2.3.4"])), 422)
     assert "must not be an IPv4-mapped IPv6 address" in str(error)
+
+
+ELSEWHERE = {"type": "ExternalName", "externalName": "db.example"}
+
+
+@pytest.mark.parametrize("change", [{"type": "ClusterIP"}, {"type": "NodePort"}, ELSEWHERE])
+@pytest.mark.parametrize("node_ports", [True, False])
+@scene("with_api")
+async def test_what_is_no_load_balancer_any_more_loses_its_addresses(api, *, change, node_ports) -> None:
+    services = services_of(api)
+    await services.create(service("s", "LoadBalancer", allocateLoadBalancerNodePorts=node_ports))
+    status = {"status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.9"}]}}}
+    await services.patch("s", status, namespace="default", subresource="status")
+    changed = await services.patch("s", {"spec": change}, namespace="default")
+    assert changed["status"] == {"loadBalancer": {}}
+    assert ("nodePort" in changed["spec"]["ports"][0]) == (change["type"] == "NodePort")
+
+
+@pytest.mark.parametrize(
+    ("kind", "change"), [("ClusterIP", {"externalIPs": None}), ("ClusterIP", ELSEWHERE), ("NodePort", ELSEWHERE)]
+)
+@scene("with_api")
+async def test_the_external_policy_goes_with_the_last_way_from_outside(api, *, kind, change) -> None:
+    services = services_of(api)
+    await services.create(service("s", kind, externalIPs=["192.0.2.1"], externalTrafficPolicy="Local"))
+    changed = await services.patch("s", {"spec": change}, namespace="default")
+    assert "externalTrafficPolicy" not in changed["spec"]
+
+
+@scene("with_api")
+async def test_an_external_name_has_no_internal_policy(api) -> None:
+    services = services_of(api)
+    made = await services.create(service("a", "ExternalName", externalName="a.b", internalTrafficPolicy="Local"))
+    await services.create(service("b"))
+    changed = await services.patch("b", {"spec": ELSEWHERE}, namespace="default")
+    assert "internalTrafficPolicy" not in made["spec"] | changed["spec"]
+
+
+@pytest.mark.parametrize(("number", "why"), [(80, "is not in the valid range"), (30001, "is already allocated")])
+@scene("with_api")
+async def test_a_health_check_port_is_a_node_port_of_its_own(api, *, number, why) -> None:
+    local = {"externalTrafficPolicy": "Local", "healthCheckNodePort": number}
+    asked = service("s", "LoadBalancer", [{"port": 80, "nodePort": 30001}], **local)
+    error = await refused(services_of(api).create(asked), 500)
+    assert f"failed to allocate requested HealthCheck NodePort {number}: provided port {why}" in error.message
+
+
+@scene("with_api")
+async def test_protocols_of_one_port_share_a_node_port_and_other_ports_do_not(api) -> None:
+    services, udp = services_of(api), {"name": "udp", "protocol": "UDP", "nodePort": 30053}
+    other = [{"name": "tcp", "port": 53, "nodePort": 30053}, {**udp, "port": 54}]
+    error = await refused(services.create(service("s", "NodePort", other)), 422)
+    assert "spec.ports[1].nodePort: Invalid value: 30053: provided port is already allocated" in error.message
+    made = await services.create(service("s", "NodePort", [{"name": "tcp", "port": 53}, {**udp, "port": 53}]))
+    assert [port["nodePort"] for port in made["spec"]["ports"]] == [30053, 30053]
+
+
+@scene("with_api")
+async def test_a_finalizer_that_goes_by_the_status_frees_address_and_ports(api) -> None:
+    services = services_of(api)
+    asked = service("s", "LoadBalancer", [{"port": 80, "nodePort": 30001}], clusterIP="10.96.0.77")
+    await services.create({**asked, "metadata": {**asked["metadata"], "finalizers": ["example.com/cloud"]}})
+    await services.delete("s", namespace="default")
+    await services.patch("s", {"metadata": {"finalizers": None}}, namespace="default", subresource="status")
+    assert (await services.create(asked))["spec"]["clusterIP"] == "10.96.0.77"
