@@ -29,9 +29,9 @@ from argosy.objects.load_balancer import FENCE_S
 SYSCTLS: Final = {
     "net/ipv4/ip_forward": "1",
     "net/ipv4/conf/all/route_localnet": "1",
-    "net/netfilter/nf_conntrack_tcp_be_liberal": "0",
 }
 """Of this network namespace. NodePorts on 127.0.0.1 need route_localnet; `iptables_rules` guards what it opens."""
+BE_LIBERAL: Final = Path("/proc/sys/net/netfilter/nf_conntrack_tcp_be_liberal")
 
 
 Mode = Iptables | Nftables
@@ -71,6 +71,14 @@ def set_sysctls() -> None:
             log.warning("sysctl stays as it is", name=name, error=error)
 
 
+def is_liberal() -> bool:
+    """Whether the machine's owner has connection tracking take TCP packets outside of their window."""
+    try:
+        return BE_LIBERAL.read_text().strip() != "0"
+    except OSError:
+        return False
+
+
 async def main(config: Config) -> None:
     used, others = modes(config)
     await clear(others)
@@ -78,11 +86,11 @@ async def main(config: Config) -> None:
         sys.exit(f"--load-balancer-lease-s={config.load_balancer_lease_s} must be more than {FENCE_S}")
     host, calls = real_host(), ApiCalls(real_host().clock)
     async with client_of(config, "kube-proxy", calls) as client:
-        proxy = Proxy(config, host, client, BothFamilies(used), addresses=LanAddresses(config.node_ip))
+        addresses = LanAddresses(config.node_ip)
+        proxy = Proxy(config, host, client, BothFamilies(used), addresses=addresses, liberal=is_liberal())
         enforcer = Enforcer(config.node_name, host, client, PolicyTable())
         routes = NodeRoutes(config.node_name, host, client)
-        patience_s = 2 * config.sync_period_s
-        status = ProxyStatus(config.proxy_mode, patience_s, host.clock, proxy.metrics, proxy.node, calls)
+        status = ProxyStatus(config.proxy_mode, config.patience_s, host.clock, proxy.metrics, proxy.node, calls)
         servers = status.servers(config.healthz_bind_address, config.metrics_bind_address)
         events = EventRecorder(client, host, "kube-proxy", node=config.node_name)
         node = {"apiVersion": "v1", "kind": "Node", "name": config.node_name, "uid": config.node_name}

@@ -57,19 +57,15 @@ def _udp(old: Sequence[ServicePort], new: Sequence[ServicePort]) -> list[Deletio
                 result[(*destination, "--dst-nat", ip, "--reply-port-src", str(number))] = None
     for key, port in after.items():
         was = before.get(key)
-        if port.has_endpoints and (was is None or not was.has_endpoints or _moved(was, port)):
-            for destination in _destinations(port):
-                result[destination] = None
+        if port.has_endpoints:
+            routed = _destinations(was) if was and was.has_endpoints else []
+            result.update(dict.fromkeys(each for each in _destinations(port) if each not in routed))
     return list(result)
 
 
 def _endpoints(port: ServicePort) -> set[tuple[str, int]]:
     """With their port: a pod stays where it is when only the targetPort changes."""
-    return {(endpoint.ip, endpoint.port) for endpoint in port.cluster_endpoints + port.local_endpoints}
-
-
-def _moved(old: ServicePort, new: ServicePort) -> bool:
-    return set(_destinations(new)) != set(_destinations(old))
+    return {(endpoint.ip, endpoint.port) for endpoint in port.serving}
 
 
 def _start(port: ServicePort) -> Deletion:

@@ -99,7 +99,7 @@ def frame(family: Family, node: NodeFacts) -> Frame:
         FILTER_FIREWALL: (),
         ("filter", "KUBE-NODE-PORTS"): (),
         ("filter", "KUBE-FORWARD"): (
-            "-m conntrack --ctstate INVALID -j DROP",
+            *(["-m conntrack --ctstate INVALID -j DROP"] if node.drops_invalid else []),
             f'-m comment --comment "kubernetes forwarding rules" -m mark --mark {mark} -j ACCEPT',
             '-m comment --comment "kubernetes forwarding conntrack rule"'
             " -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT",

@@ -41,7 +41,7 @@ Run = Callable[[Sequence[str], str], Awaitable[str]]
 
 
 def by_balancer(service: JsonObject) -> Iterable[str]:
-    if lb.NODE_ANNOTATION not in meta.annotations(service):
+    if not lb.is_ours(service):
         return ()
     node, leaving = lb.node(service)
     return (ANY,) if leaving or not node else (ANY, node)
@@ -163,7 +163,7 @@ class LoadBalancerAnnouncer:
         return bool(self._held or self._services.by_index(BALANCER_INDEX, ANY))
 
     def _changed(self, service: JsonObject) -> None:
-        if lb.NODE_ANNOTATION in meta.annotations(service):
+        if lb.is_ours(service):
             self._wake.set()
 
     def _updated(self, old: JsonObject, new: JsonObject) -> None:

@@ -66,6 +66,11 @@ class Config:
     log_level: str = option("info", help="debug, info, warning or error")
     log_file: str = option("", help="file for logs instead of stderr")
 
+    @property
+    def patience_s(self) -> float:
+        """Rules that wait for longer are ill health."""
+        return 2 * self.sync_period_s
+
 
 class Proxy:
     """One node's proxy. `run` lasts until cancelled."""
@@ -80,8 +85,10 @@ class Proxy:
         tracker: Conntrack | None = None,
         health: HealthChecks | None = None,
         addresses: LanAddresses | None = None,
+        liberal: bool = False,
     ) -> None:
-        """`addresses` are those of load balancers; without them this node answers for none."""
+        """`addresses` are those of load balancers; without them this node answers for none. `liberal`: the kernel's
+        connection tracking is."""
         self._config = config
         self._host = host
         self._applier = applier
@@ -98,7 +105,9 @@ class Proxy:
         )
         self._nodes = Informer(client.nodes, host, fields=f"metadata.name={config.node_name}", transform=slim)
         self._service_cidrs = Informer(client.servicecidrs, host, transform=slim)
-        self._node = NodeFacts(config.node_name, config.cluster_cidr)
+        self._node = NodeFacts(
+            config.node_name, config.cluster_cidr, address=config.node_ip, drops_invalid=not liberal
+        )
         self._dirty: dict[str, None] = {}
         """Services that changed since the last sync began."""
         self._everything = True
@@ -115,6 +124,7 @@ class Proxy:
             )
         families = ["IPv4"] + ["IPv6"] * any(":" in item for item in (*config.cluster_cidr, config.node_ip))
         self.metrics = ProxyMetrics(host.clock, tuple(families))
+        self._health.proxy_is_well = lambda: self.metrics.keeps_up(config.patience_s)
         self.syncs = 0
         """Successful ones, for tests and logs."""
 
@@ -195,6 +205,7 @@ class Proxy:
                 log.info("writing all rules again", reason="period" if due else "rules were taken away")
                 last = now
                 self._all_again()
+            await self._health.retry()
 
     async def _loop(self) -> None:
         pause_s = RETRY_MIN_S

@@ -49,6 +49,12 @@ class ProxyMetrics:
         if self.waiting_since_s is None:
             self.waiting_since_s = self._clock.monotonic()
 
+    def keeps_up(self, patience_s: float) -> bool:
+        """Whether rules were written, and no change has waited for longer than this."""
+        if not self.written_at:
+            return False
+        return self.waiting_since_s is None or self._clock.monotonic() - self.waiting_since_s < patience_s
+
     def begin(self) -> tuple[float, list[float]]:
         """What `written` is to be given."""
         triggers, self._triggers = list(self._triggers.values()), {}

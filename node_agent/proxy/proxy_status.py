@@ -51,7 +51,7 @@ class ProxyStatus:
         if request.path not in ("/healthz", "/livez"):
             return NOT_FOUND
         eligible = self._is_staying()
-        well = self._keeps_up() and (eligible or request.path == "/livez")
+        well = self._metrics.keeps_up(self._patience_s) and (eligible or request.path == "/livez")
         body = {
             "lastUpdated": rfc3339(self._metrics.written_at),
             "currentTime": rfc3339(self._clock.now()),
@@ -70,12 +70,6 @@ class ProxyStatus:
             case "/healthz":
                 return StatusResponse(200, b"ok")
         return NOT_FOUND
-
-    def _keeps_up(self) -> bool:
-        since_s = self._metrics.waiting_since_s
-        if not self._metrics.written_at:
-            return False
-        return since_s is None or self._clock.monotonic() - since_s < self._patience_s
 
     def _is_staying(self) -> bool:
         node = self._node()

@@ -1,14 +1,15 @@
 """The health check node ports of `externalTrafficPolicy: Local` services.
 
 A load balancer asks each node at the service's healthCheckNodePort whether it has endpoints of that service: 200
-with at least one, else 503. A few lines of HTTP by hand: the proxy stays small without a web framework.
+with at least one and rules that are up to date, else 503. A few lines of HTTP by hand: the proxy stays small without
+a web framework.
 """
 
 from __future__ import annotations
 
 import asyncio
 import functools
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Final
 
 import orjson
@@ -29,6 +30,10 @@ class HealthChecks:
         self._address = address or None
         self._local: dict[str, int] = {}
         self._servers: dict[str, tuple[int, asyncio.Server]] = {}
+        self._lock = asyncio.Lock()
+        self.unopened: dict[str, int] = {}
+        """Ports that something else held, by service."""
+        self.proxy_is_well: Callable[[], bool] = lambda: True
 
     @property
     def ports(self) -> Mapping[str, int]:
@@ -36,7 +41,18 @@ class HealthChecks:
 
     async def set(self, key: str, port: int, local: int) -> None:
         """Service `key` (`namespace/name`) has `local` endpoints here; `port` 0 stops answering."""
+        async with self._lock:
+            await self._set(key, port, local)
+
+    async def retry(self) -> None:
+        """Open the ports that could not be opened."""
+        async with self._lock:
+            for key, port in list(self.unopened.items()):
+                await self._set(key, port, self._local[key])
+
+    async def _set(self, key: str, port: int, local: int) -> None:
         self._local[key] = local
+        self.unopened.pop(key, None)
         current = self._servers.get(key)
         if current and current[0] != port:
             del self._servers[key]
@@ -51,6 +67,7 @@ class HealthChecks:
                 )
             except OSError as error:
                 log.warning("health check port cannot be opened", service=key, port=port, error=error)
+                self.unopened[key] = port
                 return
             self._servers[key] = (port, server)
 
@@ -71,16 +88,16 @@ class HealthChecks:
             writer.close()
 
     def response(self, key: str) -> bytes:
-        local = self._local.get(key, 0)
+        local, well = self._local.get(key, 0), self.proxy_is_well()
         namespace, _, name = key.partition("/")
         body = orjson.dumps(
             {
                 "service": {"namespace": namespace, "name": name},
                 "localEndpoints": local,
-                "serviceProxyHealthy": True,
+                "serviceProxyHealthy": well,
             }
         )
-        status = b"200 OK" if local else b"503 Service Unavailable"
+        status = b"200 OK" if local and well else b"503 Service Unavailable"
         return (
             b"HTTP/1.1 " + status + b"\r\nContent-Type: application/json\r\nX-Content-Type-Options: nosniff\r\n"
             b"X-Load-Balancing-Endpoint-Weight: " + str(local).encode() + b"\r\n"

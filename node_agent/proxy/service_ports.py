@@ -12,6 +12,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final, Literal
 
+from argosy.objects import load_balancer
 from argosy.objects.endpoint_slice import is_ready
 from argosy.objects.types import JsonObject
 
@@ -36,6 +37,9 @@ class NodeFacts:
     """This node's part of them, once it is known."""
     service_cidrs: tuple[str, ...] = ()
     """Where cluster IPs come from: nothing that is sent there may leave the cluster."""
+    address: str = ""
+    drops_invalid: bool = True
+    """Packets that connection tracking cannot place are not forwarded, unless the kernel is told to be liberal."""
 
     def service_ranges(self, family: Family) -> list[str]:
         return [cidr for cidr in self.service_cidrs if family_of(cidr) == family]
@@ -87,6 +91,8 @@ class ServicePort:
     """The ones on this node, when a Local traffic policy asks for them."""
     ready_here: tuple[str, ...] = ()
     """Addresses of ready endpoints on this node, for the health check port: draining ones do not count there."""
+    serving: tuple[Endpoint, ...] = ()
+    """Of a UDP port: where flows may stay, whatever policies and hints say of new ones."""
 
     @property
     def has_endpoints(self) -> bool:
@@ -169,9 +175,6 @@ def _service_port(
         for item in ingress
         if item.get("ip") and item.get("ipMode") != "Proxy" and family_of(str(item["ip"])) == family
     )
-    ranges = tuple(
-        text.strip() for text in spec.get("loadBalancerSourceRanges") or () if family_of(text.strip()) == family
-    )
     node_port = _port(port.get("nodePort"))
     external = bool(node_port or external_ips or balancer_ips)
     internal_local = spec.get("internalTrafficPolicy") == "Local"
@@ -189,16 +192,30 @@ def _service_port(
         node_port=node_port,
         external_ips=external_ips,
         load_balancer_ips=balancer_ips,
-        source_ranges=ranges,
+        source_ranges=_source_ranges(service, balancer_ips, node, family),
         affinity_s=_affinity_s(spec),
         internal_local=internal_local,
         external_local=external_local,
         cluster_endpoints=usable(everyone, node),
         local_endpoints=local,
         ready_here=tuple(item.endpoint.ip for item in everyone if item.ready and item.endpoint.local)
-        if external_local
+        if spec.get("externalTrafficPolicy") == "Local"
         else (),
+        serving=tuple(item.endpoint for item in everyone if item.ready or item.draining) if protocol == "UDP" else (),
     )
+
+
+def _source_ranges(service: JsonObject, addresses: Sequence[str], node: NodeFacts, family: Family) -> tuple[str, ...]:
+    """The annotation is for whoever makes the load balancer; of our own, these rules are the only firewall."""
+    given = [text.strip() for text in service["spec"].get("loadBalancerSourceRanges") or ()]
+    if not given and load_balancer.is_ours(service):
+        given = load_balancer.annotated_ranges(service)
+    ranges = tuple(cidr for cidr in given if family_of(cidr) == family)
+    networks = (ipaddress.ip_network(cidr, strict=False) for cidr in ranges)
+    if node.address and any(ipaddress.ip_address(node.address) in network for network in networks):
+        # A node that holds the address uses it as the source of its own connections.
+        return (*ranges, *addresses)
+    return ranges
 
 
 @dataclass(frozen=True)
@@ -212,6 +229,12 @@ class Candidate:
     zones: tuple[str, ...] = ()
     nodes: tuple[str, ...] = ()
     """Hints: where it is meant to be used."""
+    terminating: bool = False
+
+    @property
+    def rank(self) -> tuple[bool, bool]:
+        """Among those of one address: a new pod may have it before the object of the old one is gone."""
+        return not self.terminating, self.ready
 
 
 def endpoints(slices: Iterable[JsonObject], port_name: str, protocol: str, node: NodeFacts) -> list[Candidate]:
@@ -229,7 +252,7 @@ def endpoints(slices: Iterable[JsonObject], port_name: str, protocol: str, node:
                     continue
                 key = (candidate.endpoint.ip, number)
                 earlier = found.get(key)
-                if earlier is None or (candidate.ready and not earlier.ready):
+                if earlier is None or candidate.rank > earlier.rank:
                     found[key] = candidate
     return [found[key] for key in sorted(found)]
 
@@ -249,6 +272,7 @@ def _candidate(item: JsonObject, port: int, node: NodeFacts) -> Candidate | None
         serving and bool(conditions.get("terminating")),
         tuple(str(zone.get("name")) for zone in hints.get("forZones") or ()),
         tuple(str(hint.get("name")) for hint in hints.get("forNodes") or ()),
+        bool(conditions.get("terminating")),
     )
 
 

@@ -31,3 +31,17 @@ def test_tcp_cleanup_names_addresses_from_outside_that_are_new() -> None:
         ("--orig-dst", EXTERNAL, "--reply-src", EXTERNAL, "--dport", "80", "--state", "SYN_SENT")
     ]
     assert conntrack.deletions(external, build(example(external_ip=True), [ready(1)])) == []
+
+
+def test_udp_flows_stay_with_an_endpoint_for_as_long_as_it_serves() -> None:
+    shape = example(protocol="UDP")
+    draining = {**ready(2), "ready": False, "terminating": True}
+    before, during = build(shape, [ready(1), ready(2)]), build(shape, [ready(1), draining])
+    assert conntrack.deletions(before, during) == []
+    (entry,) = conntrack.deletions(during, build(shape, [ready(1), {**draining, "serving": False}]))
+    assert entry[-4:] == ("--dst-nat", "10.244.1.2", "--reply-port-src", "8080")
+
+
+def test_a_further_address_leaves_udp_flows_to_the_others_alone() -> None:
+    before, after = (build(example(protocol="UDP", external_ip=has), [ready(1)]) for has in (False, True))
+    assert [entry[5:] for entry in conntrack.deletions(before, after)] == [("--orig-dst", EXTERNAL, "--dport", "80")]

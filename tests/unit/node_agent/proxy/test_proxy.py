@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import socket
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from typing import Any
 
@@ -17,6 +18,7 @@ from argosy.node_agent.proxy.iptables import Iptables
 from argosy.node_agent.proxy.proxy import Config, Proxy
 from argosy.node_agent.proxy.service_health import HealthChecks
 from argosy.node_agent.proxy.service_ports import NodeFacts, ServicePort
+from tests.ports import free_ports
 from tests.scene import real_time, scene
 from tests.unit.node_agent.proxy.conftest import SOON_S
 
@@ -192,15 +194,44 @@ async def test_health_check_port_tells_of_local_endpoints(*, api: Any) -> None:
         writer.close()
         return answer
 
-    await checks.set("default/web", 30999, 2)
-    answer = await ask(30999)
+    (number,) = free_ports(1)
+    await checks.set("default/web", number, 2)
+    answer = await ask(number)
     assert answer.startswith(b"HTTP/1.1 200") and b'"localEndpoints":2' in answer
-    await checks.set("default/web", 30999, 0)
-    assert (await ask(30999)).startswith(b"HTTP/1.1 503")
+    await checks.set("default/web", number, 0)
+    assert (await ask(number)).startswith(b"HTTP/1.1 503")
     await checks.set("default/web", 0, 0)
     with pytest.raises(ConnectionRefusedError):
-        await ask(30999)
+        await ask(number)
     await checks.close()
+
+
+@scene(real_time)
+async def test_a_health_check_port_that_was_taken_is_opened_later(*, api: Any) -> None:
+    checks = HealthChecks("127.0.0.1")
+    with socket.create_server(("127.0.0.1", 0)) as other:
+        number = other.getsockname()[1]
+        web = service("web", "10.96.0.1", externalTrafficPolicy="Local", healthCheckNodePort=number)
+        api.resource("", "v1", "services").put(web)
+        async with running(api, Recorder(), health=checks) as proxy:
+            await until(lambda: proxy.syncs > 0 and checks.unopened == {"default/web": number})
+            other.close()
+            await until(lambda: checks.ports == {"default/web": number})
+
+
+@scene(real_time)
+async def test_the_health_check_fails_while_rules_cannot_be_written(*, api: Any) -> None:
+    checks, recorder = HealthChecks("127.0.0.1"), Recorder()
+    slices = api.resource("d", "v1", "endpointslices")
+    api.resource("", "v1", "services").put(service("web", "10.96.0.1", externalTrafficPolicy="Local"))
+    async with running(api, recorder, health=checks) as proxy:
+        await until(lambda: proxy.syncs > 0)
+        await checks.set("default/other", free_ports(1)[0], 1)
+        await until(lambda: checks.response("default/other").startswith(b"HTTP/1.1 200"))
+        recorder.failures = 1000
+        slices.put(piece("web", "10.244.1.1"))
+        await until(lambda: checks.response("default/other").startswith(b"HTTP/1.1 503"))
+        assert b'"serviceProxyHealthy":false' in checks.response("default/other")
 
 
 def test_draining_endpoints_take_traffic_but_are_not_healthy() -> None:

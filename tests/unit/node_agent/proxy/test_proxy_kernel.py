@@ -31,7 +31,7 @@ VIP = "10.96.0.80"
 NODE_IP = "172.31.0.10"
 CLIENT_IP = "172.31.0.20"
 PODS = ("10.244.1.11", "10.244.1.12", "10.244.1.13")
-NODE = NodeFacts("node-1", ("10.244.0.0/16",), service_cidrs=("10.96.0.0/16",))
+NODE = NodeFacts("node-1", ("10.244.0.0/16",), service_cidrs=("10.96.0.0/16",), address=NODE_IP)
 
 
 def ports(
@@ -268,6 +268,7 @@ def test_source_ranges_guard_a_load_balancer_address(lan: Any, kernel: Kernel, p
         kernel.all(ports(PODS, status={"loadBalancer": {"ingress": [{"ip": "192.0.2.9"}]}}, **balancer))
         if allowed:
             assert lan.ask(lan.client, "192.0.2.9", 80)[0] in PODS
+            assert lan.ask(lan.node, "192.0.2.9", 80)[0] in PODS, "the node that holds the address sends from it"
         else:
             with pytest.raises(TimeoutError):
                 lan.ask(lan.client, "192.0.2.9", 80, SOON_S)

@@ -5,8 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
+import pytest
+
 from argosy.node_agent.proxy import service_ports
-from tests.unit.node_agent.proxy.service_cases import NODE, VIP
+from argosy.objects.load_balancer import NODE_ANNOTATION
+from tests.unit.node_agent.proxy.service_cases import BALANCER, NODE, VIP
 
 
 def test_headless_external_name_and_other_proxies_are_left_alone() -> None:
@@ -31,3 +34,45 @@ def test_hints_keep_traffic_near_only_when_complete() -> None:
     assert service_ports.usable([near, far], node) == (near.endpoint,)
     assert len(service_ports.usable([near, far, bare], node)) == 3
     assert service_ports.usable([far], node) == (far.endpoint,)
+
+
+RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
+
+
+def port_of(*endpoints: Any, annotations: Any = None, mode: str = "VIP", **spec: Any) -> service_ports.ServicePort:
+    """Of a load balancer without node ports; an endpoint is the conditions of one, all with the same address."""
+    service = {
+        "metadata": {"name": "web", "namespace": "default", "annotations": annotations},
+        "spec": {"type": "LoadBalancer", "clusterIP": VIP, "ports": [{"port": 80}], **spec},
+        "status": {"loadBalancer": {"ingress": [{"ip": BALANCER, "ipMode": mode}]}},
+    }
+    items = [{"addresses": ["10.244.3.2"], "nodeName": "here", "conditions": each} for each in endpoints]
+    piece = {"addressType": "IPv4", "ports": [{"port": 8080}], "endpoints": items}
+    (port,) = service_ports.service_ports(service, [piece], NODE, "IPv4")
+    return port
+
+
+def test_the_address_of_a_proxying_load_balancer_is_left_to_it() -> None:
+    assert port_of(mode="VIP").load_balancer_ips == (BALANCER,)
+    assert port_of(mode="Proxy").load_balancer_ips == ()
+
+
+def test_the_health_check_counts_endpoints_without_node_ports_or_an_address() -> None:
+    assert port_of({"ready": True}, mode="Proxy", externalTrafficPolicy="Local").ready_here == ("10.244.3.2",)
+
+
+def test_source_ranges_by_annotation_hold_for_our_own_load_balancer() -> None:
+    """A cloud's controller reads the annotation itself; the field goes before it."""
+    annotated = {RANGES: " 192.0.2.0/24, 198.51.100.0/24"}
+    ours = {**annotated, NODE_ANNOTATION: "here"}
+    assert port_of(annotations=ours).source_ranges == ("192.0.2.0/24", "198.51.100.0/24")
+    assert port_of(annotations=ours, loadBalancerSourceRanges=["10.0.0.0/8 "]).source_ranges == ("10.0.0.0/8",)
+    assert port_of(annotations={**ours, RANGES: " "}).source_ranges == ()
+    assert port_of(annotations=annotated).source_ranges == ()
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_an_address_that_a_new_pod_took_over_is_the_new_pods(order: int) -> None:
+    old = {"ready": False, "serving": True, "terminating": True}
+    assert port_of(*[old, {"ready": False, "serving": False}][::order]).cluster_endpoints == ()
+    assert port_of(*[old, {"ready": True}][::order], externalTrafficPolicy="Local").ready_here == ("10.244.3.2",)
