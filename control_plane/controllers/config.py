@@ -32,6 +32,7 @@ class Config:
     node_cidr_mask_size_ipv6: int = option(64, "size of a node's share of the IPv6 pod network")
     service_cluster_ip_range: tuple[str, ...] = option((), "service networks, kept out of the nodes' shares")
     service_account_key: str = option("", "taken for upstream's sake, not read: the API server signs all tokens")
+    load_balancer: bool = option(True, "serve Services of type LoadBalancer; off: they are a cloud controller's")
     load_balancer_pool: tuple[str, ...] = option(
         (), "addresses for Services of type LoadBalancer, CIDR or FIRST-LAST; empty: they stay pending"
     )

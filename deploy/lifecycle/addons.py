@@ -22,12 +22,12 @@ from argosy.deploy.lifecycle.host_access import published_ports
 from argosy.deploy.linux import netns
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.network.network import topology_of
-from argosy.deploy.spec.addon_list import INGRESS, METRICS, REGISTRY, Addon, Reference
+from argosy.deploy.spec.addon_list import INGRESS, LOAD_BALANCER, METRICS, REGISTRY, Addon, Reference
 from argosy.deploy.spec.addon_objects import is_own
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.errors import UserError
-from argosy.objects import conditions, meta
+from argosy.objects import conditions, load_balancer, meta
 from argosy.objects.errors import ApiError
 from argosy.places import which
 
@@ -145,11 +145,20 @@ async def _clear(layout: Layout, before: ClusterConfig, gone: Sequence[Addon]) -
                 own = [group.ip for group in topology_of(layout, before).control]
                 attempt = partial(_forget_addresses, api, own)
                 stays.append(await bring_up.until(attempt, "Ingresses keep addresses", READY_S))
+            if item == LOAD_BALANCER:
+                await bring_up.until(partial(_has_no_balancers, api), "Services keep their addresses", READY_S)
             if item == REGISTRY:
                 other = registry_hosting.host(layout, REGISTRY.switch.turned(before, on=False))
                 await bring_up.until(partial(registry_hosting.announce, api, other), "its ConfigMap stays", READY_S)
                 stays.append(_pushed(layout))
     return [item for item in stays if item]
+
+
+async def _has_no_balancers(api: Client) -> bool | None:
+    """Until the controller has given them up, a cloud's would share their status with it. Raises ApiError."""
+    services = (await api.services.list()).items
+    held = (load_balancer.FINALIZER in meta.finalizers(item) and load_balancer.is_ours(item) for item in services)
+    return None if any(held) else True
 
 
 def _pushed(layout: Layout) -> str:

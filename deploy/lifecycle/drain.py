@@ -17,11 +17,11 @@ from argosy.errors import UserError
 from argosy.objects import load_balancer as lb
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
+from argosy.objects.load_balancer import EXCLUDE_LABEL
 from argosy.objects.types import JsonObject
 
 POLL_S: Final = 0.5
 SHOWN_PODS: Final = 3
-EXCLUDE_LABEL: Final = "node.kubernetes.io/exclude-from-external-load-balancers"
 MIRROR: Final = "kubernetes.io/config.mirror"
 
 

@@ -109,6 +109,9 @@ INGRESS: Final = Addon(
         ("coordination.k8s.io", "v1", "leases", "argosy-ingress", NAMESPACE),
     ),
 )
+LOAD_BALANCER: Final = Addon(
+    "load-balancer", "gives Services of type LoadBalancer their addresses", Setting("load_balancer")
+)
 METRICS: Final = Addon(
     "metrics",
     "serves the metrics APIs, for kubectl top and autoscalers",
@@ -139,6 +142,7 @@ ALL: Final = (
         ),
         finalizer="finalizer.keda.sh",
     ),
+    LOAD_BALANCER,
     METRICS,
     REGISTRY,
     Addon(

@@ -164,6 +164,8 @@ class ClusterConfig:
     """HTTP of the ingress on 127.0.0.1 of the host; 0: not there."""
     metrics: bool = True
     """A metrics server beside each API server."""
+    load_balancer: bool = True
+    """Services of type LoadBalancer are served by the controllers here, not by a cloud's."""
     local_registry_port: int = 0
     """Of the cluster's own registry on 127.0.0.1 of the host; 0: it has none."""
     port_mappings: tuple[PortMapping, ...] = ()
@@ -269,7 +271,7 @@ def save(config: ClusterConfig, layout: Layout) -> None:
     os.makedirs(layout.state, mode=0o700, exist_ok=True)
     written = asdict(config)
     later = (("store_members", ()), ("certificate_life_s", YEAR_S), ("metrics", True), ("local_registry_port", 0))
-    for name, usual in (*later, ("endpoint", None), ("store_peers", ())):
+    for name, usual in (*later, ("load_balancer", True), ("endpoint", None), ("store_peers", ())):
         if written[name] == usual:
             del written[name]  # an older release reads the rest
     temporary = layout.config_file + ".new"

@@ -252,6 +252,7 @@ def _controllers(
             *_unproven(config),
             *_told_at(layout, item, CONTROLLERS_PORT),
             *(("--load-balancer-pool", on(config.lan, LOAD_BALANCER_POOL)) if config.is_on_lan else ()),
+            *(() if config.load_balancer else ("--no-load-balancer",)),
             *_client(layout, config, topology, item, name, "controllers"),
         ),
         namespace=item.namespace,

@@ -3,7 +3,8 @@
 Upstream's service controller (`staging/src/k8s.io/cloud-provider/controllers/service/controller.go`) with the LAN as
 its cloud: finalizer, status, events and node exclusion are its. An address is one node's at a time, as with MetalLB's
 layer 2 mode. A node that stops renewing its lease (`argosy.objects.load_balancer`) loses its addresses; another is
-named when the lease is over, or at once when the node says that it has let go.
+named when the lease is over, or at once when the node says that it has let go. Switched off, it gives up what it has
+and touches nothing else, so that a cloud's controller can do the work.
 """
 
 from __future__ import annotations
@@ -12,14 +13,13 @@ import hashlib
 from typing import Final
 
 from argosy.control_plane.controllers.base import Context, Controller
-from argosy.objects import load_balancer, meta
+from argosy.objects import booleans, load_balancer, meta
 from argosy.objects.endpoint_slice import by_service
 from argosy.objects.errors import ApiError
-from argosy.objects.load_balancer import FINALIZER, LEASE_NAMESPACE, NODE_ANNOTATION
+from argosy.objects.load_balancer import EXCLUDE_LABEL, FINALIZER, LEASE_NAMESPACE, NODE_ANNOTATION
 from argosy.objects.types import JsonObject
 from argosy.resource_names import ENDPOINT_SLICES, LEASES, NODES, SERVICES
 
-EXCLUDE_LABEL: Final = "node.kubernetes.io/exclude-from-external-load-balancers"
 ADDRESS_INDEX: Final = "balancer-address"
 BALANCER_INDEX: Final = "balancer-node"
 LOCAL_INDEX: Final = "slices-of-service"
@@ -39,7 +39,8 @@ class ServiceLbController(Controller):
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
-        self._pools = [load_balancer.Pool(text) for text in self.config.load_balancer_pool]
+        pools = self.config.load_balancer_pool if self.config.load_balancer else ()
+        self._pools = [load_balancer.Pool(text) for text in pools]
         self._services = self.informer(SERVICES)
         self._nodes = self.informer(NODES)
         self._slices = self.informer(ENDPOINT_SLICES)
@@ -111,12 +112,12 @@ class ServiceLbController(Controller):
         service = self._services.get(key)
         if service is None or self.is_behind(key):
             return None
-        if not load_balancer.needs_address(service):
+        if not load_balancer.needs_address(service) or not self.config.load_balancer:
             return await self._release(service)
         if not self._pools:
             # Nobody here gives addresses out: the Service stays pending, as upstream without a cloud.
             return None
-        if FINALIZER not in meta.finalizers(service) or NODE_ANNOTATION not in meta.annotations(service):
+        if FINALIZER not in meta.finalizers(service) or not load_balancer.is_ours(service):
             self.events.event(service, "Normal", "EnsuringLoadBalancer", "Ensuring load balancer")
             finalizers = list(dict.fromkeys([*meta.finalizers(service), FINALIZER]))
             annotations = {NODE_ANNOTATION: meta.annotations(service).get(NODE_ANNOTATION, "")}
@@ -125,15 +126,16 @@ class ServiceLbController(Controller):
         address = self._address_for(service)
         if not address:
             return EXHAUSTED_AGAIN_S
+        status = {"loadBalancer": {"ingress": [{"ip": address, "ipMode": "VIP"}]}}
         if address != load_balancer.address(service):
             if not await self._has_let_go(service):
                 return AGAIN_S
             self._given[address] = key
-            ingress = [{"ip": address, "ipMode": "VIP"}]
-            annotations = {NODE_ANNOTATION: ""}
-            change = {"metadata": {"annotations": annotations}, "status": {"loadBalancer": {"ingress": ingress}}}
-            await self._patch(service, change)
+            await self._patch(service, {"metadata": {"annotations": {NODE_ANNOTATION: ""}}, "status": status})
             self.events.event(service, "Normal", "EnsuredLoadBalancer", "Ensured load balancer")
+            return None
+        if meta.status(service)["loadBalancer"] != status["loadBalancer"]:
+            await self._patch(service, {"status": status})
             return None
         return await self._elect(service, address)
 
@@ -173,7 +175,9 @@ class ServiceLbController(Controller):
         self.events.event(service, "Warning", "SyncLoadBalancerFailed", message)
 
     async def _release(self, service: JsonObject) -> float | None:
-        if FINALIZER not in meta.finalizers(service):
+        # An update may have dropped the annotation and kept the finalizer.
+        served = bool(self._pools) and not meta.spec(service).get("loadBalancerClass")
+        if FINALIZER not in meta.finalizers(service) or not (served or load_balancer.is_ours(service)):
             return None
         if not load_balancer.node(service)[1]:
             self.events.event(service, "Normal", "DeletingLoadBalancer", "Deleting load balancer")
@@ -285,7 +289,7 @@ def _balancers(service: JsonObject) -> tuple[str, ...]:
 
 def _usable(node: JsonObject) -> bool:
     """As upstream's node predicates: not excluded by label, not about to be deleted by the node autoscaler."""
-    if EXCLUDE_LABEL in meta.labels(node) or meta.is_deleting(node):
+    if meta.labels(node).get(EXCLUDE_LABEL, "false") not in booleans.FALSE or meta.is_deleting(node):
         return False
     taints = meta.spec(node).get("taints") or ()
     if any(taint.get("key") == "ToBeDeletedByClusterAutoscaler" for taint in taints):

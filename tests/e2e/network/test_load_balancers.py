@@ -2,10 +2,19 @@
 
 from __future__ import annotations
 
+import json
+
+import pytest
+
+from argosy.objects.load_balancer import FINALIZER, RANGES_ANNOTATION
 from argosy.testing import Cluster, run
 from tests.e2e import lan, web
 
 NODE = "argosy.dev/load-balancer-node"
+
+
+def answer(address: str) -> str:
+    return run(["curl", "-s", "-f", "-m", "2", f"http://{address}/"], check=False).stdout.strip()
 
 
 def test_a_load_balancer_answers_outside_and_moves_when_its_node_hangs(cluster: Cluster) -> None:
@@ -13,9 +22,6 @@ def test_a_load_balancer_answers_outside_and_moves_when_its_node_hangs(cluster: 
         cluster.apply(web.deployment(space))
         cluster.apply(web.service(space, type="LoadBalancer"))
         cluster.wait("deployment/web", "condition=Available", "-n", space, timeout_s=60)
-
-        def answer(address: str) -> str:
-            return run(["curl", "-s", "-f", "-m", "2", f"http://{address}/"], check=False).stdout.strip()
 
         def holder() -> str:
             return cluster.get("service", "web", "-n", space)["metadata"]["annotations"][NODE]
@@ -34,8 +40,44 @@ def test_a_load_balancer_answers_outside_and_moves_when_its_node_hangs(cluster: 
             cluster.eventually(lambda: answer(ip).startswith("web-"))
             held = web.on_lan(cluster, "ip", "-4", "-o", "addr", "show", "dev", "eth0", member=before)
             assert f" {ip}/" not in held, "the kernel of the node that hangs has let go of it"
+        for allowed, reached in (("192.0.2.0/24", False), (lan.address(cluster, "10.77.0.0") + "/16", True)):
+            cluster.kubectl("annotate", "--overwrite", "service/web", "-n", space, f"{RANGES_ANNOTATION}={allowed}")
+            cluster.eventually(lambda: answer(ip).startswith("web-"), equals=reached)
         cluster.kubectl("delete", "service", "web", "-n", space, "--timeout=30s")
         cluster.eventually(lambda: answer(ip), equals="")
+
+
+@pytest.mark.soak
+def test_without_our_load_balancer_a_clouds_controller_finds_what_it_needs(cluster_kubectl: str) -> None:
+    """The test plays the cloud: it asks the node as a load balancer would, and writes finalizer and status."""
+    cluster = Cluster.start(nodes=1, stores=1, kubectl=cluster_kubectl)
+    try:
+        balanced = web.service("default", type="LoadBalancer", externalTrafficPolicy="Local")
+        cluster.apply(web.deployment("default", replicas=1), balanced)
+        cluster.eventually(lambda: cluster.get("service", "web")["status"]["loadBalancer"])
+        cluster.argosy("addons remove", "load-balancer")
+        service = cluster.get("service", "web")
+        assert (service["status"]["loadBalancer"], service["metadata"].get("finalizers")) == ({}, None)
+
+        (node,) = cluster.get("nodes")["items"]
+        host, spec = node["status"]["addresses"][0]["address"], service["spec"]
+        health = cluster.eventually(lambda: answer(f"{host}:{spec['healthCheckNodePort']}"))
+        assert json.loads(health)["localEndpoints"] == 1
+        assert answer(f"{host}:{spec['ports'][0]['nodePort']}").startswith("web-")
+
+        status = {"loadBalancer": {"ingress": [{"hostname": "lb.example"}]}}
+        change = json.dumps({"metadata": {"finalizers": [FINALIZER]}, "status": status})
+        cluster.kubectl("patch", "service/web", "--subresource=status", "--type=merge", "-p", change)
+        cluster.kubectl("delete", "service/web", "--wait=false")
+        cluster.kubectl("scale", "deployment/web", "--replicas=0")
+        cluster.eventually(lambda: cluster.get("pods")["items"], equals=[])
+        assert cluster.get("service", "web")["status"] == status, "it waits for the cloud's controller"
+
+        cluster.argosy("addons add", "load-balancer")
+        cluster.apply(web.service("default", "ours", type="LoadBalancer"))
+        cluster.eventually(lambda: cluster.get("service", "ours")["status"]["loadBalancer"])
+    finally:
+        cluster.stop()
 
 
 def _need(value: object) -> str:

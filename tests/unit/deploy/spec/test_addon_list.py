@@ -24,11 +24,11 @@ FLAGS = {"autoscaler": ["--scan-interval=1"], "etcd": ["--log-level=debug"]}
 
 @pytest.mark.parametrize("addon", ALL, ids=lambda item: item.name)
 def test_each_comes_and_goes_without_a_trace(addon: Addon) -> None:
-    config = ClusterConfig("demo", metrics=False, flags=FLAGS)
+    config = ClusterConfig("demo", metrics=False, load_balancer=False, flags=FLAGS)
     added = addon.switch.turned(config, on=True)
     assert [item for item in ALL if item.switch.is_on(added)] == [addon]
     assert addon.switch.turned(added, on=False) == config
-    bare = ClusterConfig("demo", metrics=False)
+    bare = ClusterConfig("demo", metrics=False, load_balancer=False)
     assert addon.switch.turned(addon.switch.turned(bare, on=True), on=False) == bare
 
 
@@ -51,7 +51,7 @@ def test_names_are_taken_in_any_case_and_once() -> None:
     assert [item.name for item in named(["metrics-server", "metrics"])] == ["metrics"], "as minikube calls it"
     with pytest.raises(
         ValueError,
-        match="there is no add-on 'metallb'; there are: ingress, keda, metrics, registry, scaled-objects, vpa",
+        match="there is no add-on 'metallb'; there are: ingress, keda, load-balancer, metrics, registry, ",
     ):
         named(["ingress", "metallb"])
 
@@ -68,8 +68,11 @@ def test_clusters_of_earlier_releases_have_metrics(monkeypatch: pytest.MonkeyPat
     monkeypatch.setattr(Layout, "state", property(lambda _self: str(tmp_path)))
     layout = Layout("demo")
     cluster.save(ClusterConfig("demo"), layout)
-    assert not {"metrics", "local_registry_port"} & json.loads(Path(layout.config_file).read_text()).keys()
-    assert [item.name for item in ALL if item.is_added(cluster.current(layout))] == ["metrics"]
+    assert (
+        not {"load_balancer", "metrics", "local_registry_port"}
+        & json.loads(Path(layout.config_file).read_text()).keys()
+    )
+    assert [item.name for item in ALL if item.is_added(cluster.current(layout))] == ["load-balancer", "metrics"]
     cluster.save(METRICS.switch.turned(ClusterConfig("demo"), on=False), layout)
     assert not METRICS.is_added(cluster.current(layout))
     assert not METRICS.is_added(ClusterConfig("demo", api_only=True))

@@ -121,11 +121,11 @@ def found(world: World, name: str = "web") -> JsonObject:
     return obj
 
 
-def on_lan(body: Any, *nodes: str, pool: tuple[str, ...] = POOL) -> None:
+def on_lan(body: Any, *nodes: str, pool: tuple[str, ...] = POOL, switched_on: bool = True) -> None:
     async def main(world: World) -> None:
         lan = Lan(world, *(nodes or ("node-1", "node-2", "node-3")))
         try:
-            world.controllers(NAME, load_balancer_pool=pool)
+            world.controllers(NAME, load_balancer_pool=pool, load_balancer=switched_on)
             await world.settle(1.0)
             await body(world, lan)
         finally:
@@ -247,6 +247,83 @@ async def test_an_excluded_node_never_answers(world: World, lan: Lan) -> None:
     world.api.put("services", service())
     await world.settle(5.0)
     assert lan.holders("10.77.200.1") == ["node-2"]
+
+
+@pytest.mark.parametrize(("value", "holders"), [("false", ["node-1"]), ("true", []), ("never", [])])
+@scene(on_lan, "node-1")
+async def test_the_excluding_label_may_say_false(world: World, lan: Lan, *, value: str, holders: list[str]) -> None:
+    world.api.change("nodes", "node-1", {"metadata": {"labels": {load_balancer.EXCLUDE_LABEL: value}}})
+    world.api.put("services", service())
+    await world.settle(5.0)
+    assert lan.holders("10.77.200.1") == holders
+
+
+def of_a_cloud(**spec: Any) -> JsonObject:
+    """As a cloud's controller leaves it: upstream's finalizer is everybody's."""
+    obj = service(**spec)
+    obj["metadata"]["finalizers"] = [load_balancer.FINALIZER]
+    return {**obj, "status": {"loadBalancer": {"ingress": [{"hostname": "lb.example"}]}}}
+
+
+async def assert_left_alone(world: World, obj: JsonObject) -> None:
+    world.api.put("services", obj)
+    for change in ({}, {"metadata": {"deletionTimestamp": "2026-01-01T00:00:00Z"}}):
+        world.api.change("services", "default/web", change)
+        before = found(world)
+        await world.settle(5.0)
+        assert found(world) == before
+
+
+@scene(on_lan)
+async def test_another_class_keeps_its_finalizer_and_address(world: World, lan: Lan) -> None:
+    await assert_left_alone(world, of_a_cloud(loadBalancerClass="example.com/cloud"))
+
+
+@scene(on_lan, pool=())
+async def test_without_a_pool_a_clouds_finalizer_stays(world: World, lan: Lan) -> None:
+    await assert_left_alone(world, of_a_cloud())
+
+
+@scene(on_lan, switched_on=False)
+async def test_switched_off_it_leaves_services_to_a_cloud(world: World, lan: Lan) -> None:
+    await assert_left_alone(world, of_a_cloud())
+
+
+@scene(on_lan)
+async def test_switched_off_it_gives_up_what_it_has(world: World, lan: Lan) -> None:
+    world.api.put("services", service())
+    await world.settle(4.0)
+    world.tasks.pop().cancel()
+    world.controllers(NAME, load_balancer_pool=POOL, load_balancer=False)
+    await world.settle(10.0)
+    obj = found(world)
+    assert (lan.holders("10.77.200.1"), load_balancer.address(obj)) == ([], "")
+    assert (meta.finalizers(obj), meta.annotations(obj)) == ([], {})
+
+
+@scene(on_lan)
+async def test_a_service_that_is_deleted_stays_until_its_node_has_let_go(world: World, lan: Lan) -> None:
+    world.api.put("services", service())
+    await world.settle(4.0)
+    lan.hang(*lan.holders("10.77.200.1"))
+    world.api.change("services", "default/web", {"metadata": {"deletionTimestamp": "2026-01-01T00:00:00Z"}})
+    await world.settle(2.0)
+    assert lan.holders("10.77.200.1") and meta.finalizers(found(world)) == [load_balancer.FINALIZER]
+    await world.settle(12.0)
+    assert lan.holders("10.77.200.1") == []
+    assert world.events("DeletedLoadBalancer") == ["Deleted load balancer"]
+
+
+@scene(on_lan)
+async def test_a_changed_mode_is_put_right_without_moving_the_address(world: World, lan: Lan) -> None:
+    world.api.put("services", service())
+    await world.settle(4.0)
+    before = found(world)
+    proxied = [{"ip": "10.77.200.1", "ipMode": "Proxy"}]
+    world.api.change("services", "default/web", {"status": {"loadBalancer": {"ingress": proxied}}})
+    await world.settle(4.0)
+    assert found(world)["status"] == before["status"]
+    assert len(world.events("NodeAssigned")) == 1
 
 
 @pytest.mark.parametrize(("text", "first", "count"), [("10.0.0.0/29", "10.0.0.1", 6), ("10.0.0.7/32", "10.0.0.7", 1)])
