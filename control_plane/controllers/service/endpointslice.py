@@ -36,6 +36,11 @@ def owner_key(manager: str, slice_: JsonObject) -> list[str]:
     return [service_key(slice_)]
 
 
+def owner_keys(manager: str, versions: Iterable[JsonObject]) -> list[str]:
+    """Of a slice before and after a change: an owner that lost it by its labels needs another."""
+    return [key for slice_ in versions for key in owner_key(manager, slice_)]
+
+
 class EndpointSliceController(Controller):
     name = "endpointslice-controller"
     event_source = "endpoint-slice-controller"
@@ -58,7 +63,7 @@ class EndpointSliceController(Controller):
         self._selected = service_pods.SelectedPods(self._services, self.enqueue)
         self._selected.follow(self._pods)
         self._slices.add_handler(
-            added=self._slice_changed, updated=lambda _old, new: self._slice_changed(new), deleted=self._slice_changed
+            added=self._slices_changed, updated=self._slices_changed, deleted=self._slices_changed
         )
         self._nodes.add_handler(added=self._node_changed, updated=self._node_updated, deleted=self._node_changed)
         self._nodes.add_handler(
@@ -75,8 +80,8 @@ class EndpointSliceController(Controller):
         self._times.forget(meta.key(service))
         self._hints.forget(meta.key(service))
 
-    def _slice_changed(self, slice_: JsonObject) -> None:
-        for key in owner_key(MANAGER, slice_):
+    def _slices_changed(self, *versions: JsonObject) -> None:
+        for key in owner_keys(MANAGER, versions):
             self.queue.add(key)
 
     def _node_updated(self, old: JsonObject, new: JsonObject) -> None:
@@ -113,7 +118,7 @@ class EndpointSliceController(Controller):
                 topology.keep_hints(wanted, existing)
             steps = slice_plan.plan(existing, wanted, family, self.config.max_endpoints_per_slice)
             notes = self._hints.settle(service, family, steps, _unplanned(existing, steps))
-            steps.update += [each for each in _unplanned(existing, steps) if not slice_plan.same_labels(each, labels)]
+            steps.update += [each for each in _unplanned(existing, steps) if not _is_marked(each, service, labels)]
             await self._carry_out(key, service, labels, steps, time)
             for note in notes:
                 self.events.event(service, note.type, note.reason, note.message)
@@ -154,7 +159,8 @@ class EndpointSliceController(Controller):
             self.wrote(key, ENDPOINT_SLICES, await writer.create(slice_))
         for each in steps.update:
             annotations = annotate(meta.annotations(each), time)
-            changed = {**each, "metadata": {**meta.metadata(each), "labels": labels, "annotations": annotations}}
+            owned = {"labels": labels, "annotations": annotations, "ownerReferences": [meta.owner_reference(service)]}
+            changed = {**each, "metadata": {**meta.metadata(each), **owned}}
             self.wrote(key, ENDPOINT_SLICES, await writer.update(changed))
         for each in steps.delete:
             await delete(self.writer(ENDPOINT_SLICES), each)
@@ -163,6 +169,11 @@ class EndpointSliceController(Controller):
 def _unplanned(existing: Iterable[JsonObject], steps: slice_plan.SlicePlan) -> list[JsonObject]:
     planned = {meta.name(each) for each in [*steps.update, *steps.delete]}
     return [each for each in existing if meta.name(each) not in planned]
+
+
+def _is_marked(slice_: JsonObject, service: JsonObject, labels: dict[str, str]) -> bool:
+    """As this Service's: the garbage collector deletes a slice whose owner is an earlier Service of that name."""
+    return meta.labels(slice_) == labels and (meta.controller_of(slice_) or {}).get("uid") == meta.uid(service)
 
 
 def slice_labels(service: JsonObject) -> dict[str, str]:

@@ -16,7 +16,7 @@ from argosy.control_plane.controllers.common.equality import same
 from argosy.control_plane.controllers.common.guarded_delete import delete
 from argosy.control_plane.controllers.service import pods as service_pods
 from argosy.control_plane.controllers.service import slice_plan
-from argosy.control_plane.controllers.service.endpointslice import CHECK_AGAIN_S, owner_key
+from argosy.control_plane.controllers.service.endpointslice import CHECK_AGAIN_S, owner_key, owner_keys
 from argosy.control_plane.controllers.service.trigger_times import ANNOTATION
 from argosy.objects import meta
 from argosy.objects.endpoint_slice import MANAGED_BY_LABEL, SERVICE_LABEL
@@ -49,15 +49,15 @@ class EndpointSliceMirroringController(Controller):
         self.enqueue_changes(self._endpoints)
         self.enqueue_changes(self._services)
         self._slices.add_handler(
-            added=self._slice_changed, updated=lambda _old, new: self._slice_changed(new), deleted=self._slice_changed
+            added=self._slices_changed, updated=self._slices_changed, deleted=self._slices_changed
         )
 
     @property
     def workers(self) -> int:
         return self.config.mirroring_concurrent_service_endpoint_syncs
 
-    def _slice_changed(self, slice_: JsonObject) -> None:
-        for key in owner_key(MANAGER, slice_):
+    def _slices_changed(self, *versions: JsonObject) -> None:
+        for key in owner_keys(MANAGER, versions):
             self.queue.add(key)
 
     async def reconcile(self, key: str) -> float | None:
@@ -172,4 +172,5 @@ def _without(texts: Mapping[str, str], names: Iterable[str]) -> dict[str, str]:
 def _facts(slice_: JsonObject) -> tuple[object, ...]:
     shown = sorted(slice_.get("endpoints") or (), key=lambda each: str(each.get("addresses")))
     ports = [port.as_json() for port in slice_plan.ports_of(slice_)]
-    return [shown], ports, meta.labels(slice_), meta.annotations(slice_)
+    owner = (meta.controller_of(slice_) or {}).get("uid")
+    return [shown], ports, meta.labels(slice_), meta.annotations(slice_), owner

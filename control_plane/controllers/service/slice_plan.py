@@ -11,7 +11,6 @@ from dataclasses import dataclass, field
 
 from argosy.control_plane.controllers.common.equality import same
 from argosy.control_plane.controllers.service.pods import Port
-from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 Ports = tuple[Port, ...]
@@ -119,7 +118,3 @@ def _place(drafts: Sequence[_Draft], ports: Ports, rest: list[JsonObject], most:
         else:
             new.append(_Draft(None, ports, rest, True))
     return new
-
-
-def same_labels(slice_: JsonObject, labels: Mapping[str, str]) -> bool:
-    return meta.labels(slice_) == dict(labels)

@@ -61,11 +61,12 @@ class Recorder:
         self.failures = 0
         self.whole = True
         self.service_cidrs: tuple[str, ...] = ()
+        self.pod_cidrs: tuple[str, ...] = ()
 
     async def sync_all(self, services: Mapping[str, Sequence[ServicePort]], node: NodeFacts) -> None:
         self.fulls += 1
         self._fail()
-        self.service_cidrs = node.service_cidrs
+        self.service_cidrs, self.pod_cidrs = node.service_cidrs, node.pod_cidrs
         self.state = {key: tuple(ports) for key, ports in services.items()}
         self.whole = True
 
@@ -292,3 +293,14 @@ async def test_the_ranges_of_cluster_ips_are_followed(*, api: Any) -> None:
         await until(lambda: recorder.service_cidrs == ("10.96.0.0/16", "10.97.0.0/24", "fd00::/112"))
         ranges.delete("more")
         await until(lambda: recorder.service_cidrs == ("10.96.0.0/16",))
+
+
+@scene(real_time)
+async def test_a_node_that_is_made_anew_with_another_range_gets_rules_for_that(*, api: Any) -> None:
+    nodes, recorder = api.resource("", "v1", "nodes"), Recorder()
+    nodes.put({**NODE, "spec": {"podCIDRs": ["10.244.1.0/24"]}})
+    async with running(api, recorder):
+        await until(lambda: recorder.pod_cidrs == ("10.244.1.0/24",))
+        nodes.delete("node-1")
+        nodes.put({**NODE, "spec": {"podCIDRs": ["10.244.2.0/24"]}})
+        await until(lambda: recorder.pod_cidrs == ("10.244.2.0/24",))

@@ -163,3 +163,16 @@ async def test_a_node_that_found_all_taken_gets_what_another_leaves(world: World
     heir = world.api.one("nodes", "c")
     assert heir is not None and gone is not None
     assert heir["spec"]["podCIDRs"] == gone["spec"]["podCIDRs"]
+
+
+@scene(run)
+async def test_a_node_that_is_being_deleted_keeps_its_network(world: World) -> None:
+    world.controllers(IPAM, cluster_cidr=("10.244.0.0/24",))
+    world.api.put("nodes", node("a"))
+    await world.settle()
+    world.api.change(
+        "nodes", "a", {"metadata": {"deletionTimestamp": "2026-01-01T00:00:00Z", "finalizers": ["a.b/c"]}}
+    )
+    world.api.put("nodes", node("b"))
+    await world.settle(60)
+    assert networks(world) == {"a": ["10.244.0.0/24"], "b": []}

@@ -1,6 +1,9 @@
 """EndpointSlices and Endpoints follow services and pods."""
 
+import asyncio
 from typing import Any
+
+import pytest
 
 from argosy.control_plane.controllers.service import endpoints, endpointslice
 from argosy.control_plane.controllers.service.endpoints import build
@@ -236,3 +239,90 @@ def test_a_headless_pod_without_the_named_port_is_not_in_endpoints() -> None:
     }  # fmt: skip
     assert build(asked, [pod])["subsets"] == []
     assert build(service(clusterIP="None", ports=[]), [pod])["subsets"]
+
+
+@scene(run)
+async def test_a_service_that_is_made_anew_takes_over_the_slices(world: World) -> None:
+    """Else the garbage collector deletes them for their old owner, and traffic has no endpoints for a while."""
+    world.api.put("services", service())
+    world.api.put("pods", web_pod(world, "a", "10.244.0.1"))
+    controllers(world)
+    await world.settle()
+    world.api.remove("services", "default/web")
+    again = world.api.put("services", service())
+    await world.settle()
+    [slice_] = world.api.all("endpointslices")
+    assert [owner["uid"] for owner in slice_["metadata"]["ownerReferences"]] == [meta.uid(again)]
+
+
+@scene(run)
+async def test_a_headless_service_without_ports_is_written_once(world: World) -> None:
+    world.api.put("services", service(clusterIP="None", ports=None))
+    world.api.put("pods", web_pod(world, "a", "10.244.0.1"))
+    controllers(world)
+    await world.settle()
+    assert list(shown(world)) == ["10.244.0.1"]
+    revision = world.api.revision
+    world.api.change("services", "default/web", {"metadata": {"annotations": {"a": "b"}}})
+    await world.settle(60)
+    assert world.api.revision == revision + 1
+
+
+@scene(run)
+async def test_a_sidecar_may_have_the_named_port_and_an_init_container_not(world: World) -> None:
+    init = {"name": "side", "image": "i", "ports": [{"name": "side", "containerPort": 9000}]}
+    world.api.put("services", service(ports=[{"name": "side", "port": 80, "targetPort": "side"}]))
+    world.api.put(
+        "pods", web_pod(world, "a", "10.244.0.1", spec={"initContainers": [{**init, "restartPolicy": "Always"}]})
+    )
+    world.api.put("pods", web_pod(world, "b", "10.244.0.2", spec={"initContainers": [init]}))
+    controllers(world)
+    await world.settle()
+    [subset] = world.api.all("endpoints")[0]["subsets"]
+    assert ([each["ip"] for each in subset["addresses"]], subset["ports"][0]["port"]) == (["10.244.0.1"], 9000)
+    slices = [each for each in world.api.all("endpointslices") if each["ports"]]
+    assert [(each["ports"][0]["port"], len(each["endpoints"])) for each in slices] == [(9000, 1)]
+
+
+@scene(run)
+async def test_endpoints_end_where_a_flapping_pod_ends(world: World) -> None:
+    world.api.put("services", service())
+    world.api.put("pods", web_pod(world, "a", "10.244.0.1"))
+    controllers(world)
+    await world.settle()
+    for pause_s in (0.0, 0.001, 0.01, 0.1):
+        for ready in (False, True):
+            world.api.change("pods", "default/a", ready_status(world.host, "10.244.0.1", ready))
+            await asyncio.sleep(pause_s)
+        await world.settle()
+        assert shown(world) == {"10.244.0.1": (True, True, False)}
+        assert "addresses" in world.api.all("endpoints")[0]["subsets"][0]
+
+
+@scene(run)
+async def test_endpoints_that_were_truncated_become_whole(world: World, *, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(endpoints, "MAX_ADDRESSES", 2)
+    world.api.put("services", service())
+    for number in (1, 2, 3):
+        world.api.put("pods", web_pod(world, f"p{number}", f"10.244.0.{number}"))
+    controllers(world)
+    await world.settle()
+    assert endpoints.OVER_CAPACITY in meta.annotations(world.api.all("endpoints")[0])
+    world.api.remove("pods", "default/p1")
+    await world.settle()
+    [whole] = world.api.all("endpoints")
+    assert endpoints.OVER_CAPACITY not in meta.annotations(whole)
+    assert [each["ip"] for each in whole["subsets"][0]["addresses"]] == ["10.244.0.2", "10.244.0.3"]
+
+
+@scene(run)
+async def test_a_slice_that_somebody_takes_away_by_its_label_is_replaced(world: World) -> None:
+    world.api.put("services", service())
+    world.api.put("pods", web_pod(world, "a", "10.244.0.1"))
+    controllers(world)
+    await world.settle()
+    [taken] = world.api.all("endpointslices")
+    world.api.change("endpointslices", meta.key(taken), {"metadata": {"labels": {endpointslice.SERVICE_LABEL: None}}})
+    await world.settle()
+    names = [meta.labels(each).get(endpointslice.SERVICE_LABEL) for each in world.api.all("endpointslices")]
+    assert names.count("web") == 1

@@ -115,3 +115,34 @@ async def test_a_services_end_takes_custom_endpoints_along(world: World) -> None
     await world.settle()
     assert world.names("endpoints") == ["alone"]
     assert mirrors(world) == []
+
+
+@scene(run)
+async def test_a_mirror_that_somebody_changes_is_put_right(world: World) -> None:
+    controllers(world, MIRRORING)
+    world.api.put("services", service(selector=None))
+    world.api.put("endpoints", custom("10.0.0.1"))
+    await world.settle()
+    [before] = mirrors(world)
+    world.api.change("endpointslices", meta.key(before), {"endpoints": [{"addresses": ["10.0.0.9"]}]})
+    await world.settle()
+    assert [each["endpoints"] for each in mirrors(world)] == [before["endpoints"]]
+    world.api.change(
+        "endpointslices", meta.key(before), {"metadata": {"labels": {endpointslice.MANAGED_BY_LABEL: "me"}}}
+    )
+    await world.settle()
+    assert [each["endpoints"] for each in mirrors(world)] == [before["endpoints"]], "another, for the one taken away"
+
+
+@scene(run)
+async def test_endpoints_that_were_made_anew_unseen_take_over_the_mirror(world: World) -> None:
+    controllers(world, MIRRORING)
+    world.api.put("services", service(selector=None))
+    world.api.put("endpoints", custom("10.0.0.1"))
+    await world.settle()
+    world.tasks.pop().cancel()
+    world.api.remove("endpoints", "default/web")
+    again = world.api.put("endpoints", custom("10.0.0.1"))
+    controllers(world, MIRRORING)
+    await world.settle()
+    assert [each["metadata"]["ownerReferences"][0]["uid"] for each in mirrors(world)] == [meta.uid(again)]

@@ -170,3 +170,20 @@ async def test_hints_come_with_the_annotation_and_go_with_a_zone(world: World) -
     await world.settle()
     assert set(shown(world).values()) == {""}
     assert "Topology Aware Hints has been disabled, addressType: IPv4" in world.events("TopologyAwareHintsDisabled")
+
+
+@scene(run)
+async def test_hints_come_when_a_node_gets_its_zone_later(world: World) -> None:
+    for name, zone in (("node-1", "a"), ("node-2", "")):
+        world.api.put("nodes", node(name, zone))
+    world.controllers("endpointslice-controller")
+    asked = service()
+    asked["metadata"]["annotations"] = AUTO
+    world.api.put("services", asked)
+    for number in range(1, 5):
+        world.api.put("pods", web_pod(world, f"web-{number}", f"10.244.0.{number}"))
+    await world.settle()
+    assert set(shown(world).values()) == {""}
+    world.api.put("nodes", node("node-2", "b"))
+    await world.settle()
+    assert Counter(shown(world).values()) == {"a": 2, "b": 2}
