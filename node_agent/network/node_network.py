@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from argosy import logs
 from argosy.node_agent.config import Config
 from argosy.node_agent.network import cni
+from argosy.node_agent.network.link import link_mtu
 
 log = logs.get("node_agent.network.node_network")
 
@@ -16,8 +17,9 @@ class CniNetwork:
         self._config = config
 
     def configure(self, pod_cidrs: Sequence[str]) -> None:
+        mtu = self._config.pod_mtu or link_mtu(self._config.node_ips[0])
         try:
-            content = cni.conflist(pod_cidrs, self._config.cni_data_dir, self._config.pod_mtu)
+            content = cni.conflist(pod_cidrs, self._config.cni_data_dir, mtu)
         except ValueError as error:
             raise OSError(f"pod CIDR: {error}") from None
         cni.write(self._config.cni_conf_dir, content)

@@ -1,0 +1,24 @@
+"""The link that a node reaches the others by. Pods send no larger packets than it carries."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+from typing import Final
+
+from argosy import logs
+
+log = logs.get("node_agent.network.link")
+
+TIMEOUT_S: Final = 30.0
+
+
+def link_mtu(address: str) -> int:
+    """Of the link that has this address; 0 when none has, or it is loopback."""
+    command = ["ip", "-json", "addr", "show", "to", address]
+    try:
+        links = json.loads(subprocess.run(command, capture_output=True, check=True, timeout=TIMEOUT_S).stdout or "[]")
+    except (OSError, ValueError, subprocess.SubprocessError) as error:
+        log.warning("the MTU of the node's link is not known", address=address, error=error)
+        return 0
+    return next((int(link["mtu"]) for link in links if "mtu" in link and "LOOPBACK" not in link["flags"]), 0)

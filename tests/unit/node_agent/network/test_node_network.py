@@ -1,0 +1,25 @@
+"""A node's pod network follows the link that the node is on."""
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from argosy.node_agent.hollow.hollow_agent import hollow_config
+from argosy.node_agent.network import cni
+from argosy.node_agent.network.node_network import CniNetwork
+from tests.unit.node_agent.proxy.conftest import NODE_IP, inside, lan
+
+__all__ = ["lan"]
+
+
+@pytest.mark.root
+def test_pods_get_the_mtu_of_the_nodes_link_unless_a_flag_says_another(lan, tmp_path) -> None:
+    def mtu(address: str, flag: int = 0) -> int | None:
+        config = replace(hollow_config("n", address), cni_conf_dir=str(tmp_path), pod_mtu=flag)
+        inside(lan.node, lambda: CniNetwork(config).configure(["10.244.1.0/24"]))
+        return json.loads((tmp_path / cni.FILE_NAME).read_text())["plugins"][0].get("mtu")
+
+    lan.run("ip", "link", "set", "lan", "mtu", "1460")
+    assert (mtu(NODE_IP), mtu(NODE_IP, 1400)) == (1460, 1400)
+    assert (mtu("127.0.0.1"), mtu("192.0.2.1")) == (None, None)
