@@ -19,7 +19,7 @@ from argosy.node_agent.proxy.service_ports import ServicePort
 log = logs.get("node_agent.proxy.conntrack")
 
 MAX_COMMANDS: Final = 512
-"""Entries beyond are left to expire by themselves (30 to 120 s)."""
+"""Where each takes a process, entries beyond are left to expire by themselves (30 to 120 s)."""
 
 Deletion = tuple[str, ...]
 """Arguments of one `conntrack -D`."""
@@ -89,6 +89,12 @@ class Conntrack:
         self._missing = False
 
     async def forget(self, entries: Sequence[Deletion]) -> None:
+        try:
+            await run([*self._command, "--load-file", "-"], "".join(" ".join(each) + "\n" for each in entries))
+        except CommandError:
+            await self._one_by_one(entries)  # before conntrack 1.4.7
+
+    async def _one_by_one(self, entries: Sequence[Deletion]) -> None:
         if len(entries) > MAX_COMMANDS:
             log.warning("too many connection tracking entries to forget at once", entries=len(entries))
         for arguments in entries[:MAX_COMMANDS]:

@@ -38,6 +38,8 @@ RANGES_S: Final = 1.0
 RETRY_MIN_S: Final = 0.5
 RETRY_MAX_S: Final = 30.0
 FAMILIES: Final[tuple[Family, ...]] = ("IPv4", "IPv6")
+LARGE_ENDPOINTS: Final = 1000
+"""With more, writing everything holds up changes for too long to be done without a reason."""
 BY_SERVICE: Final = "service"
 
 
@@ -55,7 +57,9 @@ class Config:
     proxy_mode: str = option("iptables", help="iptables or nftables")
     min_sync_period_s: float = option(0.1, help="least time between two syncs, seconds")
     sync_period_s: float = option(30.0, help="how often the rules are looked after, seconds")
-    full_sync_period_s: float = option(3600.0, help="how often everything is written anew, seconds")
+    full_sync_period_s: float = option(
+        3600.0, help="how often everything is written anew in a small cluster, seconds"
+    )
     load_balancer_lease_s: int = option(
         9, help="after this long without a sign of this node others take its addresses"
     )
@@ -200,12 +204,15 @@ class Proxy:
         while True:
             await asyncio.sleep(self._config.sync_period_s)
             now = self._host.clock.monotonic()
-            due = now - last >= self._config.full_sync_period_s
+            due = now - last >= self._config.full_sync_period_s and not self._is_large()
             if due or (self.syncs and not await self._applier.intact()):
                 log.info("writing all rules again", reason="period" if due else "rules were taken away")
                 last = now
                 self._all_again()
             await self._health.retry()
+
+    def _is_large(self) -> bool:
+        return sum(len(port.cluster_endpoints) for ports in self._ports.values() for port in ports) > LARGE_ENDPOINTS
 
     async def _loop(self) -> None:
         pause_s = RETRY_MIN_S

@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import socket
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -59,6 +60,7 @@ class Recorder:
         self.fulls = 0
         self.changes: list[set[str]] = []
         self.failures = 0
+        self.looks = 0
         self.whole = True
         self.service_cidrs: tuple[str, ...] = ()
         self.pod_cidrs: tuple[str, ...] = ()
@@ -76,6 +78,7 @@ class Recorder:
         self.state.update({key: tuple(ports) for key, ports in changed.items()})
 
     async def intact(self) -> bool:
+        self.looks += 1
         return self.whole
 
     def _fail(self) -> None:
@@ -96,8 +99,8 @@ class Tracker:
 
 
 @contextlib.asynccontextmanager
-async def running(api: Any, applier: Any, **parts: Any) -> AsyncIterator[Proxy]:
-    proxy = Proxy(CONFIG, real_host(), api, applier, **parts)
+async def running(api: Any, applier: Any, config: Config = CONFIG, **parts: Any) -> AsyncIterator[Proxy]:
+    proxy = Proxy(config, real_host(), api, applier, **parts)
     task = asyncio.ensure_future(proxy.run())
     try:
         yield proxy
@@ -304,3 +307,17 @@ async def test_a_node_that_is_made_anew_with_another_range_gets_rules_for_that(*
         nodes.delete("node-1")
         nodes.put({**NODE, "spec": {"podCIDRs": ["10.244.2.0/24"]}})
         await until(lambda: recorder.pod_cidrs == ("10.244.2.0/24",))
+
+
+@scene(real_time)
+async def test_only_a_small_cluster_is_written_anew_from_time_to_time(*, api: Any) -> None:
+    recorder = Recorder()
+    api.resource("", "v1", "services").put(service("web", "10.96.0.1"))
+    async with running(api, recorder, replace(CONFIG, full_sync_period_s=0.0)):
+        await until(lambda: recorder.fulls > 2)
+        many = [f"10.244.{number // 250}.{number % 250 + 1}" for number in range(1001)]
+        api.resource("d", "v1", "endpointslices").put(piece("web", *many))
+        await until(lambda: recorder.endpoints("default/web") == sorted(many) and recorder.looks > 1)
+        fulls, looks = recorder.fulls, recorder.looks
+        await until(lambda: recorder.looks > looks + 2)
+        assert recorder.fulls == fulls

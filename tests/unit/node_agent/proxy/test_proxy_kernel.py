@@ -9,12 +9,13 @@ import threading
 import time
 from collections import Counter
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Any
 
 import pytest
 
 from argosy.node_agent.proxy import service_ports
-from argosy.node_agent.proxy.conntrack import Conntrack, deletions
+from argosy.node_agent.proxy.conntrack import MAX_COMMANDS, Conntrack, deletions
 from argosy.node_agent.proxy.iptables import Iptables
 from argosy.node_agent.proxy.nftables import Nftables
 from argosy.node_agent.proxy.service_ports import NodeFacts, ServicePort
@@ -359,3 +360,30 @@ def test_local_policies_are_apart(lan: Any, kernel: Kernel, pods: dict[str, str]
     kernel.change(ports(PODS, internalTrafficPolicy="Local", externalTrafficPolicy="Local"))
     assert lan.ask(lan.node, VIP, 80)[0] in PODS
     assert lan.ask(lan.client, NODE_IP, 30080)[1] == CLIENT_IP
+
+
+def test_any_number_of_flows_is_forgotten_and_no_others(lan: Any) -> None:
+    for number in (1, 2):
+        flow = (
+            "-s",
+            CLIENT_IP,
+            "-d",
+            VIP,
+            "--sport",
+            str(number),
+            "--dport",
+            "80",
+            "--dst-nat",
+            f"{PODS[number]}:8080",
+        )
+        lan.run("conntrack", "-I", "-p", "udp", "-t", "600", *flow)
+    many = [f"10.243.{number // 250}.{number % 250 + 1}" for number in range(MAX_COMMANDS // 2)]
+    asyncio.run(Conntrack(lan.enter).forget(deletions(ports([*many, *PODS]), ports(PODS[2:]))))
+    left = lan.run("conntrack", "-L", "-p", "udp")
+    assert PODS[1] not in left and PODS[2] in left
+
+
+def test_invalid_packets_are_dropped_unless_the_kernel_is_liberal(lan: Any) -> None:
+    for drops in (True, False):
+        asyncio.run(Iptables(prefix=lan.enter).sync_all({}, replace(NODE, drops_invalid=drops)))
+        assert ("--ctstate INVALID -j DROP" in lan.run("iptables-nft-save")) == drops
