@@ -16,6 +16,8 @@ def document(config: Config) -> JsonObject:
     address, _, port = config.listen.rpartition(":")
     return {
         "kubeletconfig": {
+            "apiVersion": "kubelet.config.k8s.io/v1beta1",
+            "kind": "KubeletConfiguration",
             "address": address.strip("[]"),
             "port": int(port or 0),
             "authentication": {

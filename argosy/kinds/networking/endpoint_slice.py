@@ -147,6 +147,10 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     return _validate_form(new, frozenset(known))
 
 
+def warn(obj: JsonObject) -> list[str]:
+    return ["spec.addressType: FQDN endpoints are deprecated"] if obj.get("addressType") == "FQDN" else []
+
+
 def _ports(obj: JsonObject) -> str:
     shown = []
     for port in columns.items_at(obj, "ports"):
@@ -172,6 +176,7 @@ ENDPOINT_SLICE = Kind(
     complete=add_missing("endpoints", list),
     default=default,
     validate=validate,
+    warnings=warn,
     validate_create=_validate_form,
     prepare_create=prepare_create,
     prepare_update=prepare_update,

@@ -319,7 +319,7 @@ CONTROLLER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule("get list update watch", "batch", "cronjobs"),
         rule("create delete get list patch update watch", "batch", "jobs"),
         rule("update", "batch", "cronjobs/finalizers cronjobs/status"),
-        rule("delete list", "", "pods"),
+        rule("delete list watch", "", "pods"),
         EVENTS,
     ),
     "daemon-set-controller": (
@@ -388,9 +388,9 @@ CONTROLLER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule(READ, "autoscaling", "horizontalpodautoscalers"),
         rule("update", "autoscaling", "horizontalpodautoscalers/status"),
         rule("get update", "*", "*/scale"),
-        rule("list", "", "pods"),
-        rule("list", "metrics.k8s.io", "pods"),
-        rule("get list", ("custom.metrics.k8s.io", "external.metrics.k8s.io"), "*"),
+        rule("list watch", "", "pods"),
+        rule("list watch", "metrics.k8s.io", "pods"),
+        rule(READ, ("custom.metrics.k8s.io", "external.metrics.k8s.io"), "*"),
         EVENTS,
     ),
     "job-controller": (
@@ -402,7 +402,7 @@ CONTROLLER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
     "namespace-controller": (
         rule("delete get list watch", "", "namespaces"),
         rule("update", "", "namespaces/finalize namespaces/status"),
-        rule("delete deletecollection get list", "*", "*"),
+        rule("delete deletecollection get list watch", "*", "*"),
     ),
     "node-controller": (
         rule("delete get list patch update watch", "", "nodes"),
@@ -421,7 +421,7 @@ CONTROLLER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
     ),
     "pod-garbage-collector": (
         rule("delete list watch", "", "pods"),
-        rule("get list", "", "nodes"),
+        rule(READ, "", "nodes"),
         rule("patch", "", "pods/status"),
     ),
     "pv-protection-controller": (rule("get list update watch", "", "persistentvolumes"), EVENTS),

@@ -8,6 +8,7 @@ from argosy.node_agent.kubelet_api import configz
 
 def test_configz_says_the_flags_in_upstreams_words():
     found = configz.document(hollow_config("n", "10.0.0.1", listen="10.0.0.1:10250"))["kubeletconfig"]
+    assert (found["apiVersion"], found["kind"]) == ("kubelet.config.k8s.io/v1beta1", "KubeletConfiguration")
     assert (found["address"], found["port"], found["healthzPort"]) == ("10.0.0.1", 10250, 10248)
     assert found["authentication"]["anonymous"] == {"enabled": False}
     assert found["authorization"]["webhook"] == {"cacheAuthorizedTTL": "5m0s", "cacheUnauthorizedTTL": "30s"}

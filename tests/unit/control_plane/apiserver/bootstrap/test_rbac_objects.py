@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from argosy.control_plane.apiserver.bootstrap import rbac_objects
+from argosy.control_plane.apiserver.bootstrap.default_roles import CONTROLLER_ROLES
 from argosy.deploy.lifecycle import bring_up
 from argosy.places import OLDER_AGENTS
 from tests.scene import scene
@@ -26,3 +27,9 @@ async def test_agents_of_the_first_release_go_on_reading_until_they_are_exchange
     await api.server.parts.feeder.consistent()
     await rbac_objects.ensure(api.server.pipeline)
     await refused(node.nodes.list())
+
+
+def test_a_controller_that_may_list_may_watch() -> None:
+    """Clients ask for lists as watches."""
+    listing = [rule for rules in CONTROLLER_ROLES.values() for rule in rules if "list" in rule["verbs"]]
+    assert [rule for rule in listing if "watch" not in rule["verbs"]] == []

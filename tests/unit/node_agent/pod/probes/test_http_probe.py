@@ -2,6 +2,7 @@
 
 import asyncio
 
+from argosy.node_agent.pod.hooks import headers_of
 from argosy.node_agent.pod.probes.http_probe import probe_http
 from argosy.node_agent.pod.probes.probe import Outcome, Result
 from argosy.wire.http import MemoryHttp, Request, Response, StreamHttp
@@ -66,3 +67,9 @@ async def test_http_probe_over_a_real_connection() -> None:
     silent = await serving(b"", hasty)
     assert silent.outcome is Outcome.FAILURE
     assert "no answer within 0.2 s" in silent.message
+
+
+def test_a_header_replaces_the_default_one_in_any_letter_case() -> None:
+    for name in ("accept", "Accept", "ACCEPT"):
+        found = headers_of({"httpHeaders": [{"name": name, "value": "text/html"}]}, "agent")
+        assert found == {"user-agent": "agent", "accept": "text/html"}
