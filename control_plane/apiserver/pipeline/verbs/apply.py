@@ -85,6 +85,7 @@ def merge_applied(
         force=bool(request.write.force),
         subresource=request.subresource,
         now_s=context.host.clock.now(),
+        status_keeps=request.served.kind.status_keeps_metadata,
     )
     result = compiled.check(new)
     if result.errors:

@@ -118,6 +118,7 @@ class Applier:
         owner: FieldManager,
         now_s: float,
         strip: Callable[[Node], Node],
+        status_keeps: tuple[str, ...],
     ) -> None:
         self._given = live
         self._live = _without_managed_fields(live)
@@ -128,6 +129,7 @@ class Applier:
         self._compiled = compiled
         self._type = compiled.type
         self._strip = strip
+        self._status_keeps = status_keeps
 
     def run(self, force: bool) -> JsonObject:
         try:
@@ -184,7 +186,10 @@ class Applier:
     def _writable(self, fields: Node) -> Node:
         """Of these fields those that this resource or subresource can write; the others are as if not given."""
         if self._owner.subresource == "status":
-            return {key: node for key, node in fields.items() if key == "f:status"}
+            given = fields.get("f:metadata", {})
+            metadata = {key: node for key, node in given.items() if key[2:] not in self._status_keeps}
+            found = {key: node for key, node in fields.items() if key == "f:status"}
+            return {**found, "f:metadata": metadata} if metadata else found
         if self._owner.subresource == "resize":
             return _resizable(fields)
         if self._owner.subresource in _WRITABLE:

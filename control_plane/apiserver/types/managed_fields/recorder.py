@@ -164,13 +164,15 @@ def apply(
     force: bool = False,
     subresource: str = "",
     now_s: float,
+    status_keeps: tuple[str, ...] = (),
 ) -> JsonObject:
     """The object that server-side apply makes of `live` (None or empty: a creation), managedFields included.
 
     The result shares nothing that may be changed with its arguments; it still is to be checked and defaulted. When
     it equals `live`, managedFields keep their times, so that nothing is written. Raises ApiError: 400 for a wrong
     kind or managedFields in the configuration, 409 with one cause per conflict unless `force`, 500 (as upstream) for
-    fields that the schema does not have.
+    fields that the schema does not have. `status_keeps` are the keys of metadata that a write of the status leaves as
+    they are.
     """
     owner = manager_of(APPLY, manager, compiled.api_version, subresource)
-    return Applier(live or {}, applied, compiled, owner, now_s, strip).run(force)
+    return Applier(live or {}, applied, compiled, owner, now_s, strip, status_keeps).run(force)

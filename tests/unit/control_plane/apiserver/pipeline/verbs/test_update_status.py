@@ -9,8 +9,9 @@ from base64 import b64encode
 
 from argosy.kinds import ALL
 from argosy.objects import meta
+from argosy.sdk.resource import PatchType
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import MERGE
+from tests.unit.control_plane.apiserver.api_cases import MERGE, service, services_of
 from tests.unit.control_plane.apiserver.crd_cases import cron_tab, definition, established
 from tests.unit.control_plane.apiserver.pipeline.test_verbs_every_kind import ATTACHMENT, CLAIM, PATHS, SUBJECT
 
@@ -192,3 +193,26 @@ async def test_a_node_has_no_configuration_from_the_api(_api, http) -> None:
     _, changed = await http.call("PATCH", "/api/v1/nodes/a/status", json={"status": node["status"]}, headers=MERGE)
     assert "config" not in made["status"]
     assert "config" not in changed["status"]
+
+
+@scene("with_api")
+async def test_metadata_that_is_applied_with_a_status_is_owned_where_it_is_written(api) -> None:
+    """A cloud's controller takes its finalizer back by leaving it out."""
+
+    async def applied(objects, obj, **metadata):
+        about = {key: obj["metadata"][key] for key in ("name", "namespace") if key in obj["metadata"]}
+        body = {"apiVersion": obj["apiVersion"], "kind": obj["kind"], "metadata": {**about, **metadata}}
+        where = {"namespace": about.get("namespace", ""), "subresource": "status"}
+        found = await objects.patch(about["name"], body, type=PatchType.APPLY, field_manager="cloud", **where)
+        owned = [each["fieldsV1"] for each in found["metadata"]["managedFields"] if each["manager"] == "cloud"]
+        return found["metadata"].get("finalizers"), owned
+
+    services, finalizers = services_of(api), ["example.com/cloud"]
+    made = await services.create(service())
+    owned = {"f:metadata": {"f:finalizers": {'v:"example.com/cloud"': {}}}}
+    assert await applied(services, made, finalizers=finalizers) == (finalizers, [owned])
+    assert await applied(services, made) == (None, [])
+    ranges = api.client().servicecidrs
+    head = {"apiVersion": "networking.k8s.io/v1", "kind": "ServiceCIDR", "metadata": {"name": "more"}}
+    more = await ranges.create({**head, "spec": {"cidrs": ["10.97.0.0/24"]}})
+    assert await applied(ranges, more, finalizers=finalizers) == (None, [])
