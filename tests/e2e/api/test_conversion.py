@@ -4,16 +4,13 @@ from __future__ import annotations
 
 import base64
 import json
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from argosy import pki
-from argosy.host import real_host
 from argosy.testing import Cluster
-from tests.e2e import web
+from tests.e2e import python_pod, web
 
 GROUP = "conversion.example.com"
 PORT = 8443
@@ -48,52 +45,13 @@ def definition(space: str, bundle: bytes, stored: str) -> dict:
     }
 
 
-def converter(space: str) -> list[dict]:
-    """Runs by the Python that runs the tests, which the nodes see as this machine does."""
-    about = {"name": "converter", "namespace": space}
-    folders = {"/usr": "/usr", "/lib": "/usr/lib", "/lib64": "/usr/lib64"}
-    if not sys.base_prefix.startswith("/usr/"):
-        folders[sys.base_prefix] = sys.base_prefix
-    mounts = [{"name": f"at{at}", "mountPath": path, "readOnly": True} for at, path in enumerate(folders)]
-    volumes: list[dict] = [
-        {"name": f"at{at}", "hostPath": {"path": path}} for at, path in enumerate(folders.values())
-    ]
-    version = f"python{sys.version_info.major}.{sys.version_info.minor}"
-    container = {
-        "name": "converter",
-        "image": "busybox",
-        "imagePullPolicy": "IfNotPresent",
-        "command": [f"{sys.base_prefix}/bin/{version}", "-I", "/code/conversion_webhook.py", "/tls", str(PORT)],
-        "volumeMounts": [*mounts, {"name": "code", "mountPath": "/code"}, {"name": "tls", "mountPath": "/tls"}],
-        "readinessProbe": {"tcpSocket": {"port": PORT}, "periodSeconds": 1},
-    }
-    sources = [{"name": "code", "configMap": {"name": "code"}}, {"name": "tls", "secret": {"secretName": "tls"}}]
-    pod = {"containers": [container], "volumes": [*volumes, *sources], "terminationGracePeriodSeconds": 0}
-    template = {"metadata": {"labels": {"app": "converter"}}, "spec": pod}
-    spec = {"replicas": 1, "selector": {"matchLabels": {"app": "converter"}}, "template": template}
-    ports = [{"port": 443, "targetPort": PORT}]
-    return [
-        {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": about, "spec": spec},
-        {
-            "apiVersion": "v1",
-            "kind": "Service",
-            "metadata": about,
-            "spec": {"selector": {"app": "converter"}, "ports": ports},
-        },
-    ]
-
-
 @pytest.fixture
 def space(cluster: Cluster, tmp_path: Path) -> Iterator[str]:
     """A namespace with the webhook Ready, and the definition, stored as v1."""
     with web.namespace(cluster, "conversion") as name:
-        own = pki.Authority.create("converter-ca", real_host())
-        own.issue("converter", hosts=[f"converter.{name}.svc"], server=True).write(str(tmp_path / "server"))
-        pair = (f"--cert={tmp_path}/server.crt", f"--key={tmp_path}/server.key")
-        cluster.kubectl("create", "secret", "tls", "tls", "-n", name, *pair)
         code = Path(__file__).with_name("conversion_webhook.py")
-        cluster.kubectl("create", "configmap", "code", "-n", name, f"--from-file={code}")
-        cluster.apply(*converter(name), definition(name, own.certificate, "v1"))
+        authority = python_pod.serve(cluster, name, "converter", code, {443: PORT}, tmp_path)
+        cluster.apply(definition(name, authority, "v1"))
         try:
             cluster.wait("deployment/converter", "condition=Available", "-n", name, timeout_s=60)
             cluster.wait(f"crd/endpoints.{GROUP}", "condition=Established", timeout_s=30)

@@ -1,0 +1,157 @@
+"""Stand-ins, to run in a pod, for what brings secrets to pods. They ask of a cluster what the real ones ask.
+
+    secret_services.py FOLDER WEBHOOK_PORT SECRETS_PORT
+
+- A secrets server. It is not Vault: it speaks the two calls of Vault's HTTP API that an agent needs, login with a
+  pod's token, which a TokenReview judges, and reading a secret.
+- An injector: a webhook that gives annotated pods an init container that makes these two calls. Its second hook gives
+  load balancers a class, in the older version of reviews, as a cloud's controller does.
+- An unsealer: a controller that makes a Secret of each SealedSecret. Nothing is encrypted here; values are reversed.
+"""
+
+import base64
+import http.server
+import json
+import secrets
+import ssl
+import sys
+import threading
+import time
+import urllib.request
+from pathlib import Path
+
+ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
+SEALED = "/apis/secrets.example.com/v1"
+STORED = {"/v1/secret/data/db": {"password": "open-sesame"}}
+AGENT = """
+jwt=$(cat /var/run/secrets/kubernetes.io/serviceaccount/token)
+value() { sed 's/.*"'$1'": "\\([^"]*\\)".*/\\1/'; }
+wget -qO /tmp/login --post-data '{"role": "app", "jwt": "'$jwt'"}' $SERVER/v1/auth/kubernetes/login
+wget -qO /tmp/read --header "X-Vault-Token: $(value client_token </tmp/login)" $SERVER/v1/$SECRET
+value password </tmp/read >/vault/secrets/password
+"""
+tokens: set[str] = set()
+
+
+def namespace() -> str:
+    return (ACCOUNT / "namespace").read_text()
+
+
+def api(method: str, path: str, body: object = None, kind: str = "json"):
+    headers = {"Authorization": f"Bearer {(ACCOUNT / 'token').read_text()}", "Content-Type": f"application/{kind}"}
+    data = None if body is None else json.dumps(body).encode()
+    request = urllib.request.Request(f"https://kubernetes.default.svc{path}", data, headers, method=method)
+    return urllib.request.urlopen(request, context=ssl.create_default_context(cafile=ACCOUNT / "ca.crt"))
+
+
+def log_in(asked: dict) -> tuple[int, dict]:
+    """A role is for the service account of its name."""
+    review = {"spec": {"token": asked["jwt"]}}
+    status = json.load(api("POST", "/apis/authentication.k8s.io/v1/tokenreviews", review))["status"]
+    if status.get("user", {}).get("username") != f"system:serviceaccount:{namespace()}:{asked['role']}":
+        return 403, {"errors": ["permission denied"]}
+    tokens.add(token := secrets.token_hex())
+    return 200, {"auth": {"client_token": token, "lease_duration": 3600, "renewable": False}}
+
+
+def injection(pod: dict) -> list[dict]:
+    secret = pod["metadata"].get("annotations", {}).get("secrets.example.com/inject")
+    if not secret:
+        return []
+    first, mount = pod["spec"]["containers"][0], {"name": "injected", "mountPath": "/vault/secrets"}
+    variables = {"SERVER": f"http://secrets.{namespace()}.svc:8200", "SECRET": secret}
+    agent = {
+        "name": "agent",
+        "image": first["image"],
+        "command": ["sh", "-ec", AGENT],
+        "env": [{"name": name, "value": value} for name, value in variables.items()],
+        # The token's volume is there already: built-in admission runs before webhooks.
+        "volumeMounts": [*first["volumeMounts"], mount],
+        "securityContext": {"runAsUser": 100, "runAsGroup": 1000, "capabilities": {"drop": ["ALL"]}},
+    }
+    return [
+        {"op": "add", "path": "/spec/volumes/-", "value": {"name": "injected", "emptyDir": {"medium": "Memory"}}},
+        {"op": "add", "path": "/spec/containers/0/volumeMounts/-", "value": mount},
+        {"op": "add", "path": "/spec/initContainers", "value": [agent]},
+    ]
+
+
+def classing(service: dict) -> list[dict]:
+    if service["spec"]["type"] != "LoadBalancer":
+        return []
+    return [{"op": "add", "path": "/spec/loadBalancerClass", "value": "example.com/cloud"}]
+
+
+def reviewed(review: dict) -> tuple[int, dict]:
+    request = review["request"]
+    patch = {"Pod": injection, "Service": classing}[request["kind"]["kind"]](request["object"])
+    response = {"uid": request["uid"], "allowed": True}
+    if patch:
+        response |= {"patchType": "JSONPatch", "patch": base64.b64encode(json.dumps(patch).encode()).decode()}
+    return 200, {"apiVersion": review["apiVersion"], "kind": review["kind"], "response": response}
+
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_POST(self) -> None:
+        asked = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        self.answer(*(log_in if self.path == "/v1/auth/kubernetes/login" else reviewed)(asked))
+
+    def do_PUT(self) -> None:
+        self.do_POST()
+
+    def do_GET(self) -> None:
+        if self.headers["X-Vault-Token"] not in tokens:
+            self.answer(403, {"errors": ["permission denied"]})
+        elif self.path in STORED:
+            self.answer(200, {"data": {"data": STORED[self.path], "metadata": {"version": 1}}})
+        else:
+            self.answer(404, {"errors": []})
+
+    def answer(self, code: int, content: dict) -> None:
+        body = json.dumps(content).encode()
+        self.send_response(code)
+        self.send_header("Content-Type", "application/json")
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+
+def unseal(sealed: dict) -> None:
+    about, where = sealed["metadata"], f"namespaces/{namespace()}"
+    if sealed.get("status", {}).get("observedGeneration") == about["generation"] or "deletionTimestamp" in about:
+        return
+    owner = {key: sealed[key] for key in ("apiVersion", "kind")} | {key: about[key] for key in ("name", "uid")}
+    secret = {
+        "apiVersion": "v1",
+        "kind": "Secret",
+        "metadata": {"name": about["name"], "ownerReferences": [{**owner, "controller": True}]},
+        "data": {key: base64.b64encode(text[::-1].encode()).decode() for key, text in sealed["spec"].items()},
+    }
+    api("PATCH", f"/api/v1/{where}/secrets/{about['name']}?fieldManager=unsealer", secret, "apply-patch+yaml")
+    status = {"status": {"observedGeneration": about["generation"]}}
+    api("PATCH", f"{SEALED}/{where}/sealedsecrets/{about['name']}/status", status, "merge-patch+json")
+
+
+def follow() -> None:
+    while True:
+        try:
+            for line in api("GET", f"{SEALED}/namespaces/{namespace()}/sealedsecrets?watch=1"):
+                event = json.loads(line)
+                if event["type"] in ("ADDED", "MODIFIED"):
+                    unseal(event["object"])
+        except OSError as error:
+            print(error, flush=True)
+            time.sleep(0.2)
+
+
+if __name__ == "__main__":
+    folder, webhook_port, secrets_port = sys.argv[1:]
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(f"{folder}/tls.crt", f"{folder}/tls.key")
+    plain, hooks = (
+        http.server.ThreadingHTTPServer(("", int(port)), Handler) for port in (secrets_port, webhook_port)
+    )
+    hooks.socket = context.wrap_socket(hooks.socket, server_side=True, do_handshake_on_connect=False)
+    for work in (plain.serve_forever, follow):
+        threading.Thread(target=work, daemon=True).start()
+    hooks.serve_forever()

@@ -1,0 +1,64 @@
+"""A test's own program in a pod. It runs by the Python that runs the tests, which nodes see as this machine does."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+
+from argosy import pki
+from argosy.host import real_host
+from argosy.testing import Cluster
+
+
+def serve(cluster: Cluster, space: str, name: str, program: Path, ports: dict[int, int], folder: Path) -> bytes:
+    """Applies a Deployment, a Service and a ServiceAccount of that name; gives the authority of its certificate.
+
+    `ports` lead from the Service to the pod. The program gets /tls, where tls.crt and tls.key are, and the pod's
+    ports as arguments; it has the standard library alone.
+    """
+    own = pki.Authority.create(f"{name}-ca", real_host())
+    own.issue(name, hosts=[f"{name}.{space}.svc"], server=True).write(str(folder / "server"))
+    pair = (f"--cert={folder}/server.crt", f"--key={folder}/server.key")
+    cluster.kubectl("create", "secret", "tls", "tls", "-n", space, *pair)
+    cluster.kubectl("create", "configmap", "code", "-n", space, f"--from-file={program}")
+    about = {"name": name, "namespace": space}
+    template = {"metadata": {"labels": {"app": name}}, "spec": _pod(name, program.name, list(ports.values()))}
+    spec = {"replicas": 1, "selector": {"matchLabels": {"app": name}}, "template": template}
+    listed = [{"name": f"p{port}", "port": port, "targetPort": target} for port, target in ports.items()]
+    cluster.apply(
+        {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": about},
+        {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": about, "spec": spec},
+        {
+            "apiVersion": "v1",
+            "kind": "Service",
+            "metadata": about,
+            "spec": {"selector": {"app": name}, "ports": listed},
+        },
+    )
+    return own.certificate
+
+
+def _pod(name: str, program: str, ports: list[int]) -> dict:
+    folders = {"/usr": "/usr", "/lib": "/usr/lib", "/lib64": "/usr/lib64"}
+    if not sys.base_prefix.startswith("/usr/"):
+        folders[sys.base_prefix] = sys.base_prefix
+    mounts = [{"name": f"at{at}", "mountPath": path, "readOnly": True} for at, path in enumerate(folders)]
+    volumes: list[dict] = [
+        {"name": f"at{at}", "hostPath": {"path": path}} for at, path in enumerate(folders.values())
+    ]
+    version = f"python{sys.version_info.major}.{sys.version_info.minor}"
+    container = {
+        "name": name,
+        "image": "busybox",
+        "imagePullPolicy": "IfNotPresent",
+        "command": [f"{sys.base_prefix}/bin/{version}", "-I", f"/code/{program}", "/tls", *map(str, ports)],
+        "volumeMounts": [*mounts, {"name": "code", "mountPath": "/code"}, {"name": "tls", "mountPath": "/tls"}],
+        "readinessProbe": {"tcpSocket": {"port": ports[0]}, "periodSeconds": 1},
+    }
+    sources = [{"name": "code", "configMap": {"name": "code"}}, {"name": "tls", "secret": {"secretName": "tls"}}]
+    return {
+        "serviceAccountName": name,
+        "containers": [container],
+        "volumes": [*volumes, *sources],
+        "terminationGracePeriodSeconds": 0,
+    }
