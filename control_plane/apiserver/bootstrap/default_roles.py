@@ -1,6 +1,6 @@
 """The default RBAC policy: which roles and bindings every cluster has, as upstream's bootstrap policy lists them.
 
-Facts from plugin/pkg/auth/authorizer/rbac/bootstrappolicy (policy.go, controller_policy.go, namespace_policy.go).
+Facts from plugin/pkg/auth/authorizer/rbac/bootstrappolicy (policy.go, namespace_policy.go).
 Two differences: Argosy's controller manager works under its own name, so it is bound to every controller's role,
 and its DNS server reads endpoint slices, pods and namespaces.
 """
@@ -9,33 +9,10 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy.control_plane.apiserver.bootstrap.controller_roles import CONTROLLER_ROLES
+from argosy.control_plane.apiserver.bootstrap.role_rules import EVENTS, RBAC, READ, READ_WRITE, WRITE, paths, rule
 from argosy.objects.types import JsonObject
 from argosy.places import OLDER_AGENTS
-
-READ: Final = "get list watch"
-WRITE: Final = "create delete deletecollection patch update"
-READ_WRITE: Final = f"{READ} {WRITE}"
-EVENT_GROUPS: Final = ("", "events.k8s.io")
-RBAC: Final = "rbac.authorization.k8s.io"
-
-
-def rule(verbs: str, groups: str | tuple[str, ...], resources: str, names: str = "") -> JsonObject:
-    """Words separated by blanks; the empty group is the core's."""
-    found: JsonObject = {
-        "apiGroups": [groups] if isinstance(groups, str) else list(groups),
-        "resources": resources.split(),
-        "verbs": verbs.split(),
-    }
-    if names:
-        found["resourceNames"] = names.split()
-    return found
-
-
-def paths(verbs: str, urls: str) -> JsonObject:
-    return {"nonResourceURLs": urls.split(), "verbs": verbs.split()}
-
-
-EVENTS: Final = rule("create patch update", EVENT_GROUPS, "events")
 
 
 def leader(name: str) -> tuple[JsonObject, ...]:
@@ -51,7 +28,10 @@ _DISCOVERY_PATHS: Final = f"/api /api/* /apis /apis/* /openapi /openapi/* {_PUBL
 CLUSTER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
     "cluster-admin": (rule("*", "*", "*"), paths("*", "*")),
     "system:discovery": (paths("get", _DISCOVERY_PATHS),),
-    "system:monitoring": (paths("get", f"/healthz/* /livez/* /metrics /metrics/slis /readyz/* {_PUBLIC_PATHS}"),),
+    "system:monitoring": (
+        paths("get", f"/flagz /healthz/* /livez/* /metrics /metrics/slis /readyz/* /statusz {_PUBLIC_PATHS}"),
+        rule("get", "", "nodes/metrics"),
+    ),
     "system:basic-user": (
         rule("create", "authorization.k8s.io", "selfsubjectaccessreviews selfsubjectrulesreviews"),
         rule("create", "authentication.k8s.io", "selfsubjectreviews"),
@@ -68,7 +48,26 @@ CLUSTER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         ),
     ),
     "system:kube-aggregator": (rule(READ, "", "endpoints services"),),
-    "system:node": (),
+    "system:node": (
+        EVENTS,
+        rule("create", "authentication.k8s.io", "tokenreviews"),
+        rule("create", "authorization.k8s.io", "localsubjectaccessreviews subjectaccessreviews"),
+        rule(READ, "", "configmaps nodes pods secrets services"),
+        rule("get", "", "endpoints persistentvolumeclaims persistentvolumes serviceaccounts"),
+        rule("create patch update", "", "nodes"),
+        rule("create delete", "", "pods"),
+        rule("create", "", "pods/eviction serviceaccounts/token"),
+        rule("patch update", "", "nodes/status pods/status"),
+        rule("get patch update", "", "persistentvolumeclaims/status"),
+        rule("create get list watch", "certificates.k8s.io", "certificatesigningrequests"),
+        rule("create delete get patch update", "coordination.k8s.io", "leases"),
+        rule(READ, "node.k8s.io", "runtimeclasses"),
+        rule("get", "resource.k8s.io", "resourceclaims"),
+        rule("deletecollection", "resource.k8s.io", "resourceslices"),
+        rule(READ, "storage.k8s.io", "csidrivers"),
+        rule("create delete get patch update", "storage.k8s.io", "csinodes"),
+        rule("get", "storage.k8s.io", "volumeattachments"),
+    ),
     "system:node-bootstrapper": (rule("create get list watch", "certificates.k8s.io", "certificatesigningrequests"),),
     "system:node-problem-detector": (
         rule("get", "", "nodes"),
@@ -195,7 +194,11 @@ CLUSTER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule("create", "authorization.k8s.io", "subjectaccessreviews"),
         rule(READ, "storage.k8s.io", "csinodes csidrivers csistoragecapacities storageclasses volumeattachments"),
         rule(READ, "scheduling.k8s.io", "priorityclasses"),
-        rule(READ, "resource.k8s.io", "deviceclasses resourceclaims resourceslices"),
+        rule(READ, "resource.k8s.io", "deviceclasses resourceclaims resourceclaims/status resourceslices"),
+        rule("create delete patch update", "resource.k8s.io", "resourceclaims"),
+        rule("patch update", "resource.k8s.io", "resourceclaims/binding resourceclaims/status"),
+        rule("update", "", "pods/finalizers"),
+        rule(READ_WRITE, "coordination.k8s.io", "leasecandidates"),
     ),
     "system:kube-controller-manager": (
         EVENTS,
@@ -252,6 +255,7 @@ AGGREGATED: Final[dict[str, tuple[str, tuple[JsonObject, ...]]]] = {
                 "secrets serviceaccounts services services/proxy",
             ),
             rule("create", "", "serviceaccounts/token"),
+            rule(WRITE, "events.k8s.io", "events"),
             rule(WRITE, "apps", f"{_WORKLOADS} statefulsets statefulsets/scale"),
             rule(WRITE, "autoscaling", "horizontalpodautoscalers"),
             rule(WRITE, "batch", "cronjobs jobs"),
@@ -279,7 +283,15 @@ AGGREGATED: Final[dict[str, tuple[str, tuple[JsonObject, ...]]]] = {
             ),
             rule(READ, "", "namespaces"),
             rule(READ, "discovery.k8s.io", "endpointslices"),
+            rule(READ, "events.k8s.io", "events"),
             rule(READ, "apps", _STATUSES),
+            rule(
+                READ,
+                "extensions",
+                "daemonsets daemonsets/status deployments deployments/scale deployments/status ingresses "
+                "ingresses/status networkpolicies replicasets replicasets/scale replicasets/status "
+                "replicationcontrollers/scale",
+            ),
             rule(READ, "autoscaling", "horizontalpodautoscalers horizontalpodautoscalers/status"),
             rule(READ, "batch", "cronjobs cronjobs/status jobs jobs/status"),
             rule(READ, "policy", "poddisruptionbudgets poddisruptionbudgets/status"),
@@ -296,186 +308,6 @@ def aggregate(name: str) -> list[JsonObject]:
     wanted = order[order.index(name) :]
     return [item for into, rules in AGGREGATED.values() if into in wanted for item in rules]
 
-
-CONTROLLER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
-    "attachdetach-controller": (
-        rule("list watch", "", "persistentvolumes persistentvolumeclaims pods"),
-        rule(READ, "", "nodes"),
-        rule("patch update", "", "nodes/status"),
-        rule(READ_WRITE, "storage.k8s.io", "volumeattachments"),
-        EVENTS,
-    ),
-    "certificate-controller": (
-        rule("delete get list watch", "certificates.k8s.io", "certificatesigningrequests"),
-        rule(
-            "update", "certificates.k8s.io", "certificatesigningrequests/approval certificatesigningrequests/status"
-        ),
-        rule("approve sign", "certificates.k8s.io", "signers"),
-        rule("create", "authorization.k8s.io", "subjectaccessreviews"),
-        EVENTS,
-    ),
-    "clusterrole-aggregation-controller": (rule("escalate get list patch update watch", RBAC, "clusterroles"),),
-    "cronjob-controller": (
-        rule("get list update watch", "batch", "cronjobs"),
-        rule("create delete get list patch update watch", "batch", "jobs"),
-        rule("update", "batch", "cronjobs/finalizers cronjobs/status"),
-        rule("delete list watch", "", "pods"),
-        EVENTS,
-    ),
-    "daemon-set-controller": (
-        rule(READ, "apps", "daemonsets"),
-        rule("update", "apps", "daemonsets/finalizers daemonsets/status"),
-        rule("list watch", "", "nodes"),
-        rule("create delete list patch watch", "", "pods"),
-        rule("create", "", "pods/binding"),
-        rule("create delete get list patch update watch", "apps", "controllerrevisions"),
-        EVENTS,
-    ),
-    "deployment-controller": (
-        rule("get list update watch", "apps", "deployments"),
-        rule("update", "apps", "deployments/finalizers deployments/status"),
-        rule("create delete get list patch update watch", "apps", "replicasets"),
-        rule("get list update watch", "", "pods"),
-        EVENTS,
-    ),
-    "disruption-controller": (
-        rule(READ, "apps", "deployments replicasets statefulsets"),
-        rule(READ, "", "replicationcontrollers"),
-        rule(READ, "policy", "poddisruptionbudgets"),
-        rule("update", "policy", "poddisruptionbudgets/status"),
-        rule("patch update", "", "pods/status"),
-        rule(READ, "", "pods"),
-        rule("get", "*", "*/scale"),
-        EVENTS,
-    ),
-    "endpoint-controller": (
-        rule(READ, "", "pods services"),
-        rule("create delete get list update watch", "", "endpoints"),
-        rule("create", "", "endpoints/restricted"),
-        EVENTS,
-    ),
-    "endpointslice-controller": (
-        rule(READ, "", "nodes pods services"),
-        rule("update", "", "services/finalizers"),
-        rule("create delete get list update watch", "discovery.k8s.io", "endpointslices"),
-        rule("create", "discovery.k8s.io", "endpointslices/restricted"),
-        EVENTS,
-    ),
-    "endpointslicemirroring-controller": (
-        rule(READ, "", "endpoints services"),
-        rule("update", "", "endpoints/finalizers services/finalizers"),
-        rule("create delete get list update watch", "discovery.k8s.io", "endpointslices"),
-        rule("create", "discovery.k8s.io", "endpointslices/restricted"),
-        EVENTS,
-    ),
-    "expand-controller": (
-        rule("get list patch update watch", "", "persistentvolumes"),
-        rule("patch update", "", "persistentvolumeclaims/status"),
-        rule(READ, "", "persistentvolumeclaims"),
-        EVENTS,
-    ),
-    "ephemeral-volume-controller": (
-        rule("get list watch", "", "pods"),
-        rule("update", "", "pods/finalizers"),
-        rule("create get list watch", "", "persistentvolumeclaims"),
-        EVENTS,
-    ),
-    "generic-garbage-collector": (
-        rule("delete get list patch update watch", "*", "*"),
-        EVENTS,
-    ),
-    "horizontal-pod-autoscaler": (
-        rule(READ, "autoscaling", "horizontalpodautoscalers"),
-        rule("update", "autoscaling", "horizontalpodautoscalers/status"),
-        rule("get update", "*", "*/scale"),
-        rule("list watch", "", "pods"),
-        rule("list watch", "metrics.k8s.io", "pods"),
-        rule(READ, ("custom.metrics.k8s.io", "external.metrics.k8s.io"), "*"),
-        EVENTS,
-    ),
-    "job-controller": (
-        rule("get list patch update watch", "batch", "jobs"),
-        rule("update", "batch", "jobs/finalizers jobs/status"),
-        rule("create delete list patch watch", "", "pods"),
-        EVENTS,
-    ),
-    "namespace-controller": (
-        rule("delete get list watch", "", "namespaces"),
-        rule("update", "", "namespaces/finalize namespaces/status"),
-        rule("delete deletecollection get list watch", "*", "*"),
-    ),
-    "node-controller": (
-        rule("delete get list patch update watch", "", "nodes"),
-        rule("patch update", "", "nodes/status pods/status"),
-        rule("delete get list watch", "", "pods"),
-        rule(READ, "coordination.k8s.io", "leases"),
-        EVENTS,
-    ),
-    "persistent-volume-binder": (
-        rule("create delete get list update watch", "", "persistentvolumes"),
-        rule("update", "", "persistentvolumes/status persistentvolumeclaims/status"),
-        rule("get list update watch", "", "persistentvolumeclaims"),
-        rule("create delete get list watch", "", "pods endpoints services"),
-        rule(READ, "storage.k8s.io", "storageclasses"),
-        EVENTS,
-    ),
-    "pod-garbage-collector": (
-        rule("delete list watch", "", "pods"),
-        rule(READ, "", "nodes"),
-        rule("patch", "", "pods/status"),
-    ),
-    "pv-protection-controller": (rule("get list update watch", "", "persistentvolumes"), EVENTS),
-    "pvc-protection-controller": (
-        rule("get list update watch", "", "persistentvolumeclaims"),
-        rule(READ, "", "pods"),
-        EVENTS,
-    ),
-    "replicaset-controller": (
-        rule("get list update watch", "apps", "replicasets"),
-        rule("update", "apps", "replicasets/finalizers replicasets/status"),
-        rule("create delete list patch watch", "", "pods"),
-        EVENTS,
-    ),
-    "replication-controller": (
-        rule("get list update watch", "", "replicationcontrollers"),
-        rule("update", "", "replicationcontrollers/finalizers replicationcontrollers/status"),
-        rule("create delete list patch watch", "", "pods"),
-        EVENTS,
-    ),
-    "resourcequota-controller": (
-        rule("list watch", "*", "*"),
-        rule("update", "", "resourcequotas/status"),
-        EVENTS,
-    ),
-    "root-ca-cert-publisher": (rule("create update", "", "configmaps"), EVENTS),
-    "route-controller": (rule("list watch", "", "nodes"), rule("patch", "", "nodes/status"), EVENTS),
-    "service-account-controller": (rule("create", "", "serviceaccounts"), EVENTS),
-    "service-cidrs-controller": (
-        rule("get list patch update watch", "networking.k8s.io", "servicecidrs"),
-        rule("patch update", "networking.k8s.io", "servicecidrs/finalizers servicecidrs/status"),
-        rule(READ, "networking.k8s.io", "ipaddresses"),
-        EVENTS,
-    ),
-    "service-controller": (
-        rule(READ, "", "services"),
-        rule("patch update", "", "services/status"),
-        rule("list watch", "", "nodes"),
-        rule("list watch", "discovery.k8s.io", "endpointslices"),
-        rule("list watch", "coordination.k8s.io", "leases"),
-        EVENTS,
-    ),
-    "statefulset-controller": (
-        rule("list watch", "", "pods"),
-        rule(READ, "apps", "statefulsets"),
-        rule("update", "apps", "statefulsets/finalizers statefulsets/status"),
-        rule("create delete get patch update", "", "pods"),
-        rule("create delete get list patch update watch", "apps", "controllerrevisions"),
-        rule("create delete get list patch update watch", "", "persistentvolumeclaims"),
-        EVENTS,
-    ),
-    "ttl-controller": (rule("list patch update watch", "", "nodes"), EVENTS),
-    "ttl-after-finished-controller": (rule("delete get list watch", "batch", "jobs"), EVENTS),
-}
 
 _EVERYONE: Final = "Group:system:authenticated"
 _NOBODY: Final = "Group:system:unauthenticated"
@@ -510,6 +342,7 @@ CLUSTER_BINDINGS: Final[dict[str, tuple[str, tuple[str, ...]]]] = {
 }
 
 _SYSTEM: Final = "kube-system"
+_ELECTIONS: Final = rule("create get list update watch", "coordination.k8s.io", "leases leasecandidates")
 
 ROLES: Final[dict[tuple[str, str], tuple[JsonObject, ...]]] = {
     (_SYSTEM, "extension-apiserver-authentication-reader"): (
@@ -523,12 +356,15 @@ ROLES: Final[dict[tuple[str, str], tuple[JsonObject, ...]]] = {
     (_SYSTEM, "system::leader-locking-kube-scheduler"): (
         rule("watch", "", "configmaps"),
         rule("get update", "", "configmaps", "kube-scheduler"),
+        _ELECTIONS,
     ),
     (_SYSTEM, "system::leader-locking-kube-controller-manager"): (
         rule("watch", "", "configmaps"),
         rule("get update", "", "configmaps", "kube-controller-manager"),
+        _ELECTIONS,
     ),
     (_SYSTEM, "system:controller:bootstrap-signer"): (rule(READ, "", "secrets"),),
+    (_SYSTEM, "system:controller:cloud-provider"): (rule("create get list watch", "", "configmaps"),),
     (_SYSTEM, "system:controller:token-cleaner"): (rule("delete get list watch", "", "secrets"), EVENTS),
     ("kube-node-lease", "argosy:load-balancer"): (rule("create get patch", "coordination.k8s.io", "leases"),),
     ("kube-public", "system:controller:bootstrap-signer"): (
@@ -555,6 +391,10 @@ BINDINGS: Final[dict[tuple[str, str], tuple[str, tuple[str, ...]]]] = {
     (_SYSTEM, "system:controller:bootstrap-signer"): (
         "system:controller:bootstrap-signer",
         ("ServiceAccount:kube-system/bootstrap-signer",),
+    ),
+    (_SYSTEM, "system:controller:cloud-provider"): (
+        "system:controller:cloud-provider",
+        ("ServiceAccount:kube-system/cloud-provider",),
     ),
     (_SYSTEM, "system:controller:token-cleaner"): (
         "system:controller:token-cleaner",

@@ -12,6 +12,8 @@ from argosy.control_plane.apiserver.access.auth.node_authorizer import NODES
 from argosy.control_plane.apiserver.access.auth.policy_rules import covers
 from argosy.control_plane.apiserver.background import own_writes
 from argosy.control_plane.apiserver.bootstrap import default_roles
+from argosy.control_plane.apiserver.bootstrap.controller_roles import CONTROLLER_ROLES
+from argosy.control_plane.apiserver.bootstrap.role_rules import RBAC
 from argosy.control_plane.apiserver.pipeline.pipeline import Pipeline
 from argosy.control_plane.apiserver.state.resources import Resources
 from argosy.objects import meta
@@ -47,7 +49,7 @@ def _rights_of_older_agents(resources: Resources) -> list[JsonObject]:
     Such a cluster has Nodes and not yet the role. `argosy up` exchanges the agents, then takes the binding away.
     """
     roles, nodes = (
-        resources.storage_resource(default_roles.RBAC, "clusterroles"),
+        resources.storage_resource(RBAC, "clusterroles"),
         resources.storage_resource("", "nodes"),
     )
     if roles is None or nodes is None or roles.cache.get(OLDER_AGENTS) is not None or not len(nodes.cache):
@@ -103,7 +105,7 @@ def _cluster_roles() -> list[JsonObject]:
                 "ClusterRole", _meta(name, labels=labels), aggregationRule=rule, rules=default_roles.aggregate(name)
             )
         )
-    for name, rules in default_roles.CONTROLLER_ROLES.items():
+    for name, rules in CONTROLLER_ROLES.items():
         found.append(_object("ClusterRole", _meta(f"system:controller:{name}"), rules=list(rules)))
     return found
 
@@ -131,7 +133,7 @@ def _cluster_bindings() -> list[JsonObject]:
         )
         for name, (role, subjects) in default_roles.CLUSTER_BINDINGS.items()
     ]
-    for name in default_roles.CONTROLLER_ROLES:
+    for name in CONTROLLER_ROLES:
         full = f"system:controller:{name}"
         subject = _subject(f"ServiceAccount:kube-system/{name}")
         found.append(

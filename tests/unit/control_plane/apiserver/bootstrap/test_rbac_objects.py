@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from argosy.control_plane.apiserver.bootstrap import rbac_objects
-from argosy.control_plane.apiserver.bootstrap.default_roles import CONTROLLER_ROLES
+from argosy.control_plane.apiserver.bootstrap.controller_roles import CONTROLLER_ROLES
 from argosy.deploy.lifecycle import bring_up
 from argosy.places import OLDER_AGENTS
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import refused, registered
+from tests.unit.control_plane.apiserver.api_cases import bind, refused, registered
 
 
 @scene("with_api")
@@ -33,3 +33,14 @@ def test_a_controller_that_may_list_may_watch() -> None:
     """Clients ask for lists as watches."""
     listing = [rule for rules in CONTROLLER_ROLES.values() for rule in rules if "list" in rule["verbs"]]
     assert [rule for rule in listing if "watch" not in rule["verbs"]] == []
+
+
+@scene("with_api")
+async def test_the_roles_for_people_know_events_in_both_groups(api) -> None:
+    for role in ("view", "edit"):
+        await bind(api, role, role, name=role)
+    await api.server.parts.feeder.consistent()
+    viewer, editor = (api.client(user).resource("events.k8s.io", "v1", "events") for user in ("view", "edit"))
+    assert (await viewer.list(namespace="default")).items == []
+    await refused(viewer.delete("e", namespace="default"))
+    await refused(editor.delete("e", namespace="default"), 404)

@@ -1,0 +1,32 @@
+"""The shorthand in which the default roles are written."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from argosy.objects.types import JsonObject
+
+READ: Final = "get list watch"
+WRITE: Final = "create delete deletecollection patch update"
+READ_WRITE: Final = f"{READ} {WRITE}"
+EVENT_GROUPS: Final = ("", "events.k8s.io")
+RBAC: Final = "rbac.authorization.k8s.io"
+
+
+def rule(verbs: str, groups: str | tuple[str, ...], resources: str, names: str = "") -> JsonObject:
+    """Words separated by blanks; the empty group is the core's."""
+    found: JsonObject = {
+        "apiGroups": [groups] if isinstance(groups, str) else list(groups),
+        "resources": resources.split(),
+        "verbs": verbs.split(),
+    }
+    if names:
+        found["resourceNames"] = names.split()
+    return found
+
+
+def paths(verbs: str, urls: str) -> JsonObject:
+    return {"nonResourceURLs": urls.split(), "verbs": verbs.split()}
+
+
+EVENTS: Final = rule("create patch update", EVENT_GROUPS, "events")
