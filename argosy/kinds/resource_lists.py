@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from functools import lru_cache
 
 from argosy.objects import names, quantity
-from argosy.objects.errors import FieldError, invalid_value, required
+from argosy.objects.errors import FieldError, forbidden_field, invalid_value, required
 from argosy.objects.types import JsonObject
 
 STANDARD = frozenset({"cpu", "memory", "ephemeral-storage"})
@@ -132,6 +132,32 @@ def _validate_request(name: str, text: object, limits: Mapping[str, object], pat
     return []
 
 
+def _validate_pages(name: str, text: object, path: str) -> list[FieldError]:
+    """Huge pages come whole."""
+    amount, page = _amount(text), _amount(name.removeprefix(HUGE_PAGES_PREFIX))
+    if amount is None:
+        return []
+    if page is not None and page.nano > 0 and not page.nano % quantity.NANO and not amount.nano % page.nano:
+        return []
+    return [invalid_value(path, str(amount), f"{amount} is not positive integer multiple of {name}")]
+
+
+def _validate_huge_pages(limits: JsonObject, requests: JsonObject, path: str) -> list[FieldError]:
+    asked = {**limits, **requests}
+    if not any(name.startswith(HUGE_PAGES_PREFIX) for name in asked):
+        return []
+    errors = [
+        error
+        for field, listed in (("limits", limits), ("requests", requests))
+        for name, text in sorted(listed.items())
+        if name.startswith(HUGE_PAGES_PREFIX)
+        for error in _validate_pages(name, text, f"{path}.{field}[{name}]")
+    ]
+    if "cpu" not in asked and "memory" not in asked:
+        errors.append(forbidden_field(path, "HugePages require cpu or memory"))
+    return errors
+
+
 def validate_requirements(
     requirements: JsonObject | None, path: str, check_name: CheckName = validate_container_name
 ) -> list[FieldError]:
@@ -146,4 +172,4 @@ def validate_requirements(
         where = f"{path}.requests[{name}]"
         errors += check_name(name, where) + validate_quantity(name, text, where)
         errors += _validate_request(name, text, limits, path)
-    return errors
+    return errors + _validate_huge_pages(limits, requests, path) if limits or requests else errors

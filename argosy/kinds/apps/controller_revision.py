@@ -13,6 +13,8 @@ def validate(obj: JsonObject) -> list[FieldError]:
     errors: list[FieldError] = []
     if obj.get("data") is None:
         errors.append(required("data", "data is mandatory"))
+    elif not isinstance(obj["data"], dict):
+        errors.append(required("data", "data must be a valid JSON object"))
     revision = obj.get("revision", 0)
     if isinstance(revision, int) and revision < 0:
         errors.append(invalid_value("revision", revision, "must be greater than or equal to 0"))

@@ -141,7 +141,9 @@ def validate_affinity(affinity: JsonObject | None, path: str) -> list[FieldError
 
 def validate_spread(constraints: list[JsonObject], path: str) -> list[FieldError]:
     errors: list[FieldError] = []
-    seen: set[tuple[str, str]] = set()
+    last = {
+        (item.get("topologyKey", ""), item.get("whenUnsatisfiable", "")): at for at, item in enumerate(constraints)
+    }
     for index, item in enumerate(constraints):
         where = f"{path}[{index}]"
         skew, key, action = item.get("maxSkew", 0), item.get("topologyKey", ""), item.get("whenUnsatisfiable", "")
@@ -152,9 +154,8 @@ def validate_spread(constraints: list[JsonObject], path: str) -> list[FieldError
         if action not in ("DoNotSchedule", "ScheduleAnyway"):
             values = ["DoNotSchedule", "ScheduleAnyway"]
             errors.append(not_supported(f"{where}.whenUnsatisfiable", action, values))
-        if (key, action) in seen:
+        if last[key, action] != index:
             errors.append(duplicate(f"{where}.{{topologyKey, whenUnsatisfiable}}", f"{{{key}, {action}}}"))
-        seen.add((key, action))
         domains = item.get("minDomains")
         if domains is not None:
             if domains <= 0:
@@ -180,7 +181,25 @@ def _validate_label_keys(item: JsonObject, path: str, *fields: str) -> list[Fiel
             continue
         for index, key in enumerate(keys):
             errors += validate_key(key, f"{where}[{index}]")
-    return errors
+    return errors + _validate_matched_once(item, path) if item.get("matchLabelKeys") else errors
+
+
+def _validate_matched_once(item: JsonObject, path: str) -> list[FieldError]:
+    """A pod's selector has each of its `matchLabelKeys` once: as its creation put it there."""
+    selector, places = item.get("labelSelector") or {}, {key: at for at, key in enumerate(item["matchLabelKeys"])}
+    errors: list[FieldError] = []
+    seen = set(selector.get("matchLabels") or ())
+    for expression in selector.get("matchExpressions") or ():
+        key = expression.get("key", "")
+        if key in places and key in seen:
+            errors.append(
+                invalid_value(f"{path}[{places[key]}]", key, "exists in both matchLabelKeys and labelSelector")
+            )
+        seen.add(key)
+    opposed, detail = set(item.get("mismatchLabelKeys") or ()), "exists in both matchLabelKeys and mismatchLabelKeys"
+    return errors + [
+        invalid_value(f"{path}.matchLabelKeys[{at}]", key, detail) for key, at in places.items() if key in opposed
+    ]
 
 
 def validate_tolerations(tolerations: list[JsonObject], path: str) -> list[FieldError]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 
 from argosy.kinds import resource_lists
 from argosy.kinds.pod.volume_validation import (
@@ -22,6 +22,7 @@ from argosy.objects.errors import (
     invalid_value,
     not_supported,
     required,
+    too_long,
     too_many,
     until_enough,
 )
@@ -40,10 +41,18 @@ PROPAGATIONS = ("Bidirectional", "HostToContainer", "None")
 RECURSIVE = ("Disabled", "Enabled", "IfPossible")
 RESTARTS = ("Always", "Never", "OnFailure")
 RESTART_ACTIONS = ("Restart", "RestartAllContainers")
+MAX_PROFILE_BYTES = 4095
 MAX_RULES = 20
 MAX_EXIT_CODES = 255
 MAX_ID = (1 << 31) - 1
 ID_MESSAGE = f"must be between 0 and {MAX_ID}, inclusive"
+
+
+def each_container(spec: JsonObject, path: str) -> Iterator[tuple[str, JsonObject]]:
+    """Containers of all three sorts, with their paths."""
+    for group in ("initContainers", "containers", "ephemeralContainers"):
+        for index, container in enumerate(spec.get(group) or ()):
+            yield f"{path}.{group}[{index}]", container
 
 
 def _validate_ports(ports: list[JsonObject], path: str) -> list[FieldError]:
@@ -159,6 +168,8 @@ def _validate_env(container: JsonObject, volumes: Mapping[str, JsonObject], path
 def _validate_mounts(container: JsonObject, volumes: Mapping[str, JsonObject], path: str) -> list[FieldError]:
     errors: list[FieldError] = []
     seen: set[str] = set()
+    devices = {item.get("name", ""): item.get("devicePath", "") for item in container.get("volumeDevices") or ()}
+    device_paths = set(devices.values())
     for index, mount in until_enough(errors, container.get("volumeMounts")):
         where, name, point = f"{path}.volumeMounts[{index}]", mount.get("name", ""), mount.get("mountPath", "")
         if not name:
@@ -170,6 +181,11 @@ def _validate_mounts(container: JsonObject, volumes: Mapping[str, JsonObject], p
         if point in seen:
             errors.append(invalid_value(f"{where}.mountPath", point, "must be unique"))
         seen.add(point)
+        if name in devices:
+            errors.append(invalid_value(f"{where}.name", name, "must not already exist in volumeDevices"))
+        if point in device_paths:
+            detail = "must not already exist as a path in volumeDevices"
+            errors.append(invalid_value(f"{where}.mountPath", point, detail))
         inner, expression = mount.get("subPath", ""), mount.get("subPathExpr", "")
         if inner:
             errors += validate_local_path(inner, f"{path}.volumeMounts.subPath")
@@ -204,10 +220,18 @@ def _validate_propagation(mount: JsonObject, container: JsonObject, path: str) -
 
 def _validate_devices(container: JsonObject, volumes: Mapping[str, JsonObject], path: str) -> list[FieldError]:
     errors: list[FieldError] = []
-    for index, device in until_enough(errors, container.get("volumeDevices")):
+    if not container.get("volumeDevices"):
+        return errors
+    mounts = {item.get("name", ""): item.get("mountPath", "") for item in container.get("volumeMounts") or ()}
+    mount_paths = set(mounts.values())
+    seen_names: set[str] = set()
+    seen_paths: set[str] = set()
+    for index, device in until_enough(errors, container["volumeDevices"]):
         where, name, point = f"{path}.volumeDevices[{index}]", device.get("name", ""), device.get("devicePath", "")
         if not name:
             errors.append(required(f"{where}.name"))
+        elif name in seen_names:
+            errors.append(invalid_value(f"{where}.name", name, "must be unique"))
         volume = volumes.get(name)
         if volume is None:
             errors.append(field_not_found(f"{where}.name", name))
@@ -218,6 +242,15 @@ def _validate_devices(container: JsonObject, volumes: Mapping[str, JsonObject], 
             errors.append(required(f"{where}.devicePath"))
         elif validate_no_backsteps(point, ""):
             errors.append(invalid_value(f"{where}.devicePath", point, "can not contain backsteps ('..')"))
+        elif point in seen_paths:
+            errors.append(invalid_value(f"{where}.devicePath", point, "must be unique"))
+        if name in mounts:
+            errors.append(invalid_value(f"{where}.name", name, "must not already exist in volumeMounts"))
+        if point in mount_paths:
+            detail = "must not already exist as a path in volumeMounts"
+            errors.append(invalid_value(f"{where}.devicePath", point, detail))
+        seen_names.add(name)
+        seen_paths.add(point)
     return errors
 
 
@@ -262,6 +295,8 @@ def validate_apparmor(profile: JsonObject | None, path: str) -> list[FieldError]
         return [] if local is None else [invalid_value(where, local, detail)]
     if local is None or not local.strip():
         return [required(where, "must be set when AppArmor type is Localhost")]
+    if len(local.encode()) > MAX_PROFILE_BYTES:
+        return [too_long(where, MAX_PROFILE_BYTES)]
     return [] if local == local.strip() else [invalid_value(where, local, "must not be padded with whitespace")]
 
 

@@ -30,10 +30,10 @@ def _amounts(listed: Mapping[str, object]) -> dict[str, Quantity]:
     return found
 
 
-def _together(spec: JsonObject) -> dict[str, Quantity]:
-    """The requests of all containers at their peak."""
+def _together(spec: JsonObject, field: str = "requests") -> dict[str, Quantity]:
+    """The requests, or the limits, of all containers at their peak."""
     containers = {group: spec.get(group) for group in ("containers", "initContainers")}
-    return pod_peak({"spec": containers}, "requests", _amounts)
+    return pod_peak({"spec": containers}, field, _amounts)
 
 
 def default_requests(spec: JsonObject) -> None:
@@ -77,6 +77,10 @@ def validate(spec: JsonObject, path: str) -> list[FieldError]:
             detail = f"must be greater than or equal to aggregate container requests of {together[name]}"
             errors.append(invalid_value(f"{path}.requests[{name}]", str(amount), detail))
     most = _amounts(limits)
+    for name, amount in sorted(_together(spec, "limits").items()):
+        if name.startswith(resource_lists.HUGE_PAGES_PREFIX) and name in most and most[name] < amount:
+            detail = f"must be greater than or equal to aggregate container limits of {amount}"
+            errors.append(invalid_value(f"{path}.limits[{name}]", str(most[name]), detail))
     for index, container in enumerate(spec.get("containers") or ()):
         for name, amount in sorted(_amounts((container.get("resources") or {}).get("limits") or {}).items()):
             if name in most and most[name] < amount:

@@ -6,6 +6,8 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
+from argosy.kinds.storage_validation import validate_driver_name
+from argosy.objects import names
 from argosy.objects.errors import FieldError, invalid_value, not_supported, required
 from argosy.objects.types import JsonObject
 
@@ -15,7 +17,6 @@ NEEDED: Final[Mapping[str, tuple[str, ...]]] = {
     "azureFile": ("secretName", "shareName"),
     "cephfs": ("monitors",),
     "cinder": ("volumeID",),
-    "csi": ("driver",),
     "flexVolume": ("driver",),
     "gcePersistentDisk": ("pdName",),
     "gitRepo": ("repository",),
@@ -82,10 +83,7 @@ def validate_remote(name: str, source: JsonObject, parent: str, *, persistent: b
         case "flocker":
             errors += _validate_flocker(source, path)
         case "csi":
-            for field in _SECRETS:
-                if source.get(field) is not None:
-                    parts = ("name", "namespace") if persistent else ("name",)
-                    errors += [required(f"{path}.{field}.{part}") for part in parts if not source[field].get(part)]
+            errors += _validate_csi(source, path, persistent)
         case "iscsi":
             errors += _validate_iscsi(source, path, persistent)
         case "quobyte":
@@ -94,6 +92,16 @@ def validate_remote(name: str, source: JsonObject, parent: str, *, persistent: b
                 errors.append(required(f"{path}.registry", _REGISTRY))
             elif any(":" not in pair for pair in registry.split(",")):
                 errors.append(invalid_value(f"{path}.registry", registry, _REGISTRY))
+    return errors
+
+
+def _validate_csi(source: JsonObject, path: str, persistent: bool) -> list[FieldError]:
+    errors = validate_driver_name(source.get("driver") or "", f"{path}.driver")
+    checks = {"name": names.check_subdomain, **({"namespace": names.check_label} if persistent else {})}
+    for field in _SECRETS:
+        for part, check in checks.items() if source.get(field) is not None else ():
+            where, name = f"{path}.{field}.{part}", source[field].get(part)
+            errors += [invalid_value(where, name, text) for text in check(name)] if name else [required(where)]
     return errors
 
 

@@ -7,6 +7,8 @@ from typing import Final
 
 from argosy.kinds import columns
 from argosy.kinds.kind import Kind, keep_status
+from argosy.kinds.pod.affinity_validation import PREFERRED, REQUIRED
+from argosy.kinds.pod.annotation_rules import adopt_apparmor
 from argosy.kinds.pod.defaults import TERMINATION_GRACE_S
 from argosy.objects import meta
 from argosy.objects.pod_qos import qos_class
@@ -39,6 +41,8 @@ def prepare_create(pod: JsonObject) -> None:
     status: JsonObject = {"phase": "Pending", "qosClass": qos_class(pod)}
     spec = pod.get("spec") or {}
     _end_in_time(spec)
+    _join_label_keys(spec, meta.labels(pod))
+    adopt_apparmor(pod)
     if spec.get("schedulingGates"):
         status["conditions"] = [
             {
@@ -50,6 +54,32 @@ def prepare_create(pod: JsonObject) -> None:
             }
         ]
     pod["status"] = status
+
+
+def _join_label_keys(spec: JsonObject, labels: Mapping[str, str]) -> None:
+    """Selectors get the pod's own values of their `matchLabelKeys`, where every scheduler looks for them.
+
+    The copy of a pod has them already.
+    """
+    terms = list(spec.get("topologySpreadConstraints") or ())
+    for name in ("podAffinity", "podAntiAffinity") if spec.get("affinity") else ():
+        affinity = spec["affinity"].get(name) or {}
+        terms += affinity.get(REQUIRED) or ()
+        terms += [item.get("podAffinityTerm") or {} for item in affinity.get(PREFERRED) or ()]
+    for term in terms:
+        selector = term.get("labelSelector")
+        if selector is None:
+            continue
+        present = selector.get("matchExpressions") or []
+        held = {(each.get("key"), each.get("operator"), *(each.get("values") or ())) for each in present}
+        joined = [
+            {"key": key, "operator": operator, "values": [labels[key]]}
+            for field, operator in (("matchLabelKeys", "In"), ("mismatchLabelKeys", "NotIn"))
+            for key in term.get(field) or ()
+            if key in labels and (key, operator, labels[key]) not in held
+        ]
+        if joined:
+            selector["matchExpressions"] = present + joined
 
 
 def _end_in_time(spec: JsonObject) -> None:

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from functools import partial
 
-from argosy.kinds.pod import go_form, status_validation
+from argosy.kinds import columns
+from argosy.kinds.pod import annotation_rules, go_form, status_validation
+from argosy.kinds.pod.affinity_validation import REQUIRED
 from argosy.kinds.pod.validation import MAX_INT32
 from argosy.objects import names
 from argosy.objects.errors import CauseType, FieldError, forbidden_field, invalid_value
@@ -17,6 +19,7 @@ IMMUTABLE = (
     "`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)"
 )
 OWN_CONDITIONS = ("Initialized", "PodScheduled", "Ready")
+POD_AFFINITIES = ("podAffinity", "podAntiAffinity")
 GROUPS = ("containers", "initContainers")
 
 
@@ -58,6 +61,37 @@ def _check_gates(new: JsonObject, old: JsonObject) -> list[FieldError]:
     ]
 
 
+def _node_terms(spec: JsonObject) -> list[JsonObject]:
+    return columns.items_at(spec, "affinity", "nodeAffinity", REQUIRED, "nodeSelectorTerms")
+
+
+def _check_narrowing(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """While a pod is gated, the nodes that it may go to can become fewer (KEP-3838); its preferences are free."""
+    errors: list[FieldError] = []
+    selector = new.get("nodeSelector") or {}
+    if not (old.get("nodeSelector") or {}).items() <= selector.items():
+        detail = "only additions to spec.nodeSelector are allowed (no mutations or deletions)"
+        errors.append(invalid_value("spec.nodeSelector", selector or None, detail))
+    after, before = _node_terms(new), _node_terms(old)
+    path = f"spec.affinity.nodeAffinity.{REQUIRED}.nodeSelectorTerms"
+    if before and len(before) != len(after):
+        detail = "no additions/deletions to non-empty NodeSelectorTerms list are allowed"
+        return [*errors, invalid_value(path, after or None, detail)]
+    return errors + [
+        invalid_value(f"{path}[{index}]", after[index], "only additions are allowed (no mutations or deletions)")
+        for index, term in enumerate(before)
+        if not _is_narrower(after[index], term)
+    ]
+
+
+def _is_narrower(new: JsonObject, old: JsonObject) -> bool:
+    """A term without requirements matches no node: it cannot get any."""
+    pairs = [(new.get(field) or [], old.get(field) or []) for field in ("matchExpressions", "matchFields")]
+    if not any(before for _, before in pairs):
+        return not any(after for after, _ in pairs)
+    return all(after[: len(before)] == before for after, before in pairs)
+
+
 def _with_old(new: JsonObject, old: JsonObject) -> JsonObject:
     """`new` with everything that may change taken from `old`: what is left must be equal."""
     result = dict(new)
@@ -72,9 +106,9 @@ def _with_old(new: JsonObject, old: JsonObject) -> JsonObject:
     if isinstance(grace, int) and grace < 0 and new.get("terminationGracePeriodSeconds") == 1:
         fields.append("terminationGracePeriodSeconds")
     if old.get("schedulingGates"):
-        selector, added = old.get("nodeSelector") or {}, new.get("nodeSelector") or {}
-        if all(added.get(key) == value for key, value in selector.items()):
-            fields.append("nodeSelector")
+        fields.append("nodeSelector")
+        if all(columns.at(new, "affinity", name) == columns.at(old, "affinity", name) for name in POD_AFFINITIES):
+            fields.append("affinity")
     for field in fields:
         if field in old:
             result[field] = old[field]
@@ -89,12 +123,15 @@ def _tell_difference(old: JsonObject, new: JsonObject) -> str:
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     after, before = new.get("spec") or {}, old.get("spec") or {}
+    errors = annotation_rules.validate_update(new, old)
     if after == before:
-        return []
+        return errors
     for group in GROUPS:
         if len(after.get(group) or ()) != len(before.get(group) or ()):
             return [forbidden_field(f"spec.{group}", "pod updates may not add or remove containers")]
-    errors = _check_deadline(after, before) + _check_tolerations(after, before) + _check_gates(after, before)
+    errors += _check_deadline(after, before) + _check_tolerations(after, before) + _check_gates(after, before)
+    if before.get("schedulingGates"):
+        errors += _check_narrowing(after, before)
     kept = _with_old(after, before)
     if not go_form.is_same(kept, before):
         message = partial(_tell_difference, before, kept)
@@ -127,12 +164,15 @@ def _check_transitions(new: JsonObject, old: JsonObject, spec: JsonObject, group
 
 def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     after, before, spec = new.get("status") or {}, old.get("status") or {}, old.get("spec") or {}
-    errors: list[FieldError] = []
+    errors = annotation_rules.validate_update(new, old)
     nominated = after.get("nominatedNodeName")
     if nominated and nominated != before.get("nominatedNodeName"):
         errors += [
             invalid_value("status.nominatedNodeName", nominated, text) for text in names.check_subdomain(nominated)
         ]
+        if spec.get("nodeName"):
+            detail = "may not be set on pods that are already bound to a node"
+            errors.append(forbidden_field("status.nominatedNodeName", detail))
     if after.get("qosClass", "") != before.get("qosClass", ""):
         errors.append(invalid_value("status.qosClass", after.get("qosClass", ""), "field is immutable"))
     if (seen := after.get("observedGeneration", 0)) < 0:
@@ -142,6 +182,9 @@ def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]
         errors += _check_transitions(after, before, spec, group)
     for index, condition in enumerate(after.get("conditions") or ()):
         kind = condition.get("type", "")
+        if (seen := condition.get("observedGeneration", 0)) < 0:
+            where = f"status.conditions[{index}].observedGeneration"
+            errors.append(invalid_value(where, seen, "must be a non-negative integer"))
         if kind not in OWN_CONDITIONS:
             complaints = names.check_qualified_name(kind)
             errors += [invalid_value(f"status.conditions[{index}].Type", kind, text) for text in complaints]

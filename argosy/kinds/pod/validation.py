@@ -7,7 +7,7 @@ from collections.abc import Mapping
 
 from argosy.kinds import resource_lists
 from argosy.kinds.label_rules import validate_annotations, validate_labels
-from argosy.kinds.pod import pod_resources, resource_claims
+from argosy.kinds.pod import annotation_rules, pod_resources, resource_claims, system_validation
 from argosy.kinds.pod.affinity_validation import (
     validate_affinity,
     validate_key,
@@ -15,6 +15,7 @@ from argosy.kinds.pod.affinity_validation import (
     validate_tolerations,
 )
 from argosy.kinds.pod.container_validation import (
+    each_container,
     validate_apparmor,
     validate_container,
     validate_ids,
@@ -44,7 +45,6 @@ POLICIES = {
     "supplementalGroupsPolicy": ("Merge", "Strict"),
 }
 """Of a pod's security context."""
-SYSTEMS = ("linux", "windows")
 RESTART_POLICIES = ("Always", "OnFailure", "Never")
 DNS_POLICIES = ("ClusterFirstWithHostNet", "ClusterFirst", "Default", "None")
 MAX_INT32 = (1 << 31) - 1
@@ -54,6 +54,7 @@ MAX_SEARCH_CHARS = 2048
 MAX_SYSCTL_CHARS = 253
 MAX_OVERRIDE_BYTES = 64  # what Linux takes for a host name
 _SYSCTL = re.compile(r"([a-z0-9]([-_a-z0-9]*[a-z0-9])?[\./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?")
+_IPC_SYSCTL = re.compile(r"fs\.mqueue\..*|kernel\.(msg(max|mnb|mni)?|sem|shm(_rmid_forced|all|max|mni)?)")
 NO_SIDECAR = "may not be set for init containers without restartPolicy=Always"
 NOT_IN_EPHEMERAL = (
     "ports",
@@ -170,15 +171,18 @@ def _validate_host_network(spec: JsonObject, path: str, is_pod: bool) -> list[Fi
 
 
 def _validate_host_users(spec: JsonObject, path: str) -> list[FieldError]:
-    """Users of its own go with no other part of the host."""
+    """Users of its own go with no other part of the host, and only they may see all of /proc."""
     if spec.get("hostUsers") is not False:
-        return []
+        detail = "`hostUsers` must be false to use `Unmasked`"
+        return [
+            invalid_value(f"{where}.securityContext.procMount", "Unmasked", detail)
+            for where, container in each_container(spec, path)
+            if (container.get("securityContext") or {}).get("procMount") == "Unmasked"
+        ]
     fields = {"hostNetwork": "hostNetwork", "hostPID": "HostPID", "hostIPC": "HostIPC"}
-    return [
-        forbidden_field(f"{path}.{said}", "when `hostUsers` is false")
-        for field, said in fields.items()
-        if spec.get(field)
-    ]
+    given = [f"{path}.{said}" for field, said in fields.items() if spec.get(field)]
+    given += [f"{where}.volumeDevices" for where, each in each_container(spec, path) if each.get("volumeDevices")]
+    return [forbidden_field(where, "when `hostUsers` is false") for where in given]
 
 
 def _validate_dns(spec: JsonObject, path: str) -> list[FieldError]:
@@ -219,7 +223,15 @@ def _validate_dns(spec: JsonObject, path: str) -> list[FieldError]:
     return errors
 
 
-def _validate_sysctls(context: JsonObject, path: str) -> list[FieldError]:
+def _host_field(sysctl: str) -> str:
+    """The field by which a pod shares this parameter with its node; empty when there is none."""
+    name = sysctl.replace("/", ".")
+    if name.startswith("net."):
+        return "hostNetwork"
+    return "hostIPC" if _IPC_SYSCTL.fullmatch(name) else ""
+
+
+def _validate_sysctls(context: JsonObject, spec: JsonObject, path: str) -> list[FieldError]:
     errors: list[FieldError] = []
     seen: set[str] = set()
     for index, item in enumerate(context.get("sysctls") or ()):
@@ -231,6 +243,8 @@ def _validate_sysctls(context: JsonObject, path: str) -> list[FieldError]:
             errors.append(invalid_value(where, name, detail))
         elif name in seen:
             errors.append(duplicate(where, name))
+        if spec.get(field := _host_field(name)):
+            errors.append(invalid_value(where, name, f"may not be specified when '{field}' is true"))
         seen.add(name)
     return errors
 
@@ -251,7 +265,7 @@ def _validate_security(context: JsonObject | None, spec: JsonObject, path: str) 
     for field, known in POLICIES.items():
         if context.get(field) not in (None, *known):
             errors.append(not_supported(f"{where}.{field}", context[field], known))
-    errors += _validate_sysctls(context, where)
+    errors += _validate_sysctls(context, spec, where)
     errors += validate_apparmor(context.get("appArmorProfile"), f"{where}.appArmorProfile")
     return errors + validate_seccomp(context.get("seccompProfile"), f"{where}.seccompProfile")
 
@@ -336,17 +350,8 @@ def validate_spec(spec: JsonObject, path: str, *, is_pod: bool) -> list[FieldErr
         errors.append(required(f"{path}.preemptionPolicy"))
     elif preemption not in (None, "PreemptLowerPriority", "Never"):
         errors.append(not_supported(f"{path}.preemptionPolicy", preemption, ["PreemptLowerPriority", "Never"]))
-    errors += _validate_system(spec.get("os"), f"{path}.os")
+    errors += system_validation.validate(spec, path)
     return errors + resource_lists.validate_requirements({"limits": spec.get("overhead")}, f"{path}.overhead")
-
-
-def _validate_system(system: JsonObject | None, path: str) -> list[FieldError]:
-    if system is None:
-        return []
-    name = system.get("name")
-    if not name:
-        return [required(f"{path}.name")]
-    return [] if name in SYSTEMS else [not_supported(path, name, SYSTEMS)]
 
 
 def _validate_image_spaces(container: JsonObject, path: str) -> list[FieldError]:
@@ -359,24 +364,35 @@ def _validate_image_spaces(container: JsonObject, path: str) -> list[FieldError]
 def _validate_claim_names(pod: JsonObject) -> list[FieldError]:
     """An ephemeral volume's claim is named after pod and volume; without a name yet, that is judged later."""
     errors: list[FieldError] = []
-    for index, volume in enumerate((pod.get("spec") or {}).get("volumes") or ()):
+    volumes = (pod.get("spec") or {}).get("volumes") or ()
+    made: set[str] = set()
+    for index, volume in enumerate(volumes):
         if not meta.name(pod) or not isinstance(volume.get("ephemeral"), dict):
             continue
         claim, name = storage.ephemeral_claim_name(pod, volume), volume.get("name", "")
+        made.add(claim)
         errors += [
             invalid_value(f"spec.volumes[{index}].name", name, f'PVC name "{claim}": {text}')
             for text in names.check_subdomain(claim)
         ]
+    for index, volume in enumerate(volumes if made else ()):
+        if (claim := (volume.get("persistentVolumeClaim") or {}).get("claimName", "")) in made:
+            detail = "must not reference a PVC that gets created for an ephemeral volume"
+            errors.append(invalid_value(f"spec.volumes[{index}].persistentVolumeClaim.claimName", claim, detail))
     return errors
 
 
 def validate(pod: JsonObject) -> list[FieldError]:
     spec = pod.get("spec") or {}
-    errors = validate_spec(spec, "spec", is_pod=True)
+    errors = annotation_rules.validate(meta.annotations(pod), spec, "metadata.annotations")
+    errors += validate_spec(spec, "spec", is_pod=True)
     for group in ("containers", "initContainers"):
         for index, container in enumerate(spec.get(group) or ()):
             errors += _validate_image_spaces(container, f"spec.{group}[{index}]")
     errors += _validate_claim_names(pod)
+    for index, volume in enumerate(spec.get("volumes") or ()):
+        if "image" in volume and not (volume["image"] or {}).get("reference"):  # a template may leave it to a webhook
+            errors.append(required(f"spec.volumes[{index}].image.reference"))
     if not spec.get("serviceAccountName"):
         for index, volume in enumerate(spec.get("volumes") or ()):
             for place, source in enumerate((volume.get("projected") or {}).get("sources") or ()):
@@ -395,7 +411,7 @@ def validate_create(pod: JsonObject) -> list[FieldError]:
     if spec.get("nodeName") and spec.get("schedulingGates"):
         detail = "cannot be set until all schedulingGates have been cleared"
         errors.append(forbidden_field("spec.nodeName", detail))
-    return errors
+    return errors + annotation_rules.validate_profiles(meta.annotations(pod), spec, "spec")
 
 
 def validate_template(template: JsonObject, path: str) -> list[FieldError]:
@@ -403,7 +419,9 @@ def validate_template(template: JsonObject, path: str) -> list[FieldError]:
     metadata, spec = template.get("metadata") or {}, template.get("spec") or {}
     errors = validate_labels(metadata.get("labels"), f"{path}.labels")
     errors += validate_annotations(metadata.get("annotations"), f"{path}.annotations")
+    errors += annotation_rules.validate(meta.annotations(template), spec, f"{path}.annotations")
     errors += validate_spec(spec, f"{path}.spec", is_pod=False)
+    errors += annotation_rules.validate_profiles(meta.annotations(template), spec, f"{path}.spec")
     if spec.get("ephemeralContainers"):
         detail = "ephemeral containers not allowed in pod template"
         errors.append(forbidden_field(f"{path}.spec.ephemeralContainers", detail))

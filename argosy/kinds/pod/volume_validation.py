@@ -28,6 +28,14 @@ VOLUME_RESOURCES = (
     "limits.cpu", "limits.ephemeral-storage", "limits.memory",
     "requests.cpu", "requests.ephemeral-storage", "requests.memory",
 )  # fmt: skip
+POD_FIELDS = frozenset(
+    (
+        *VOLUME_FIELDS, "metadata.annotations", "metadata.labels", "spec.nodeName", "spec.restartPolicy",
+        "spec.schedulerName", "spec.serviceAccountName", "status.hostIP", "status.hostIPs", "status.phase",
+        "status.podIP", "status.podIPs",
+    )
+)  # fmt: skip
+"""What the downward API knows of a pod; volumes and variables may each name some of it."""
 PULL_POLICIES = ("Always", "IfNotPresent", "Never")
 MIN_TOKEN_S = 600
 MAX_TOKEN_S = 1 << 32
@@ -84,12 +92,18 @@ def validate_field_reference(reference: JsonObject, allowed: tuple[str, ...], pa
     field = reference.get("fieldPath", "")
     if not field:
         return [required(f"{path}.fieldPath")]
-    for prefix in ("metadata.annotations", "metadata.labels"):
-        if field.startswith(f"{prefix}['") and field.endswith("']"):
-            key = field[len(prefix) + 2 : -2]
-            key = key.lower() if prefix.endswith("annotations") else key
-            return [invalid_value(path, key, text) for text in names.check_qualified_name(key)]
-    return [] if field in allowed else [not_supported(f"{path}.fieldPath", field, allowed)]
+    field = "spec.nodeName" if field == "spec.host" else field
+    holder, bracket, key = field[:-2].partition("['") if field.endswith("']") else (field, "", "")
+    if reference["apiVersion"] != "v1":
+        why = f"unsupported pod version: {reference['apiVersion']}"
+    elif bracket and holder in ("metadata.annotations", "metadata.labels"):
+        key = key.lower() if holder == "metadata.annotations" else key
+        return [invalid_value(path, key, text) for text in names.check_qualified_name(key)]
+    elif field in POD_FIELDS:
+        return [] if field in allowed else [not_supported(f"{path}.fieldPath", field, allowed)]
+    else:
+        why = f"field label {'does not support subscript' if bracket else 'not supported'}: {field}"
+    return [invalid_value(f"{path}.fieldPath", field, f"error converting fieldPath: {why}")]
 
 
 def validate_resource_reference(reference: JsonObject, path: str, *, in_volume: bool) -> list[FieldError]:
@@ -168,11 +182,12 @@ def _validate_token(source: JsonObject, path: str) -> list[FieldError]:
 
 def _validate_projected(source: JsonObject, path: str) -> list[FieldError]:
     errors = validate_mode(source.get("defaultMode"), f"{path}.defaultMode")
+    files: set[str] = set()
     for index, item in enumerate(source.get("sources") or ()):
         where = f"{path}.sources[{index}]"
         found = [name for name, value in item.items() if isinstance(value, dict)]
         if len(found) > 1:
-            errors.append(forbidden_field(where, "may not specify more than 1 volume type"))
+            errors.append(forbidden_field(where, "may not specify more than 1 volume type per source"))
         for name in found[:1]:
             part = item[name]
             if name in ("secret", "configMap"):
@@ -183,6 +198,10 @@ def _validate_projected(source: JsonObject, path: str) -> list[FieldError]:
                 errors += _validate_downward(part, f"{where}.{name}")
             elif name == "serviceAccountToken":
                 errors += _validate_token(part, f"{where}.{name}")
+            for file in filter(None, (each.get("path") for each in part.get("items") or ())):
+                if file in files:
+                    errors.append(invalid_value(path, part.get("name", file), "conflicting duplicate paths"))
+                files.add(file)
     return errors
 
 

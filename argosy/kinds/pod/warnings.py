@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from typing import Final
 
 from argosy.kinds import warnings
 from argosy.kinds.pod import volume_warnings
+from argosy.kinds.pod.annotation_rules import APPARMOR, SECCOMP_CONTAINER, SECCOMP_POD
+from argosy.kinds.pod.container_validation import each_container
 from argosy.objects import meta, names
 from argosy.objects.types import JsonObject
 
@@ -16,9 +17,6 @@ OLD_ANNOTATIONS: Final = {
     "security.alpha.kubernetes.io/unsafe-sysctls": ("v1.11+", "sysctls"),
 }
 """Since when they do nothing, and the field that does it now."""
-SECCOMP_POD: Final = "seccomp.security.alpha.kubernetes.io/pod"
-SECCOMP_CONTAINER: Final = "container.seccomp.security.alpha.kubernetes.io/"
-APPARMOR: Final = "container.apparmor.security.beta.kubernetes.io/"
 BYTES: Final = ("memory", "ephemeral-storage")
 MOST_COMPARED: Final = 30
 """Definitions of one port and protocol."""
@@ -35,11 +33,11 @@ def of_template(template: JsonObject | None, path: str) -> list[str]:
     """`path` is the template's, with a dot after it; empty for a pod."""
     template = template or {}
     spec = meta.spec(template)
-    containers = list(_containers(spec, f"{path}spec"))
+    containers = list(each_container(spec, f"{path}spec"))
     volumes = volume_warnings.of_volumes(spec.get("volumes") or [], f"{path}spec.volumes")
     return [
         *_nodes(spec, f"{path}spec"),
-        *_annotations(template, f"{path}metadata.annotations", containers),
+        *_annotations(template, f"{path}metadata.annotations", containers, is_pod=not path),
         *volumes,
         *_duplicate_keys(spec.get("hostAliases"), f"{path}spec.hostAliases", "ip"),
         *_duplicate_keys(spec.get("imagePullSecrets"), f"{path}spec.imagePullSecrets", "name"),
@@ -50,12 +48,6 @@ def of_template(template: JsonObject | None, path: str) -> list[str]:
         *_pod_affinity(spec, f"{path}spec.affinity"),
         *_addresses(spec, f"{path}spec"),
     ]
-
-
-def _containers(spec: JsonObject, path: str) -> Iterator[tuple[str, JsonObject]]:
-    for group in ("initContainers", "containers", "ephemeralContainers"):
-        for index, container in enumerate(spec.get(group) or ()):
-            yield f"{path}.{group}[{index}]", container
 
 
 def _nodes(spec: JsonObject, path: str) -> list[str]:
@@ -90,7 +82,7 @@ def _odd_values(expressions: list[JsonObject], path: str) -> list[str]:
     ]
 
 
-def _annotations(template: JsonObject, path: str, containers: Containers) -> list[str]:
+def _annotations(template: JsonObject, path: str, containers: Containers, *, is_pod: bool) -> list[str]:
     given, security = meta.annotations(template), meta.spec(template).get("securityContext") or {}
     if not given:
         return []
@@ -106,7 +98,8 @@ def _annotations(template: JsonObject, path: str, containers: Containers) -> lis
         own, name = container.get("securityContext") or {}, container.get("name", "")
         if SECCOMP_CONTAINER + name in given and not own.get("seccompProfile"):
             found.append(f"{path}[{SECCOMP_CONTAINER}{name}]: {seccomp}")
-        if APPARMOR + name in given and not (security.get("appArmorProfile") or own.get("appArmorProfile")):
+        has_field = security.get("appArmorProfile") or (own.get("appArmorProfile") and not is_pod)
+        if APPARMOR + name in given and not has_field:  # a pod's container has got its field from the annotation
             found.append(f'{path}[{APPARMOR}{name}]: deprecated since v1.30; use the "appArmorProfile" field instead')
     return found
 

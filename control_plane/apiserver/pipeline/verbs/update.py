@@ -183,7 +183,7 @@ def _complete(request: Request, new: JsonObject, old: JsonObject) -> list[FieldE
         failures += kind.validate_status_update(new, old)
     else:
         if not kind.custom:  # the rules of a custom kind compare with the old object: all are in validate_update
-            failures += kind.validate(new)
+            failures += _new_failures(kind, new, old)
         if request.subresource not in OWN_RULES:
             failures += kind.validate_update(new, old)
         elif request.subresource in kind.validate_subresources:
@@ -196,6 +196,15 @@ def _complete(request: Request, new: JsonObject, old: JsonObject) -> list[FieldE
         for text in kind.warnings(new):
             request.warn(text)
     return []
+
+
+def _new_failures(kind: Kind, new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """What was stored before a rule was known can still be changed, and lose its finalizers: its faults stay."""
+    failures = kind.validate(new)
+    if not failures or errors.are_enough(failures):
+        return failures
+    known = set(kind.validate(old))
+    return [failure for failure in failures if failure not in known]
 
 
 async def guaranteed_update(context: Context, request: Request, build: Build) -> Entry:

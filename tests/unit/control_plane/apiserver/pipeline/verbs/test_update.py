@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from argosy.control_plane.apiserver.state.storage import codec
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, MERGE, config_map, named_map, refused
+from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, MERGE, config_map, named_map, pod, refused
 
 BUDGETS = "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
 TEMPLATE = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "c", "image": "a"}]}}
@@ -191,3 +192,25 @@ async def test_some_kinds_are_updated_at_a_version_only(_api, http, *, path, res
     assert response.status == 200
     response, _ = await http.call("PATCH", f"{path}/x", data="{}", headers=MERGE)
     assert response.status == 200
+
+
+@scene("with_api")
+async def test_what_was_stored_before_a_rule_can_be_changed_but_not_made_worse(api) -> None:
+    await api.account()
+    made = await api.pods.create(pod(finalizers=["a/b"]), namespace="default")
+    version = int(made["metadata"].pop("resourceVersion"))
+    made["metadata"]["annotations"] = {"controller.kubernetes.io/pod-deletion-cost": "high"}
+    await api.server.parts.store.replace("/registry/pods/default/p", codec.encode(made), version)
+    await api.server.parts.feeder.consistent()
+    await api.pods.patch("p", {"metadata": {"finalizers": None}}, namespace="default")
+    worse = {"metadata": {"annotations": {"controller.kubernetes.io/pod-deletion-cost": "low"}}}
+    await refused(api.pods.patch("p", worse, namespace="default"), 422)
+
+
+@scene("with_api")
+async def test_a_controller_revision_holds_an_object(api) -> None:
+    revisions = api.client().resource("apps", "v1", "controllerrevisions")
+    revision = {"apiVersion": "apps/v1", "kind": "ControllerRevision", "metadata": {"name": "r"}, "revision": 1}
+    error = await refused(revisions.create({**revision, "data": [1]}, namespace="default"), 422)
+    assert error.message.endswith("data: Required value: data must be a valid JSON object")
+    await revisions.create({**revision, "data": {"a": 1}}, namespace="default")

@@ -1,0 +1,120 @@
+"""Annotations that mean something on a pod or its template: their values, and the fields that replace them.
+
+Upstream: pkg/apis/core/validation (ValidatePodSpecificAnnotations and its relatives) and
+pkg/registry/core/pod/strategy.go (applyAppArmorVersionSkew).
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import Final
+
+from argosy.kinds.pod.container_validation import each_container, validate_apparmor
+from argosy.kinds.pod.resize import MIRROR
+from argosy.kinds.pod.volume_validation import validate_local_path
+from argosy.objects import meta
+from argosy.objects.errors import FieldError, forbidden_field, invalid_value
+from argosy.objects.types import JsonObject
+
+DELETION_COST: Final = "controller.kubernetes.io/pod-deletion-cost"
+SECCOMP_POD: Final = "seccomp.security.alpha.kubernetes.io/pod"
+SECCOMP_CONTAINER: Final = "container.seccomp.security.alpha.kubernetes.io/"
+APPARMOR: Final = "container.apparmor.security.beta.kubernetes.io/"
+_LOCAL: Final = "localhost/"
+_APPARMOR_TYPES: Final = {"runtime/default": "RuntimeDefault", "unconfined": "Unconfined"}
+_SECCOMP_TYPES: Final = {**_APPARMOR_TYPES, "docker/default": "RuntimeDefault"}
+_COST: Final = re.compile(r"0|-0*[0-9]{1,10}|[1-9][0-9]{0,9}")
+
+
+def _profile(text: str, types: Mapping[str, str]) -> JsonObject | None:
+    """The field that says what an annotation says; None when it names no profile."""
+    if text.startswith(_LOCAL):
+        return {"type": "Localhost", "localhostProfile": text.removeprefix(_LOCAL)}
+    return {"type": types[text]} if text in types else None
+
+
+def _is_cost(text: str) -> bool:
+    return len(text) < 100 and _COST.fullmatch(text) is not None and -(1 << 31) <= int(text) < 1 << 31
+
+
+def validate(annotations: Mapping[str, str], spec: JsonObject, path: str) -> list[FieldError]:
+    errors: list[FieldError] = []
+    for key, text in annotations.items():
+        if key == MIRROR and not spec.get("nodeName"):
+            detail = "must set spec.nodeName if mirror pod annotation is set"
+            errors.append(invalid_value(f"{path}[{key}]", text, detail))
+        elif key == DELETION_COST and not _is_cost(text):
+            errors.append(invalid_value(f"{path}[{key}]", text, "must be a 32bit integer"))
+        elif key == SECCOMP_POD or key.startswith(SECCOMP_CONTAINER):
+            errors += _validate_seccomp(text, f"{path}.{key}")
+        elif key.startswith(APPARMOR):
+            errors += _validate_apparmor(key.removeprefix(APPARMOR), text, spec, f"{path}[{key}]")
+    return errors
+
+
+def _validate_seccomp(text: str, path: str) -> list[FieldError]:
+    if text.startswith(_LOCAL):
+        return validate_local_path(text.removeprefix(_LOCAL), path)
+    return [] if text in _SECCOMP_TYPES else [invalid_value(path, text, "must be a valid seccomp profile")]
+
+
+def _validate_apparmor(name: str, text: str, spec: JsonObject, path: str) -> list[FieldError]:
+    errors: list[FieldError] = []
+    if all(container.get("name") != name for _, container in each_container(spec, "")):
+        errors.append(invalid_value(path, name, "container not found"))
+    if text and _profile(text, _APPARMOR_TYPES) is None:
+        errors.append(invalid_value(path, text, f'invalid AppArmor profile name: "{text}"'))
+    return errors
+
+
+def validate_profiles(annotations: Mapping[str, str], spec: JsonObject, path: str) -> list[FieldError]:
+    """Where an annotation and a field both name a profile, it is the same."""
+    if not annotations:
+        return []
+    shared = spec.get("securityContext") or {}
+    errors = _compare("seccomp", annotations.get(SECCOMP_POD), shared.get("seccompProfile"), path)
+    for where, container in each_container(spec, path):
+        own, name = container.get("securityContext") or {}, container.get("name", "")
+        errors += _compare("seccomp", annotations.get(SECCOMP_CONTAINER + name), own.get("seccompProfile"), where)
+        profile = own.get("appArmorProfile") or shared.get("appArmorProfile")
+        errors += _compare("apparmor", annotations.get(APPARMOR + name), profile, where)
+    return errors
+
+
+def _compare(what: str, text: str | None, profile: JsonObject | None, path: str) -> list[FieldError]:
+    if text is None or not profile:
+        return []
+    field, types = ("seccompProfile", _SECCOMP_TYPES) if what == "seccomp" else ("appArmorProfile", _APPARMOR_TYPES)
+    said, path = _profile(text, types) or {}, f"{path}.securityContext.{field}"
+    if said.get("type") != profile.get("type"):
+        return [forbidden_field(f"{path}.type", f"{what} type in annotation and field must match")]
+    if said.get("type") == "Localhost" and said["localhostProfile"] != profile.get("localhostProfile"):
+        return [forbidden_field(f"{path}.localhostProfile", f"{what} profile in annotation and field must match")]
+    return []
+
+
+def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """What a pod was started by stays as it was."""
+    after, before = meta.annotations(new), meta.annotations(old)
+    if after == before:
+        return []
+    errors: list[FieldError] = []
+    for key in {**before, **after}:
+        if (key == MIRROR or key.startswith(APPARMOR)) and after.get(key) != before.get(key):
+            verb = "remove or update" if key in before else "add"
+            what = "mirror pod annotation" if key == MIRROR else "AppArmor annotations"
+            errors.append(forbidden_field(f"metadata.annotations[{key}]", f"may not {verb} {what}"))
+    return errors
+
+
+def adopt_apparmor(pod: JsonObject) -> None:
+    """Nodes only read the field: a new pod's containers get it from their annotations, in place."""
+    annotations, spec = meta.annotations(pod), meta.spec(pod)
+    if not annotations or (spec.get("os") or {}).get("name") == "windows":
+        return
+    shared = (spec.get("securityContext") or {}).get("appArmorProfile")
+    for _, container in each_container(spec, ""):
+        profile = _profile(annotations.get(APPARMOR + container.get("name", ""), ""), _APPARMOR_TYPES)
+        if profile not in (None, shared) and not validate_apparmor(profile, ""):
+            container.setdefault("securityContext", {}).setdefault("appArmorProfile", profile)
