@@ -221,7 +221,7 @@ def _check_value(path: str, kind: str, target: JsonObject) -> list[FieldError]:
     )
     if not value and not average:
         return [required(f"{path}.averageValue", f"must set either {per_pod}")]
-    if value and average:
+    if value and average and kind == "External":
         return [forbidden_field(f"{path}.value", f"may not set both {per_pod.replace(' or ', ' and ')}")]
     return []
 

@@ -197,3 +197,8 @@ def test_a_described_object_may_be_of_the_core_group() -> None:
         described = {"apiVersion": version, "kind": "Service", "name": "s"}
         obj = hpa(metrics=[metric("Object", describedObject=described)])
         assert len(KIND.validate_create(obj)) == complaints
+
+
+def test_an_objects_metric_may_have_a_value_beside_its_average() -> None:
+    target = {"type": "AverageValue", "value": "1", "averageValue": "1"}
+    assert failures(metrics=[metric("Object", describedObject=REFERENCE, metric={"name": "m"}, target=target)]) == []
