@@ -6,6 +6,7 @@ may add to an object in all is bounded, because a few doublings would fill the m
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
 import jsonpatch
@@ -29,6 +30,7 @@ _NEEDS = {
     "copy": ("from",),
     "test": ("value",),
 }
+_FROM_END = re.compile(r"-[0-9]{1,9}")
 _MEMBERS = frozenset(("op", "path", "from", "value"))
 
 Operations = list[JsonObject]
@@ -69,6 +71,7 @@ def apply(obj: JsonObject, operations: Operations, of: Type = ANY) -> JsonObject
     for operation in operations:
         name = operation["op"]
         try:
+            operation = _count_from_start(result, operation)
             if name == "test":
                 _test(result, operation)
                 continue
@@ -88,6 +91,34 @@ def apply(obj: JsonObject, operations: Operations, of: Type = ANY) -> JsonObject
         raise rejected("the patched document is not an object")
     patched: JsonObject = implied.drop_empty(result)
     return patched
+
+
+def _count_from_start(obj: Any, operation: JsonObject) -> JsonObject:
+    """Against the RFC, upstream's library counts a negative index from a list's end: -1 is its last item, or the
+    place behind it for what is put in."""
+    name, changed = operation["op"], dict(operation)
+    for member in ("from", "path") if name in ("copy", "move") else ("path",):
+        if "/-" not in operation[member]:
+            continue
+        *outer, last = operation[member].split("/")
+        pointer = ""
+        for step in outer[1:]:
+            pointer += "/" + _index(obj, pointer, step, 0)
+        is_put = member == "path" and name in ("add", "copy", "move")
+        stays = is_put and name == "move" and changed["from"].rpartition("/")[0] == pointer
+        if outer[:1] == [""]:
+            changed[member] = f"{pointer}/{_index(obj, pointer, last, int(is_put and not stays))}"
+    return changed
+
+
+def _index(obj: Any, pointer: str, step: str, more: int) -> str:
+    """A step below `pointer`, where a list will have so many `more` items."""
+    if not _FROM_END.fullmatch(step):
+        return step
+    holder = jsonpatch.JsonPointer(pointer).resolve(obj, None)
+    return (
+        str(len(holder) + more + int(step)) if isinstance(holder, list) and -int(step) <= len(holder) + more else step
+    )
 
 
 def _why(obj: Any, operation: JsonObject) -> str:

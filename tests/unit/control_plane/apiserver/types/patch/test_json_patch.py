@@ -99,3 +99,21 @@ def test_strict_problems_and_types() -> None:
     assert _refusal(MERGE_PATCH, b"[]").code == 400
     assert _refusal(STRATEGIC_MERGE_PATCH, b"3").code == 400
     assert _refusal("application/json", b"{}").code == 415
+
+
+@pytest.mark.parametrize(
+    ("operation", "after"),
+    [
+        ({"op": "add", "path": "/l/-1", "value": 9}, [1, 2, 3, 9]),
+        ({"op": "add", "path": "/l/-4", "value": 9}, [9, 1, 2, 3]),
+        ({"op": "remove", "path": "/l/-1"}, [1, 2]),
+        ({"op": "replace", "path": "/l/-3", "value": 9}, [9, 2, 3]),
+        ({"op": "test", "path": "/l/-1", "value": 3}, [1, 2, 3]),
+        ({"op": "copy", "from": "/l/-2", "path": "/l/-1"}, [1, 2, 3, 2]),
+        ({"op": "move", "from": "/l/-2", "path": "/l/-3"}, [2, 1, 3]),
+        ({"op": "move", "from": "/m/-1/-1", "path": "/l/-1"}, [1, 2, 3, 7]),
+    ],
+)
+def test_a_negative_index_counts_from_a_lists_end(operation: Obj, after: list[int]) -> None:
+    assert _json({"l": [1, 2, 3], "m": [{}, {"-1": 7}]}, operation)["l"] == after
+    assert _refusal(JSON_PATCH, b'[{"op": "remove", "path": "/l/-2"}]', {"l": [1]}).code == 422
