@@ -115,7 +115,7 @@ def _merge_lists(live: list[Any], applied: list[Any], listed: Type) -> list[Any]
 
 
 def remove(value: dict[str, Any], fields: Node, root: Type) -> dict[str, Any]:
-    """`value` without the members of `fields`; shares with it. Containers that empty out vanish."""
+    """`value` without the members of `fields`; shares with it. A list or map that loses all it has stays, empty."""
     return _remove_from_map(value, fields, root) or {}
 
 
@@ -153,8 +153,7 @@ def _remove_from_map(value: dict[str, Any], fields: Node, owner: Type) -> dict[s
         elif not is_member(node):
             wanted, leaf = child(owner, key)
             left = _remove(item, node, wanted, leaf)
-            if left is not None:
-                result[key] = left
+            result[key] = type(item)() if left is None else left
     return result or None
 
 

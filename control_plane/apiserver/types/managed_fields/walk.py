@@ -107,7 +107,7 @@ def _fields_of(value: Any, wanted: Type, leaf: bool) -> Node | None:
     result: Node = {}
     inner = wanted.element or ANY
     for element, items in elements(value, wanted).items():
-        below = _fields_of(items[0], inner, inner.leaf) or LEAF
+        below = (_fields_of(items[0], inner, inner.leaf) or LEAF) if len(items) == 1 else LEAF
         result[element] = {SELF: LEAF, **below} if below else LEAF
     return result or None
 
@@ -220,7 +220,9 @@ def _compare_lists(old: list[Any], new: list[Any], listed: Type, added: Node, mo
             if items != before:
                 modified[element] = LEAF
         elif len(items) > 1 or len(before) > 1:
-            (added if len(items) > 1 else removed)[element] = LEAF
+            # Duplicates are owned as one value, a single item field by field: the one goes and the other comes.
+            removed[element] = _whole(before[0], inner, leaf) if len(before) == 1 else LEAF
+            added[element] = _whole(items[0], inner, leaf) if len(items) == 1 else LEAF
         elif before[0] != items[0]:
             _compare(before[0], items[0], inner, leaf, element, added, modified, removed)
     for element, items in olds.items():

@@ -324,3 +324,20 @@ def test_a_volume_that_was_meant_for_a_claim_can_be_applied_again() -> None:
     bound["spec"]["claimRef"]["uid"] = "u"
     record(bound, made, volume, manager="controller", now_s=NOW)
     assert apply(bound, wanted, volume, manager="a", now_s=NOW)["spec"]["claimRef"]["uid"] == "u"
+
+
+def _with_variables(*values: str) -> Obj:
+    return _deployment(**_containers({"name": "c", "env": [{"name": "A", "value": value} for value in values]}))
+
+
+def test_duplicate_items_are_owned_as_one_and_replaced_only_by_force() -> None:
+    live = _with_variables("1", "2")
+    record(live, None, DEPLOYMENT, manager="first", now_s=NOW)
+    assert _refusal(live, _with_variables("3")).message.endswith('.env[name="A"]')
+    assert _apply(live, _with_variables("3"), force=True)["spec"] == _with_variables("3")["spec"]
+
+
+def test_a_map_that_is_applied_empty_loses_its_keys_and_takes_nothing_along() -> None:
+    live = _apply(None, _deployment(template={"metadata": {"labels": {"a": "b"}}}))
+    emptied = _apply(live, _deployment(template={"metadata": {"labels": {}}}))
+    assert "metadata" in emptied["spec"]["template"] and not emptied["spec"]["template"]["metadata"].get("labels")
