@@ -56,9 +56,9 @@ class Config:
     audit_policy_file: str = option("", "file with an audit.k8s.io/v1 Policy: which requests are written down")
     audit_log_path: str = option("", "where to: a file, or - for standard output")
     audit_log_format: str = option("json", "json")
-    audit_log_maxage: int = option(0, "days that old audit logs are kept; 0: however old")
-    audit_log_maxbackup: int = option(0, "how many old audit logs are kept; 0: all")
-    audit_log_maxsize: int = option(0, "megabytes after which a new audit log is begun; 0: 100")
+    audit_log_maxage: int = option(366, "days that old audit logs are kept; 0: however old")
+    audit_log_maxbackup: int = option(100, "how many old audit logs are kept; 0: all")
+    audit_log_maxsize: int = option(100, "megabytes after which a new audit log is begun; 0: never")
     recording_part: str = option("", "FOLDER/NAME: where this server writes while that folder's recording is on")
     event_ttl_s: float = option(3600.0, "how long Events are kept")
     max_requests_inflight: int = option(

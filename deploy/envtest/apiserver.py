@@ -76,9 +76,9 @@ def config_of(flags: Flags, host: Host) -> Config:
         audit_policy_file=flags.text("audit-policy-file"),
         audit_log_path=flags.text("audit-log-path"),
         audit_log_format=flags.text("audit-log-format", defaults.audit_log_format),
-        audit_log_maxage=flags.number("audit-log-maxage", 0),
-        audit_log_maxbackup=flags.number("audit-log-maxbackup", 0),
-        audit_log_maxsize=flags.number("audit-log-maxsize", 0),
+        audit_log_maxage=flags.number("audit-log-maxage", defaults.audit_log_maxage),
+        audit_log_maxbackup=flags.number("audit-log-maxbackup", defaults.audit_log_maxbackup),
+        audit_log_maxsize=flags.number("audit-log-maxsize", defaults.audit_log_maxsize),
         event_ttl_s=flags.seconds("event-ttl", defaults.event_ttl_s),
         max_requests_inflight=flags.number("max-requests-inflight", defaults.max_requests_inflight),
         max_mutating_requests_inflight=flags.number(

@@ -14,8 +14,6 @@ from typing import Final, Protocol
 from argosy.host import Clock, Disk
 from argosy.objects.times import parse_rfc3339, rfc3339_micro
 
-DEFAULT_MB: Final = 100
-"""Where `--audit-log-maxsize` says nothing."""
 DAY_S: Final = 86400.0
 STDOUT: Final = 1
 _STAMP: Final = r"\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}"
@@ -39,14 +37,14 @@ class StandardOutput:
 
 
 class RotatingFile:
-    """`max_mb` of a file (0: 100), `max_backups` old ones (0: all), none older than `max_days` (0: however old)."""
+    """`max_mb` of a file, `max_backups` old ones, none older than `max_days`; 0 is no limit."""
 
     def __init__(
         self, disk: Disk, clock: Clock, path: str, max_mb: int = 0, max_backups: int = 0, max_days: int = 0
     ) -> None:
         """Raises OSError when it cannot be written."""
         self._disk, self._clock, self._path = disk, clock, os.path.abspath(path)
-        self._max_bytes = (max_mb or DEFAULT_MB) << 20
+        self._max_bytes = max_mb << 20
         self._max_backups, self._max_days = max_backups, max_days
         self._folder, self._name = os.path.split(self._path)
         disk.makedirs(self._folder)
@@ -54,7 +52,7 @@ class RotatingFile:
 
     def write(self, lines: bytes) -> None:
         size_bytes = self._file.size()
-        if size_bytes and size_bytes + len(lines) > self._max_bytes:
+        if self._max_bytes and size_bytes and size_bytes + len(lines) > self._max_bytes:
             self._rotate()
             size_bytes = self._file.size()
         try:

@@ -88,3 +88,10 @@ def test_standard_output(capfd):
         writer.put(b"abc\n")
     writer.close(10)
     assert capfd.readouterr().out == "abc\n" * 3
+
+
+def test_a_file_without_a_limit_is_never_changed_for_a_new_one(disk):
+    target = RotatingFile(disk, HandClock(), PATH, max_mb=0)
+    target.write(b"a" * (100 * MB))
+    target.write(b"b")
+    assert disk.listdir("/logs") == ["audit.log"]
