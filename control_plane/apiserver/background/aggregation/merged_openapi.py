@@ -73,16 +73,15 @@ class MergedOpenApi:
         """Made anew when what either said has changed."""
         key = (self._documents.version, len(body), hash(body))
         if self._merged[0] != key:
-            prefixes = tuple(f"{remote.path}/" for remote in self._services.remotes.values())
             document = orjson.loads(body)
-            for other in self._documents.openapi_v2():
-                _add(document, other, prefixes)
+            for other, paths in self._documents.openapi_v2():
+                _add(document, other, tuple(f"{path}/" for path in paths))
             self._merged = (key, orjson.dumps(document), b"")
         return self._merged
 
 
 def _add(document: JsonObject, other: JsonObject, prefixes: tuple[str, ...]) -> None:
-    """The paths of aggregated groups, and the definitions that are new, in place."""
+    """The paths that this server is asked for, and the definitions that are new, in place."""
     for path, item in other["paths"].items():
         if f"{path}/".startswith(prefixes):
             document["paths"][path] = item

@@ -54,20 +54,28 @@ class RemoteDocuments:
     def document(self, remote: Remote) -> VersionDocuments:
         return self._known.get(remote.name) or VersionDocuments()
 
-    def openapi_v2(self) -> list[JsonObject]:
-        """Each server's document, of those that have one."""
-        backends = dict.fromkeys(remote.backend for remote in self._services.remotes.values())
-        return [self._openapi_v2[key] for key in sorted(backends) if key in self._openapi_v2]
+    def openapi_v2(self) -> list[tuple[JsonObject, list[str]]]:
+        """Each server's document, of those that have one, with the paths of the versions that it is asked for."""
+        paths: dict[tuple[str, str, int], list[str]] = {}
+        for remote in self._services.remotes.values():
+            paths.setdefault(remote.backend, []).append(remote.path)
+        return [(self._openapi_v2[key], paths[key]) for key in sorted(paths) if key in self._openapi_v2]
 
     def forget(self, name: str) -> None:
         if self._known.pop(name, None) is not None:
             self.version += 1
+        self._forget_servers()
+
+    def _forget_servers(self) -> None:
+        """Those that no APIService names any more."""
         living = {remote.backend for remote in self._services.remotes.values()}
         for key in [key for key in self._openapi_v2 if key not in living]:
             del self._openapi_v2[key]
+            self.version += 1
 
     def stale(self, name: str) -> None:
-        """The server is away."""
+        """The server is away, or another has taken its place."""
+        self._forget_servers()
         document = self._known.setdefault(name, VersionDocuments())
         if document.fresh:
             document.fresh = False

@@ -2,6 +2,13 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+from typing import Any
+
+import orjson
+
+from argosy.control_plane.apiserver.background.aggregation.merged_openapi import MergedOpenApi
+from argosy.control_plane.apiserver.background.aggregation.remote_documents import RemoteDocuments
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.aggregation_cases import OPENAPI, PATH, until
 
@@ -21,3 +28,20 @@ async def test_openapi_is_of_everything(api, http, shelf) -> None:
     assert root["paths"][PATH.strip("/")] == {"serverRelativeURL": f"/openapi/v3{PATH}?hash=AB"}
     _, v3 = await http.call("GET", f"/openapi/v3{PATH}?hash=AB")
     assert v3 == OPENAPI[f"/openapi/v3{PATH}"]
+
+
+def test_a_server_only_describes_the_versions_that_it_is_asked_for() -> None:
+    remotes = {name: SimpleNamespace(backend=(name, "n", 443), path=f"/apis/{name}/v1") for name in "ab"}
+    services: Any = SimpleNamespace(remotes=remotes)
+    documents = RemoteDocuments(services, services)
+    for name, remote in remotes.items():
+        paths = {f"/apis/{group}/v1/": name for group in "ab"}
+        documents._openapi_v2[remote.backend] = {"paths": paths, "definitions": {}}
+    own: Any = SimpleNamespace(v2_json=lambda: b'{"paths": {}, "definitions": {}}')
+    merged = MergedOpenApi(lambda: own, services, documents)
+    assert orjson.loads(merged.v2_json())["paths"] == {"/apis/a/v1/": "a", "/apis/b/v1/": "b"}
+    # The APIService is given another Service: nothing of the earlier one is kept.
+    remotes["b"].backend = ("c", "n", 443)
+    documents.stale("b")
+    assert list(documents._openapi_v2) == [("a", "n", 443)]
+    assert orjson.loads(merged.v2_json())["paths"] == {"/apis/a/v1/": "a"}
