@@ -435,6 +435,7 @@ class Feeder:
                 stored = self._store.stored(event.kv)
             except ValueError as error:
                 self._unread(key, str(error), cache)
+                cache.miss(revision)
                 return
             entry = self._decode(cache, short, key, stored.value, revision)
         if entry is not None:

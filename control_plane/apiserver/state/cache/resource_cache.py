@@ -128,6 +128,13 @@ class ResourceCache:
         self.ready = True
         self.retire()
 
+    def miss(self, revision: int) -> None:
+        """A change could not be read: no watcher gets past it without listing anew."""
+        self._ring.clear()
+        self._ring_bytes = 0
+        self._oldest = revision
+        self.retire()
+
     def retire(self) -> None:
         """Cut watchers off. What is there stays, for requests that are under way when another cache takes over."""
         for bucket in list(self._watchers.values()):

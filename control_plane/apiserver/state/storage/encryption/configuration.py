@@ -10,6 +10,7 @@ import binascii
 from dataclasses import dataclass
 from typing import Any, Final
 
+from argosy.control_plane.apiserver.types.decode import yaml_body
 from argosy.objects import durations
 from argosy.objects.errors import FieldError, invalid_value, required
 
@@ -65,6 +66,8 @@ def parse(text: str) -> tuple[EncryptionRule, ...]:
         raise ValueError(f"the encryption provider configuration is no YAML{where}") from None
     if not isinstance(loaded, dict):
         raise ValueError("the encryption provider configuration is empty")
+    if repeated := yaml_body.load(text.encode())[1]:  # the later one would win, and the earlier one's keys be lost
+        raise ValueError(f"the encryption provider configuration has a field twice: {', '.join(repeated)}")
     kind = (loaded.get("apiVersion"), loaded.get("kind"))
     if kind != ("apiserver.config.k8s.io/v1", "EncryptionConfiguration"):
         raise ValueError(f"got unexpected config type: {kind[0]}, Kind={kind[1]}")

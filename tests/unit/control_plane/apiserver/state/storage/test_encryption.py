@@ -153,7 +153,7 @@ async def test_what_no_key_opens_is_told_and_opens_again_with_its_key(*, tmp_pat
         tmp_path, encryption_provider_config=str(path), encryption_provider_config_automatic_reload=True
     ) as api:
         secrets = api.client().resource("", "v1", "secrets")
-        await secrets.create(secret())
+        before = int((await secrets.create(secret()))["metadata"]["resourceVersion"])
         sealed = await raw(api, SECRET_KEY)
         # Another server, with a key of its own, writes.
         other = transformer(tmp_path / "other.yaml", config((["secrets"], [{"aesgcm": keys("lost")}])))
@@ -175,6 +175,7 @@ async def test_what_no_key_opens_is_told_and_opens_again_with_its_key(*, tmp_pat
                 await call()
             assert (caught.value.code, caught.value.message) == (500, why)
         assert await secrets.get("s", namespace="default")
+        assert api.server.parts.resources.require("", "secrets").cache.oldest > before, "no watch goes past it"
         assert await raw(api, SECRET_KEY) == sealed
         path.write_text(config((["secrets"], [{"aesgcm": keys("one", "lost")}])))
         async with asyncio.timeout(20):
@@ -266,6 +267,14 @@ def test_wrong_configurations_are_refused(rules: list[Any], word: str) -> None:
         configuration.parse(config(*rules))
     assert word in str(caught.value)
     assert "YWJj" not in str(caught.value), "no secret is shown"
+
+
+def test_a_field_that_is_given_twice_is_refused() -> None:
+    rule = "resources: [{resources: [secrets], providers: [identity: {}]}]\n"
+    text = f"apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\n{rule}"
+    assert configuration.parse(text)
+    with pytest.raises(ValueError, match='line 4: key "resources" already set'):
+        configuration.parse(text + rule)
 
 
 @pytest.mark.parametrize("text", ["", "[", "a: b", "kind: EncryptionConfiguration", "- 1"])
