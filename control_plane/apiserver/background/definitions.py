@@ -213,9 +213,10 @@ class CustomResources:
         for version in versions:
             if version.served:
                 self._context.schemas.put(CustomCompiled(version.kind, version.node, self._context.schemas))
-        stored = _serve_version(storage, cache, codec)
+        listed = conditions.is_true(crd, ESTABLISHED) or not has_placeholder(crd)
+        stored = _serve_version(storage, cache, codec, listed)
         self._context.resources.put(
-            stored, [_serve_version(version, cache, codec) for version in versions if version.served]
+            stored, [_serve_version(version, cache, codec, listed) for version in versions if version.served]
         )
         self._served[name] = (mark, versions, codec, cache)
         log.info("a custom resource is served", name=name, versions=[v.kind.version for v in versions if v.served])
@@ -242,8 +243,8 @@ class CustomResources:
                 self._pending[entry.key] = None
 
 
-def _serve_version(version: CustomVersion, cache: ResourceCache, codec: CustomCodec) -> ServedResource:
-    return ServedResource(version.kind, version.kind.group, version.kind.version, None, cache, codec)
+def _serve_version(version: CustomVersion, cache: ResourceCache, codec: CustomCodec, listed: bool) -> ServedResource:
+    return ServedResource(version.kind, version.kind.group, version.kind.version, None, cache, codec, listed)
 
 
 def _differs(wanted: JsonObject, status: JsonObject) -> bool:

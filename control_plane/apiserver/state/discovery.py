@@ -99,7 +99,7 @@ class Discovery:
         key = f"{group}/{version}"
         if key in self._made:
             return self._made[key]
-        served = [item for item in self._resources.all() if (item.group, item.version) == (group, version)]
+        served = [item for item in self._resources.listed() if (item.group, item.version) == (group, version)]
         if not served:
             return None
         listed: list[JsonObject] = []
@@ -141,7 +141,7 @@ class Discovery:
             metadata["name"] = group
         result: JsonObject = {"metadata": metadata, "versions": []}
         for version in versions:
-            served = [item for item in self._resources.all() if (item.group, item.version) == (group, version)]
+            served = [item for item in self._resources.listed() if (item.group, item.version) == (group, version)]
             result["versions"].append(
                 {
                     "version": version,

@@ -58,6 +58,8 @@ class ServedResource:
     """Empty for virtual kinds."""
     custom: Custom | None = None
     """Of custom resources, whose kind is that of one version."""
+    listed: bool = True
+    """In discovery; not while its definition waits for the authority of its conversion webhook."""
 
     @property
     def api_version(self) -> str:
@@ -176,14 +178,17 @@ class Resources:
     def all(self) -> Iterator[ServedResource]:
         return iter(self._table.values())
 
+    def listed(self) -> Iterator[ServedResource]:
+        return (served for served in self._table.values() if served.listed)
+
     def groups(self) -> Mapping[str, Sequence[str]]:
         """Served groups with their versions, best first: the core group first, versions as Kubernetes ranks them."""
         if self._groups is None:
             found: dict[str, list[str]] = {}
-            for group, version, _ in self._table:
-                versions = found.setdefault(group, [])
-                if version not in versions:
-                    versions.append(version)
+            for served in self.listed():
+                versions = found.setdefault(served.group, [])
+                if served.version not in versions:
+                    versions.append(served.version)
             for versions in found.values():
                 versions.sort(key=version_rank)
             self._groups = found

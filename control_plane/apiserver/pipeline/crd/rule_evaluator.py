@@ -64,13 +64,16 @@ class _Run:
         self._budget = Budget()
         self.failures: list[FieldError] = []
 
-    def walk(self, value: Any, node: Node, path: str, old: Any, *, resource: bool = False) -> None:
+    def walk(
+        self, value: Any, node: Node, path: str, old: Any, *, resource: bool = False, kept: bool = False
+    ) -> None:
+        """`kept`: it lies in a list that did not change, though its items cannot be told from one another."""
         if value is None or not node.has_rules:
             return
         if node.rules:
-            self._evaluate(value, node, path, old, resource or node.embedded)
+            self._evaluate(value, node, path, old, resource or node.embedded, kept)
         for each in node.all_of:
-            self.walk(value, each, path, old)
+            self.walk(value, each, path, old, kept=kept)
         if isinstance(value, dict):
             before = old if isinstance(old, dict) else {}
             for key, item in value.items():
@@ -79,17 +82,17 @@ class _Run:
                 if child is None:
                     where, child = f"{path}[{key}]"[:MAX_PATH], node.additional
                 if child is not None and child.has_rules:
-                    self.walk(item, child, where, before.get(key, MISSING))
+                    self.walk(item, child, where, before.get(key, MISSING), kept=kept)
         elif isinstance(value, list) and node.items is not None and node.items.has_rules:
-            olds = by_key(old, node)
+            olds, kept = by_key(old, node), kept or old == value
             for index, item in enumerate(value):
                 identity = key_of(item, node)
                 past = olds.get(identity, MISSING) if identity is not None else MISSING
-                self.walk(item, node.items, f"{path}[{index}]", past)
+                self.walk(item, node.items, f"{path}[{index}]", past, kept=kept)
 
-    def _evaluate(self, value: Any, node: Node, path: str, old: Any, resource: bool) -> None:
+    def _evaluate(self, value: Any, node: Node, path: str, old: Any, resource: bool, kept: bool) -> None:
         had = old is not MISSING and old is not None
-        unchanged = had and old == value
+        unchanged = kept or (had and old == value)
         evaluator = self._evaluator
         try:
             rules = evaluator.rules(node)

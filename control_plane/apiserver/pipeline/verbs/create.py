@@ -41,7 +41,7 @@ async def create_object(context: Context, request: Request, obj: JsonObject, *, 
     """Store a checked object, in the stored version; the caller gives it away. Raises ApiError."""
     if request.served.custom is not None and request.served.custom.terminating:
         message = "create not allowed while custom resource definition is terminating"
-        raise errors.status_error(405, "MethodNotAllowed", message)
+        raise errors.forbidden(request.served.group, request.served.plural, meta.name(obj), message)
     generated = not obj["metadata"].get("name") and bool(obj["metadata"].get("generateName"))
     for attempt in range(GENERATE_ATTEMPTS if generated else 1):
         candidate = meta.copy_object(obj) if generated else obj

@@ -120,7 +120,7 @@ class CheckCompiler:
         if scalar in _CONVERTERS:
             return ValueCheck(None, None, _CONVERTERS[scalar], wanted)
         if scalar is Scalar.FLOAT:
-            return ValueCheck(float, None, None, wanted)
+            return ValueCheck(None, None, go_scalars.to_number, wanted)
         if scalar in (Scalar.INT32, Scalar.INT64):
             return ValueCheck(int, _range_check(scalar), None, wanted)
         return ValueCheck(_PLAIN[scalar], None, None, wanted)
@@ -176,8 +176,6 @@ def _wrong(value: object, wanted: Type, nested: Check | None, convert: Convert |
             return value, [Finding([], value=error.given, go_type=error.wanted)]
         except ValueError as error:
             return value, [Finding([], message=str(error))]
-    if wanted.scalar is Scalar.FLOAT and type(value) is int:
-        return value, None
     del nested
     return value, [_mismatch(value, wanted)]
 

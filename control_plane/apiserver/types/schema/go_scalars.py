@@ -105,6 +105,13 @@ def int_or_string(value: object) -> object:
     return int32(value)
 
 
+def to_number(value: object) -> float:
+    """A float64, which Go writes without a fraction where it has none."""
+    if isinstance(value, bool) or not isinstance(value, int | float):
+        raise WrongType(json_name(value), "float64")
+    return int(value) if abs(value) < 1 << 53 and value == int(value) else value
+
+
 def int32(value: object) -> int:
     if type(value) is not int or not INT32[0] <= value <= INT32[1]:
         raise WrongType(_number(value), "int32")

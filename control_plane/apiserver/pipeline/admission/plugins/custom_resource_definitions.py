@@ -60,19 +60,19 @@ class CustomResourceDefinitions(Plugin):
 
 def _raise_invalid(request: Request, crd: JsonObject, old: JsonObject | None) -> None:
     found = _approval(crd)
-    odd: list[str] = []
     before = {each.get("name"): each for each in meta.spec(old or {}).get("versions") or ()}
     for index, version in enumerate(meta.spec(crd).get("versions") or ()):
         past = before.get(version.get("name"))
         if past == version:
             continue
         found += check_version(version, f"spec.versions[{index}]", past)
-        odd += _unknown_formats((version.get("schema") or {}).get("openAPIV3Schema"), 0)[:MAX_WARNINGS]
     if found:
         shown = name_shared(found, meta.spec(crd))
         raise errors.invalid("apiextensions.k8s.io", "CustomResourceDefinition", meta.name(crd), shown)
-    for name in odd:
-        request.warn(f'unrecognized format "{name}"')
+    if odd := _formats_in(crd):
+        told = _formats_in(old or {})
+        for name in [name for name in odd if name not in told][:MAX_WARNINGS]:
+            request.warn(f'unrecognized format "{name}"')
 
 
 def _concerned(attributes: Attributes) -> bool:
@@ -123,11 +123,19 @@ def _schemas_of(value: Any, name: str) -> list[dict[str, Any]]:
     return [value] if isinstance(value, dict) else []
 
 
+def _formats_in(crd: JsonObject) -> dict[str, None]:
+    """Those that are not recognized, each once."""
+    schemas = (
+        (version.get("schema") or {}).get("openAPIV3Schema") for version in meta.spec(crd).get("versions") or ()
+    )
+    return dict.fromkeys(name for schema in schemas for name in _unknown_formats(schema, 0))
+
+
 def _unknown_formats(schema: Any, depth: int) -> list[str]:
     if not isinstance(schema, dict) or depth > 200:
         return []
     name = schema.get("format")
-    found = [name] if isinstance(name, str) and not is_known(name) else []
+    found = [name] if name and isinstance(name, str) and not is_known(name, str(schema.get("type") or "")) else []
     for key in (*_LISTS, *_ONES, *_MAPS):
         for nested in _schemas_of(schema.get(key), key):
             found += [each for each in _unknown_formats(nested, depth + 1) if each not in found]

@@ -103,6 +103,11 @@ class PolicyValidation(FieldRules):
         if self._may(user, verb, kind, namespace, name):
             return []
         detail = f'user {_format_user(user)} does not have "{verb}" permission on the object referenced by paramRef'
+        if policy is None:
+            detail = (
+                f"unable to get policy {spec.get('policyName')} to determine minimum required permissions and user "
+                f'{_format_user(user)} does not have "{verb}" permission for all groups, versions and resources'
+            )
         return [errors.forbidden_field("spec.paramRef", detail)]
 
     def _may(self, user: User, verb: str, kind: JsonObject | None, namespace: str, name: str) -> bool:

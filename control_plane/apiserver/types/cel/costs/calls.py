@@ -20,6 +20,7 @@ PATTERN: Final = 0.25
 """Of a character of a regular expression, for each unit of the text."""
 NEW_LIST: Final = exactly(10)
 _FORMAT_PATTERN: Final = 128
+_FORMAT_SIZE: Final = 64
 _ADDRESS: Final = Range(4, 16)
 _SIZED: Final = ("string", "bytes")
 CONSTANT_EQUALITY: Final = ("quantity", "semver", "ip", "cidr")
@@ -278,6 +279,8 @@ def _equals(_target: Target, arguments: Arguments) -> Cost:
     left, right = arguments
     if left.kind == right.kind and left.kind in CONSTANT_EQUALITY:
         return Cost(ONE)
+    if left.kind == right.kind == "format":
+        return Cost(Range(1, _FORMAT_SIZE).scale(TRAVERSAL))
     if left.kind == right.kind == "url":
         longest = 1 if right.size is None else right.size.high
         return Cost(Range(1, longest).scale(TRAVERSAL))

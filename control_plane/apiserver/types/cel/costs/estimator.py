@@ -336,6 +336,8 @@ class _Estimate:
         """Of functions whose results the compiler knows less of than upstream's."""
         if call.function in _RESULTS:
             return DataType(_RESULTS[call.function])
+        if call.function.startswith("format."):
+            return DataType("format")
         if call.function in ("min", "max", "sum") and call.HasField("target"):
             return self._type(call.target).element
         if call.function == "_[_]":

@@ -141,12 +141,12 @@ FORMATS: Final[dict[str, Callable[[str], bool]]] = {
     "uuid4": _uuid("4"),
     "uuid5": _uuid("5"),
 }
-NUMBERS: Final = ("int32", "int64", "float", "double")
+_OF_NUMBERS: Final = {"integer": ("int32", "int64"), "number": ("float", "double")}
 
 
-def is_known(name: str) -> bool:
-    """`bsonobjectid`, `Date-Time`…: dashes and case do not count."""
-    return name in NUMBERS or normal(name) in _BY_NORMAL or not name
+def is_known(name: str, type_: str) -> bool:
+    """Whether values of that type have such a format. In those of strings, dashes and case do not count."""
+    return normal(name) in _BY_NORMAL if type_ in ("", "string") else name in _OF_NUMBERS.get(type_, ())
 
 
 def normal(name: str) -> str:

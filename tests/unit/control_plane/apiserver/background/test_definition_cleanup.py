@@ -32,8 +32,12 @@ async def test_a_deleted_definition_deletes_its_objects_first(api) -> None:
 
     (left,) = await until(one_left)
     assert left["metadata"]["name"] == "held" and left["metadata"]["deletionTimestamp"]
-    error = await refused(cron_tabs(api).create(cron_tab("late")), 405)
-    assert error.message == "create not allowed while custom resource definition is terminating"
+    error = await refused(cron_tabs(api).create(cron_tab("late")), 403)
+    assert (
+        error.message
+        == 'crontabs.stable.example.com "late" is forbidden: '
+        + "create not allowed while custom resource definition is terminating"
+    )
     crd = await definitions(api).get("crontabs.stable.example.com")
     assert condition(crd, "Terminating")["reason"] == "InstanceDeletionInProgress"
     await cron_tabs(api).patch("held", {"metadata": {"finalizers": None}}, namespace="default")

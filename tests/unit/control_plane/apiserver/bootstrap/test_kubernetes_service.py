@@ -68,3 +68,13 @@ async def test_the_kubernetes_service_names_the_living_servers(api):
         if event.object["metadata"]["name"] == "kubernetes":
             assert event.object["endpoints"][0]["addresses"] == ["10.77.2.1"]
             break
+
+
+@scene("with_api", advertise_address="10.77.2.1")
+async def test_the_last_server_takes_its_address_out_as_well(api):
+    slices = api.client().resource("discovery.k8s.io", "v1", "endpointslices")
+    async for _ in slices.watch(namespace="default"):
+        break
+    await api.server.parts.feeder.consistent()
+    await api.server._keeper.leave()
+    assert not (await slices.get("kubernetes", namespace="default")).get("endpoints")

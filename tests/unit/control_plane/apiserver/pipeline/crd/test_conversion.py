@@ -317,10 +317,12 @@ async def test_a_placeholder_for_the_webhooks_authority_waits_for_the_true_one(a
 
     waiting = await until(lambda: said("InvalidCABundle"))
     assert (waiting["status"], waiting["message"]) == ("False", "The conversion webhook CABundle is invalid")
+    assert made["spec"]["group"] not in api.server.parts.resources.groups()
     for bundle in bundles[1:]:
         change = {"spec": {"conversion": {"webhook": {"clientConfig": {"caBundle": bundle}}}}}
         await definitions(api).patch(name, change)
     assert (await until(lambda: said("InitialNamesAccepted")))["status"] == "True"
+    assert made["spec"]["group"] in api.server.parts.resources.groups()
     change["spec"]["conversion"]["webhook"]["clientConfig"]["caBundle"] = bundles[0]
     error = await refused(definitions(api).patch(name, change), 422)
     assert error.message.endswith(

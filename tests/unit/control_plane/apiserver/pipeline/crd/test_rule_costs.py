@@ -198,3 +198,8 @@ def test_numbers_of_different_types_are_compared(rule, holds):
 def test_a_number_equals_only_its_own_type():
     (said,) = complaints(ruled(SPEC, "self.ratio == 1")).values()
     assert "no matching overload for '_==_' applied to '(double, int)'" in said
+
+
+def test_named_formats_compare_cheaply():
+    spec = {"type": "object", "x-kubernetes-validations": [{"rule": "format.uuid() == format.uri()"}]}
+    assert check_version({"name": "v1", "schema": {"openAPIV3Schema": object_of(spec=spec)}}, "v", None) == []

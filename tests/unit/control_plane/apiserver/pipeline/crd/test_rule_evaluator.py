@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from argosy.control_plane.apiserver.types.cel import budget
 from argosy.control_plane.apiserver.types.cel.budget import EXHAUSTED
 from tests.unit.control_plane.apiserver.rule_cases import judged, ruled
@@ -81,3 +83,23 @@ def test_what_rules_may_cost_is_bounded():
     many = {"list": [{"a": 1}] * (budget.BUDGET // (10 * budget.EVALUATION))}
     found = judged(schema, many)
     assert len(found) == 1 and found[0].endswith(EXHAUSTED)
+
+
+def test_a_new_rule_spares_the_items_of_a_plain_list_until_the_list_changes():
+    item = {**OBJECT, "properties": {"a": ruled(NUMBER, "self < 5")}}
+    root = {**OBJECT, "properties": {"list": {"type": "array", "items": item}, "b": NUMBER}}
+    old = {"list": [{"a": 9}]}
+    assert judged(root, {**old, "b": 1}, old) == []
+    assert judged(root, {"list": [{"a": 9}, {"a": 1}]}, old) == ["list[0].a: Invalid value: 9: failed rule: self < 5"]
+
+
+@pytest.mark.parametrize(
+    "rule",
+    [
+        "['a', 'b'].join() == 'ab'",
+        "cidr('10.0.0.0/8').containsCIDR('10.1.0.0/16') && !cidr('10.0.0.0/16').containsCIDR('10.0.0.0/8')",
+        "quantity('1Gi') == quantity('1024Mi')",
+    ],
+)
+def test_lists_are_joined_and_ranges_and_quantities_compared_by_their_meaning(rule):
+    assert judged(ruled(OBJECT, rule), {}) == []

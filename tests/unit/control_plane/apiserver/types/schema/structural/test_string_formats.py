@@ -37,4 +37,4 @@ def test_formats(name, good, bad):
     check = string_formats.check_of(name)
     assert check is not None
     assert [text for text in good if not check(text)] == [] and [text for text in bad if check(text)] == []
-    assert not string_formats.is_known("nonsense") and string_formats.is_known("int32")
+    assert not string_formats.is_known("nonsense", "string") and string_formats.is_known("int32", "integer")

@@ -1,0 +1,39 @@
+"""What is said of a definition's schema, and how its numbers are kept."""
+
+from __future__ import annotations
+
+from tests.scene import scene
+from tests.unit.control_plane.apiserver.api_cases import MERGE
+from tests.unit.control_plane.apiserver.crd_cases import definition
+
+DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+
+
+def defined(**properties):
+    return definition(versions=[{"name": "v1", "served": True, "storage": True, **schema_of(properties)}])
+
+
+def schema_of(properties):
+    return {"schema": {"openAPIV3Schema": {"type": "object", "properties": properties}}}
+
+
+@scene("with_rest")
+async def test_a_format_that_its_type_does_not_have_is_told_once(_api, http) -> None:
+    pairs = (("integer", "int32"), ("number", "double"), ("string", "int64"), ("integer", "date"))
+    properties = {name: {"type": type_, "format": name} for type_, name in pairs}
+    response, made = await http.call("POST", DEFINITIONS, json=defined(**properties))
+    assert response.headers.getall("Warning") == [
+        rf'299 - "unrecognized format \"{name}\""' for name in ("int64", "date")
+    ]
+    change = {"spec": defined(more={"type": "string"}, **properties)["spec"]}
+    response, _ = await http.call("PATCH", f"{DEFINITIONS}/{made['metadata']['name']}", json=change, headers=MERGE)
+    assert (response.status, response.headers.get("Warning")) == (200, None)
+
+
+@scene("with_rest")
+async def test_a_whole_bound_is_answered_without_a_fraction(_api, http) -> None:
+    _, made = await http.call(
+        "POST", DEFINITIONS, json=defined(a={"type": "number", "maximum": 10.0, "minimum": 1.5})
+    )
+    bounds = made["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["a"]
+    assert (repr(bounds["maximum"]), repr(bounds["minimum"])) == ("10", "1.5")
