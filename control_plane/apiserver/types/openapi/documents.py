@@ -12,15 +12,10 @@ from collections.abc import Sequence
 
 import orjson
 
-from argosy.control_plane.apiserver.types.openapi import gnostic, v2, v3
-from argosy.control_plane.apiserver.types.openapi.operations import (
-    PathOperation,
-    group_path,
-    group_versions,
-    operations,
-    served_as,
-)
-from argosy.control_plane.apiserver.types.schema.catalog import ALWAYS, Catalog, served
+from argosy.control_plane.apiserver.types.openapi import field_values, gnostic, non_resource_operations, v2, v3
+from argosy.control_plane.apiserver.types.openapi.operations import group_path, group_versions, operations
+from argosy.control_plane.apiserver.types.openapi.path_operation import PathOperation, definition_of
+from argosy.control_plane.apiserver.types.schema.catalog import ALWAYS, Catalog
 from argosy.kinds.kind import Kind
 from argosy.objects.types import JsonObject
 
@@ -37,6 +32,10 @@ class OpenApi:
         self._catalog = catalog
         self._release = catalog.release
         self._groups = {group_path(group, version): (group, version) for group, version in group_versions(kinds)}
+        built_in = group_versions(kind for kind in kinds if not kind.custom)
+        others = non_resource_operations.of_server(built_in) if built_in else ()
+        self._others = {operation.path.strip("/"): operation for operation in others}
+        self._paths = sorted({*self._groups, *self._others})
         self._seed = self._fingerprint() + mark
         self._root = b""
         self._v3: dict[str, bytes] = {}
@@ -50,27 +49,17 @@ class OpenApi:
         """`/openapi/v3`: where each group's document is, with its hash."""
         if not self._root:
             paths = {
-                path: {"serverRelativeURL": f"/openapi/v3/{path}?hash={self._hash(path)}"}
-                for path in sorted(self._groups)
+                path: {"serverRelativeURL": f"/openapi/v3/{path}?hash={self._hash(path)}"} for path in self._paths
             }
             self._root = orjson.dumps({"paths": paths})
         return self._root
 
     def v3_group(self, path: str) -> tuple[bytes, str]:
         """(`/openapi/v3/{path}`'s body, its hash) for a path such as `api/v1`. Raises KeyError for another."""
-        group, version = self._groups[path]
         body = self._v3.get(path)
         if body is None:
-            found = operations(self._kinds, group, version)
-            kinds = [kind for kind in self._kinds if (group, version) in served_as(kind)]
-            roots = {
-                name
-                for gvk in served(kinds)
-                if (gvk[:2] == (group, version) or self._is_body(gvk, found))
-                and (name := self._catalog.name_of(*gvk)) is not None
-            }
-            definitions = self._definitions(roots)
-            body = orjson.dumps(v3.document(self._catalog, found, definitions, self._release))
+            found = self._operations(path)
+            body = orjson.dumps(v3.document(self._catalog, found, self._definitions(found), self._release))
             self._v3[path] = body
         return body, self._hash(path)
 
@@ -91,20 +80,22 @@ class OpenApi:
         return self._hash("v2")
 
     def _v2(self) -> JsonObject:
-        found: list[PathOperation] = []
-        for group, version in self._groups.values():
-            found.extend(operations(self._kinds, group, version))
-        roots = {name for gvk in served(self._kinds) if (name := self._catalog.name_of(*gvk)) is not None}
-        return v2.document(self._catalog, found, self._definitions(roots), self._release)
+        found = [operation for path in self._paths for operation in self._operations(path)]
+        return v2.document(self._catalog, found, self._definitions(found, ALWAYS), self._release)
 
-    @staticmethod
-    def _is_body(gvk: tuple[str, str, str], found: Sequence[PathOperation]) -> bool:
-        return any(gvk in (operation.about, operation.body, operation.result) for operation in found)
+    def _operations(self, path: str) -> list[PathOperation]:
+        """Raises KeyError."""
+        if path not in self._groups:
+            return [self._others[path]]
+        discovery = [self._others[path]] if path in self._others else []
+        return [*discovery, *operations(self._kinds, *self._groups[path])]
 
-    def _definitions(self, roots: set[str]) -> dict[str, JsonObject]:
-        names = self._catalog.reachable({*roots, *ALWAYS})
-        definitions = self._catalog.with_descriptions(names)
-        return {name: definitions[name] for name in sorted(definitions)}
+    def _definitions(self, found: Sequence[PathOperation], further: Sequence[str] = ()) -> dict[str, JsonObject]:
+        """Those that these operations reach."""
+        used = {gvk for operation in found for gvk in (operation.about, operation.body, operation.result) if gvk}
+        roots = {name for gvk in used if (name := definition_of(self._catalog, gvk)) is not None}
+        definitions = self._catalog.with_descriptions(self._catalog.reachable({*roots, *further}))
+        return field_values.with_enums({name: definitions[name] for name in sorted(definitions)})
 
     def _hash(self, path: str) -> str:
         return hashlib.sha256(self._seed + path.encode()).hexdigest().upper()

@@ -108,7 +108,7 @@ def _operation(operation: JsonObject) -> bytes:
             _text(5, operation["operationId"]),
             *(_text(6, media) for media in operation["produces"]),
             *(_text(7, media) for media in operation["consumes"]),
-            *(length_delimited(8, _parameter(parameter)) for parameter in operation["parameters"]),
+            *(length_delimited(8, _parameter(parameter)) for parameter in operation.get("parameters", ())),
             length_delimited(9, responses),
             *(_text(10, scheme) for scheme in operation["schemes"]),
             _extensions(13, operation),

@@ -1,93 +1,38 @@
-"""What can be done on which path: one neutral list, rendered as OpenAPI v3 and v2.
+"""The operations on the objects of a group and version, under upstream's ids and tags.
 
-Clients read it for three things: whether PATCH of a kind takes `fieldValidation` and `dryRun`, which patch types it
-takes, and which kind an operation is about (x-kubernetes-group-version-kind).
+Generators name their classes and methods by those. kubectl reads whether PATCH of a kind takes `fieldValidation` and
+`dryRun`, which patch types it takes, and which kind an operation is about.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import Final
 
-from argosy.control_plane.apiserver.types.openapi.parameters import OF_SUBRESOURCE
+from argosy.control_plane.apiserver.types.openapi.parameters import DELETE, LIST, OF_SUBRESOURCE, SELECT, WRITE
+from argosy.control_plane.apiserver.types.openapi.path_operation import ANY, MEDIA, PATCH, STREAMED, PathOperation
+from argosy.control_plane.apiserver.types.schema.catalog import GroupVersionKind
 from argosy.kinds.kind import Kind, Subresource
 
-PATCH_TYPES = (
+PATCH_TYPES: Final = (
     "application/json-patch+json",
     "application/merge-patch+json",
     "application/strategic-merge-patch+json",
     "application/apply-patch+yaml",
 )
-WRITE = ("dryRun", "fieldManager", "fieldValidation")
-DELETE = ("dryRun", "gracePeriodSeconds", "orphanDependents", "propagationPolicy")
-LIST = (
-    "allowWatchBookmarks",
-    "continue",
-    "fieldSelector",
-    "labelSelector",
-    "limit",
-    "resourceVersion",
-    "resourceVersionMatch",
-    "sendInitialEvents",
-    "timeoutSeconds",
-    "watch",
-)
-STATUS = ("", "v1", "Status")
-DELETE_OPTIONS = ("", "v1", "DeleteOptions")
-PATCH = ("", "v1", "Patch")
-
-GroupVersionKind = tuple[str, str, str]
-
-
-@dataclass(frozen=True, slots=True)
-class PathOperation:
-    path: str
-    method: str
-    """get, put, post, patch or delete."""
-    action: str
-    """x-kubernetes-action: get, list, post, put, patch, delete, deletecollection, connect."""
-    id: str
-    about: GroupVersionKind
-    tag: str
-    query: tuple[str, ...] = ()
-    body: GroupVersionKind | None = None
-    result: GroupVersionKind | None = None
-    """None: text."""
-    consumes: tuple[str, ...] = ("*/*",)
-    path_parameters: tuple[str, ...] = field(default=())
-    parent: str = ""
-    """Of a subresource's operation: the kind that has it."""
-    subresource: str = ""
-
-    @property
-    def description(self) -> str:
-        """`read status of the specified Pod`, as upstream has it."""
-        kind = self.parent or self.about[2]
-        part = f"{self.subresource} of " if self.subresource else ""
-        match self.action:
-            case "connect":
-                return f"connect {self.method.upper()} requests to {part}{kind}"
-            case "list":
-                return f"{'list or watch' if 'watch' in self.query else 'list'} objects of kind {kind}"
-            case "deletecollection":
-                return f"delete collection of {kind}"
-            case "post" | "delete":
-                return f"{'create' if self.action == 'post' else 'delete'} {part}{_with_article(kind)}"
-        return f"{_VERBS[self.action]} {part}the specified {kind}"
-
-
-_VERBS = {"get": "read", "put": "replace", "patch": "partially update"}
-
-
-def _with_article(noun: str) -> str:
-    if noun.endswith("s") and not noun.endswith("ss"):
-        return noun
-    return f"{'an' if noun[0].lower() in 'aeiou' else 'a'} {noun}"
-
-
-def patch_types(kind: Kind) -> tuple[str, ...]:
-    """Custom kinds know no strategic merge."""
-    return tuple(each for each in PATCH_TYPES if not (kind.custom and "strategic" in each))
+STATUS: Final = ("", "v1", "Status")
+DELETE_OPTIONS: Final = ("", "v1", "DeleteOptions")
+WATCH_EVENT: Final = ("", "v1", "WatchEvent")
+_VERBS: Final = {
+    "get": ("get", "read", "read {part}the specified {kind}"),
+    "update": ("put", "replace", "replace {part}the specified {kind}"),
+    "patch": ("patch", "patch", "partially update {part}the specified {kind}"),
+    "create": ("post", "create", "create {part}{one}"),
+    "delete": ("delete", "delete", "delete {part}{one}"),
+}
+"""Method, the word that ids begin with, and description."""
+_CONNECT: Final = frozenset(("exec", "attach", "portforward", "proxy"))
 
 
 def group_path(group: str, version: str) -> str:
@@ -97,11 +42,7 @@ def group_path(group: str, version: str) -> str:
 
 def group_versions(kinds: Iterable[Kind]) -> list[tuple[str, str]]:
     """Every served (group, version), in discovery's order."""
-    found: dict[tuple[str, str], None] = {}
-    for kind in kinds:
-        for pair in served_as(kind):
-            found.setdefault(pair)
-    return list(found)
+    return list(dict.fromkeys(pair for kind in kinds for pair in served_as(kind)))
 
 
 def served_as(kind: Kind) -> list[tuple[str, str]]:
@@ -111,124 +52,133 @@ def served_as(kind: Kind) -> list[tuple[str, str]]:
     ]
 
 
+def tag_of(group: str, version: str = "") -> str:
+    """`core_v1`, `rbacAuthorization_v1`; without a version, that of the group itself."""
+    head, *rest = (group.removesuffix(".k8s.io") or "core").replace("-", ".").split(".")
+    return head + "".join(map(_capital, rest)) + (f"_{version}" if version else "")
+
+
+def id_part(tag: str) -> str:
+    """`RbacAuthorizationV1`."""
+    return "".join(map(_capital, tag.split("_")))
+
+
 def operations(kinds: Sequence[Kind], group: str, version: str) -> list[PathOperation]:
-    """All operations of a group and version."""
-    result: list[PathOperation] = []
-    for kind in kinds:
-        if (group, version) in served_as(kind):
-            result.extend(_of_kind(kind, group, version))
-    return result
+    resources = (_Resource(kind, group, version) for kind in kinds if (group, version) in served_as(kind))
+    return [operation for resource in resources for operation in resource.operations()]
 
 
-def _tag(group: str, version: str) -> str:
-    """`coreV1`, `appsV1`, `rbacAuthorizationV1`, as upstream's generated clients are named."""
-    stem = group.removesuffix(".k8s.io") or "core"
-    head, *rest = stem.replace("-", ".").split(".")
-    return head + "".join(part.capitalize() for part in rest) + version[:1].upper() + version[1:]
+@dataclass
+class _Resource:
+    """A kind in one of its versions."""
 
+    kind: Kind
+    group: str
+    version: str
 
-def _of_kind(kind: Kind, group: str, version: str) -> Iterable[PathOperation]:
-    about = (group, version, kind.kind)
-    listed = (group, version, kind.list_kind)
-    tag = _tag(group, version)
-    head, tail = tag[:1].upper() + tag[1:], ("Namespaced" if kind.namespaced else "") + kind.kind
-    name = head + tail
-    root = "/" + group_path(group, version)
-    collection = f"{root}/namespaces/{{namespace}}/{kind.plural}" if kind.namespaced else f"{root}/{kind.plural}"
-    space = ("namespace",) if kind.namespaced else ()
-    item, named = f"{collection}/{{name}}", ("name", *space)
-    verbs = kind.verbs
-    patches = patch_types(kind)
+    def __post_init__(self) -> None:
+        kind = self.kind
+        self._about = (self.group, self.version, kind.kind)
+        self._tag = tag_of(self.group, self.version)
+        self._head = id_part(self._tag)
+        self._noun = ("Namespaced" if kind.namespaced else "") + kind.kind
+        self._root = "/" + group_path(self.group, self.version)
+        self._collection = f"{'/namespaces/{namespace}' if kind.namespaced else ''}/{kind.plural}"
+        self._item = f"{self._root}{self._collection}/{{name}}"
 
-    if "list" in verbs:
-        yield PathOperation(
-            collection, "get", "list", f"list{name}", about, tag, LIST, None, listed, path_parameters=space
-        )
-    if "create" in verbs:
-        yield PathOperation(
-            collection, "post", "post", f"create{name}", about, tag, WRITE, about, about, path_parameters=space
-        )
-    if "deletecollection" in verbs:
-        yield PathOperation(
-            collection, "delete", "deletecollection", f"delete{head}Collection{tail}", about, tag, LIST + DELETE,
-            DELETE_OPTIONS, STATUS, path_parameters=space,
-        )  # fmt: skip
-    if "get" in verbs:
-        yield PathOperation(item, "get", "get", f"read{name}", about, tag, (), None, about, path_parameters=named)
-    if "update" in verbs:
-        yield PathOperation(
-            item, "put", "put", f"replace{name}", about, tag, WRITE, about, about, path_parameters=named
-        )
-    if "patch" in verbs:
-        yield PathOperation(
-            item, "patch", "patch", f"patch{name}", about, tag, (*WRITE, "force"), PATCH, about, patches, named
-        )
-    if "delete" in verbs:
-        result = about if kind.delete_returns_object else STATUS
-        yield PathOperation(
-            item,
-            "delete",
-            "delete",
-            f"delete{name}",
-            about,
-            tag,
-            DELETE,
-            DELETE_OPTIONS,
-            result,
-            path_parameters=named,
-        )
-    if kind.namespaced and "list" in verbs:
-        everywhere = f"list{head}{kind.kind}ForAllNamespaces"
-        yield PathOperation(f"{root}/{kind.plural}", "get", "list", everywhere, about, tag, LIST, None, listed)
-    for sub in kind.subresources:
-        for operation in _of_subresource(sub, item, named, (head, tail), tag, (group, version), patches):
-            query = (*operation.query, *OF_SUBRESOURCE.get(sub.name, ()))
-            yield replace(operation, query=query, parent=kind.kind, subresource=sub.name)
-
-
-_METHODS = {
-    "get": ("get", "read"),
-    "update": ("put", "replace"),
-    "patch": ("patch", "patch"),
-    "create": ("post", "create"),
-    "delete": ("delete", "delete"),
-}
-_CONNECT = frozenset(("exec", "attach", "portforward", "proxy"))
-
-
-def _of_subresource(
-    sub: Subresource,
-    item: str,
-    named: tuple[str, ...],
-    names: tuple[str, str],
-    tag: str,
-    served: tuple[str, str],
-    patches: tuple[str, ...],
-) -> Iterable[PathOperation]:
-    name = "".join(names)
-    about = (sub.group, sub.version, sub.kind)
-    if sub.kind in name and not sub.group:
-        about = (*served, sub.kind)
-    suffix = sub.name[:1].upper() + sub.name[1:]
-    for verb in sub.verbs:
-        if verb not in _METHODS:
-            continue
-        method, word = _METHODS[verb]
-        if sub.name in _CONNECT:
-            identity = f"connect{names[0]}{method.capitalize()}{names[1]}{suffix}"
-            yield PathOperation(f"{item}/{sub.name}", method, "connect", identity, about, tag, path_parameters=named)
-            continue
-        identity = f"{word}{name}{suffix}"
-        path = f"{item}/{sub.name}"
-        action = {"get": "get", "update": "put", "patch": "patch", "create": "post"}[verb]
-        result = None if sub.name == "log" else about
-        if verb == "get":
-            yield PathOperation(path, method, action, identity, about, tag, (), None, result, path_parameters=named)
-        elif verb == "patch":
-            yield PathOperation(
-                path, method, action, identity, about, tag, (*WRITE, "force"), PATCH, result, patches, named
+    def operations(self) -> Iterator[PathOperation]:
+        kind = self.kind
+        if "list" in kind.verbs:
+            yield from self._lists(self._collection, self._noun, "")
+            if kind.namespaced:
+                yield from self._lists(f"/{kind.plural}", kind.kind, "ForAllNamespaces")
+        if "deletecollection" in kind.verbs:
+            yield replace(
+                self._of_verb("delete", self._root + self._collection, self._about),
+                id=f"delete{self._head}Collection{self._noun}",
+                description=f"delete collection of {kind.kind}",
+                action="deletecollection",
+                query=(*SELECT, *DELETE),
+                result=STATUS,
             )
-        else:
-            yield PathOperation(
-                path, method, action, identity, about, tag, WRITE, about, result, path_parameters=named
+        for verb in _VERBS:
+            if verb in kind.verbs:
+                yield self._of_verb(
+                    verb, self._root + self._collection if verb == "create" else self._item, self._about
+                )
+        for sub in kind.subresources:
+            yield from self._connections(sub) if sub.name in _CONNECT else self._of_subresource(sub)
+
+    def _lists(self, path: str, noun: str, where: str) -> Iterator[PathOperation]:
+        """With the paths below `watch/`, which custom kinds do not tell of."""
+        kind, is_watched = self.kind, "watch" in self.kind.verbs
+        listing = PathOperation(
+            self._root + path,
+            "get",
+            f"list{self._head}{noun}{where}",
+            self._tag,
+            f"{'list or watch' if is_watched else 'list'} objects of kind {kind.kind}",
+            "list",
+            self._about,
+            LIST,
+            result=(self.group, self.version, kind.list_kind),
+            produces=STREAMED,
+        )
+        yield listing
+        if not is_watched or kind.custom:
+            return
+        text = f"watch changes of kind {kind.kind}. Deprecated: list with `watch` instead."
+        watching = replace(listing, path=f"{self._root}/watch{path}", description=text, result=WATCH_EVENT)
+        yield replace(watching, id=f"watch{self._head}{noun}List{where}", action="watchlist")
+        if not where:
+            yield replace(watching, path=watching.path + "/{name}", id=f"watch{self._head}{noun}", action="watch")
+
+    def _of_verb(self, verb: str, path: str, about: GroupVersionKind, subresource: str = "") -> PathOperation:
+        kind = self.kind
+        method, word, text = _VERBS[verb]
+        text = text.format(part=subresource and f"{subresource} of ", kind=kind.kind, one=_with_article(kind.kind))
+        identity = f"{word}{self._head}{self._noun}{_capital(subresource)}"
+        query = ("pretty", *OF_SUBRESOURCE.get(subresource, ()))
+        plain = PathOperation(path, method, identity, self._tag, text, method, about, query, result=about)
+        match verb:
+            case "create" | "update":
+                return replace(plain, query=WRITE, body=about)
+            case "patch":
+                patches = tuple(each for each in PATCH_TYPES if not (kind.custom and "strategic" in each))
+                return replace(plain, query=(*WRITE, "force"), body=PATCH, consumes=patches)
+            case "delete":
+                result = about if kind.delete_returns_object else STATUS
+                return replace(plain, query=DELETE, body=DELETE_OPTIONS, result=result)
+        return replace(plain, result=None, produces=("text/plain", *MEDIA)) if subresource == "log" else plain
+
+    def _of_subresource(self, sub: Subresource) -> Iterator[PathOperation]:
+        about = self._about if sub.kind == self.kind.kind else (sub.group, sub.version, sub.kind)
+        return (self._of_verb(verb, f"{self._item}/{sub.name}", about, sub.name) for verb in sub.verbs)
+
+    def _connections(self, sub: Subresource) -> Iterator[PathOperation]:
+        is_proxy = sub.name == "proxy"
+        for method in (*(_VERBS[verb][0] for verb in sub.verbs), *(("head", "options") if is_proxy else ())):
+            connection = PathOperation(
+                f"{self._item}/{sub.name}",
+                method,
+                f"connect{self._head}{_capital(method)}{self._noun}{_capital(sub.name)}",
+                self._tag,
+                f"connect {method.upper()} requests to {sub.name} of {self.kind.kind}",
+                "connect",
+                (sub.group, sub.version, sub.kind),
+                OF_SUBRESOURCE[sub.name],
+                produces=ANY,
             )
+            yield connection
+            if is_proxy:
+                yield replace(connection, path=connection.path + "/{path}", id=connection.id + "WithPath")
+
+
+def _capital(word: str) -> str:
+    return word[:1].upper() + word[1:]
+
+
+def _with_article(noun: str) -> str:
+    if noun.endswith("s") and not noun.endswith("ss"):
+        return noun
+    return f"{'an' if noun[0].lower() in 'aeiou' else 'a'} {noun}"

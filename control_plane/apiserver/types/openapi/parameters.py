@@ -1,7 +1,8 @@
-"""What the query parameters of the API are for, and their types, for the OpenAPI documents."""
+"""Which parameters the API takes, what they are for, and their types, for the OpenAPI documents."""
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
 from typing import Final
 
 from argosy.objects.types import JsonObject
@@ -10,6 +11,7 @@ _BOOLEANS: Final = {
     "allowWatchBookmarks": "Lets a watch send bookmarks, which tell of its progress while nothing changes.",
     "follow": "Keep sending what the container logs.",
     "force": "Take fields over that others own. Only for server-side apply.",
+    "ignoreStoreReadErrorWithClusterBreakingPotential": "Not supported: true is refused.",
     "insecureSkipTLSVerifyBackend": "Take the log from a node whose serving certificate cannot be verified.",
     "orphanDependents": "Deprecated: use propagationPolicy. Whether to leave dependents without their owner.",
     "previous": "The log of the container before its last restart.",
@@ -49,6 +51,7 @@ _STRINGS: Final = {
     "Foreground before it.",
     "resourceVersion": "The state to answer from or to watch from; resourceVersionMatch says how exactly.",
     "resourceVersionMatch": "How resourceVersion is meant: Exact or NotOlderThan.",
+    "shardSelector": "Without effect, as upstream without the feature gate ShardedListAndWatch.",
     "stream": "Which of the container's streams: All (the default), Stdout or Stderr.",
 }
 
@@ -58,6 +61,17 @@ QUERY: Final = {
     **{name: ("string", text) for name, text in _STRINGS.items()},
 }
 """Type and description by name."""
+
+WRITE: Final = ("pretty", "dryRun", "fieldManager", "fieldValidation")
+DELETE: Final = (
+    *("pretty", "dryRun", "gracePeriodSeconds", "ignoreStoreReadErrorWithClusterBreakingPotential"),
+    *("orphanDependents", "propagationPolicy"),
+)
+SELECT: Final = (
+    *("pretty", "continue", "fieldSelector", "labelSelector", "limit", "resourceVersion", "resourceVersionMatch"),
+    *("sendInitialEvents", "shardSelector", "timeoutSeconds"),
+)
+LIST: Final = (*SELECT, "allowWatchBookmarks", "watch")
 
 _STREAMS: Final = ("container", "stderr", "stdin", "stdout", "tty")
 OF_SUBRESOURCE: Final[dict[str, tuple[str, ...]]] = {
@@ -71,9 +85,16 @@ OF_SUBRESOURCE: Final[dict[str, tuple[str, ...]]] = {
     "proxy": ("path",),
 }
 """What a subresource reads from the query besides the options of its verb."""
+_IN_PATH: Final = {
+    "name": "The object's name.",
+    "namespace": "The namespace, which names and rights are bound to.",
+    "path": _STRINGS["path"],
+}
 
 
-def of_path(name: str, kind: str) -> JsonObject:
-    """A path's parameter: the name of an object, or its namespace."""
-    text = "The namespace, which names and rights are bound to." if name == "namespace" else f"name of the {kind}"
-    return {"name": name, "in": "path", "description": text, "required": True}
+def described(parameters: Iterable[tuple[str, str]]) -> Iterator[tuple[JsonObject, JsonObject]]:
+    """By name: what is said of each parameter, and the schema of its value."""
+    for name, where in sorted(parameters):
+        kind, text = QUERY[name] if where == "query" else ("string", _IN_PATH[name])
+        said = {"name": name, "in": where, "description": text, **({"required": True} if where == "path" else {})}
+        yield said, {"type": kind, "uniqueItems": True}

@@ -1,17 +1,16 @@
-"""OpenAPI v3 documents, one per group and version."""
+"""OpenAPI v3 documents, one per group and version. They hold no empty list: Go's readers would not write it back."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Any, Final
 
-from argosy.control_plane.apiserver.types.openapi.operations import GroupVersionKind, PathOperation
-from argosy.control_plane.apiserver.types.openapi.parameters import QUERY, of_path
+from argosy.control_plane.apiserver.types.openapi import field_values, parameters
+from argosy.control_plane.apiserver.types.openapi.path_operation import Parameter, PathOperation, by_path, schema_of
 from argosy.control_plane.apiserver.types.schema.catalog import INT_OR_STRING, QUANTITY, Catalog, ref_name
 from argosy.objects.types import JsonObject
 
-_MEDIA = ("application/json", "application/yaml", "application/vnd.kubernetes.protobuf")
-_STREAM = "application/json;stream=watch"
+_SCHEMAS: Final = "#/components/schemas/"
 
 
 def document(
@@ -19,72 +18,42 @@ def document(
 ) -> JsonObject:
     """The document of one group and version."""
     paths: dict[str, JsonObject] = {}
-    for operation in operations:
-        paths.setdefault(operation.path, {})[operation.method] = _operation(catalog, operation)
-    for item in paths.values():
-        item["parameters"] = _path_parameters(item)
+    for path, shared, some in by_path(operations):
+        paths[path] = {operation.method: _operation(catalog, operation, shared) for operation in some}
+        paths[path] |= _parameters(shared)
+    schemas = {name: _component(name, definition) for name, definition in definitions.items()}
     return {
         "openapi": "3.0.0",
         "info": {"title": "Kubernetes", "version": f"v{release}.0"},
         "paths": paths,
         "components": {
-            "schemas": {name: _component(name, definition) for name, definition in definitions.items()},
+            **({"schemas": field_values.with_defaults(schemas)} if schemas else {}),
             "securitySchemes": {"BearerToken": {"type": "apiKey", "name": "authorization", "in": "header"}},
         },
     }
 
 
-def _path_parameters(item: JsonObject) -> list[JsonObject]:
-    """The parameters that all methods of a path share; `pretty` is everywhere."""
-    shared: dict[str, JsonObject] = {}
-    for operation in list(item.values()):
-        for parameter in operation.pop("_path"):
-            shared.setdefault(parameter["name"], {**parameter, "schema": {"type": "string", "uniqueItems": True}})
-    return [*shared.values(), _query_parameter("pretty")]
+def _parameters(some: set[Parameter]) -> JsonObject:
+    found = [{**said, "schema": schema} for said, schema in parameters.described(some)]
+    return {"parameters": found} if found else {}
 
 
-def _query_parameter(name: str) -> JsonObject:
-    kind, text = QUERY[name]
-    return {"name": name, "in": "query", "description": text, "schema": {"type": kind, "uniqueItems": True}}
+def _content(media: Sequence[str], schema: JsonObject) -> JsonObject:
+    return {"content": {name: {"schema": schema} for name in media}}
 
 
-def _reference(catalog: Catalog, wanted: GroupVersionKind) -> JsonObject:
-    group, version, kind = wanted
-    name = catalog.name_of(group, version, kind)
-    if name is None and kind == "Patch":
-        name = "io.k8s.apimachinery.pkg.apis.meta.v1.Patch"
-    if name is None or name not in catalog.definitions:
-        return {"type": "object"}
-    return {"$ref": f"#/components/schemas/{name}"}
-
-
-def _operation(catalog: Catalog, operation: PathOperation) -> JsonObject:
-    group, version, kind = operation.about
-    result: JsonObject = {
-        "tags": [operation.tag],
-        "description": operation.description,
-        "operationId": operation.id,
-        "parameters": [_query_parameter(name) for name in operation.query],
-        "responses": {"200": _response(catalog, operation), "401": {"description": "Unauthorized"}},
-        "x-kubernetes-action": operation.action,
-        "x-kubernetes-group-version-kind": {"group": group, "kind": kind, "version": version},
-        "_path": [of_path(name, operation.parent or kind) for name in operation.path_parameters],
+def _operation(catalog: Catalog, operation: PathOperation, shared: set[Parameter]) -> JsonObject:
+    result = {
+        **operation.heading(),
+        **_parameters(operation.parameters - shared),
+        "responses": operation.responses(
+            _content(operation.produces, schema_of(catalog, operation.result, _SCHEMAS))
+        ),
     }
     if operation.body is not None:
-        schema = _reference(catalog, operation.body)
-        result["requestBody"] = {
-            "content": {media: {"schema": schema} for media in operation.consumes},
-            **({} if operation.method == "delete" else {"required": True}),
-        }
+        body = _content(operation.consumes, schema_of(catalog, operation.body, _SCHEMAS))
+        result["requestBody"] = body if operation.method == "delete" else {**body, "required": True}
     return result
-
-
-def _response(catalog: Catalog, operation: PathOperation) -> JsonObject:
-    if operation.result is None:
-        return {"description": "OK", "content": {"*/*": {"schema": {"type": "string"}}}}
-    schema = _reference(catalog, operation.result)
-    media = (*_MEDIA, _STREAM) if operation.action == "list" else _MEDIA
-    return {"description": "OK", "content": {name: {"schema": schema} for name in media}}
 
 
 def _component(name: str, definition: JsonObject) -> JsonObject:
@@ -108,7 +77,7 @@ def convert(node: Any) -> Any:
         return node
     reference = node.get("$ref")
     if isinstance(reference, str):
-        target = {"$ref": "#/components/schemas/" + ref_name(reference)}
+        target = {"$ref": _SCHEMAS + ref_name(reference)}
         if len(node) == 1:
             return target
         rest = {key: value for key, value in node.items() if key != "$ref"}

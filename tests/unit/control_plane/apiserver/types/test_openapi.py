@@ -14,7 +14,7 @@ from typing import Any
 import orjson
 import pytest
 
-from argosy.control_plane.apiserver.types.openapi import V2_PROTOBUF, OpenApi
+from argosy.control_plane.apiserver.types.openapi import V2_PROTOBUF, OpenApi, field_values
 from argosy.control_plane.apiserver.types.openapi.operations import group_path, group_versions, served_as
 from argosy.control_plane.apiserver.types.schema import Catalog
 from argosy.kinds import ALL
@@ -37,13 +37,18 @@ def _references(node: Any) -> Iterator[str]:
 
 def test_the_root_names_every_group_and_its_hash() -> None:
     root = orjson.loads(OPENAPI.v3_root())["paths"]
-    assert sorted(root) == sorted(PATHS)
-    for path in PATHS:
+    assert {*PATHS, "api", "apis", "apis/apps", "version", "openid/v1/jwks"} <= set(root)
+    for path in root:
         _, digest = OPENAPI.v3_group(path)
         assert root[path]["serverRelativeURL"] == f"/openapi/v3/{path}?hash={digest}"
 
 
-@pytest.mark.parametrize("path", PATHS)
+def _empty_lists(node: Any, at: str = "") -> list[str]:
+    children = node.items() if isinstance(node, dict) else enumerate(node) if isinstance(node, list) else ()
+    return [at] if node == [] else [found for key, child in children for found in _empty_lists(child, f"{at}.{key}")]
+
+
+@pytest.mark.parametrize("path", [*PATHS, "api", "apis", "apis/apps", "version"])
 def test_v3_documents_refer_only_to_what_they_have(path: str) -> None:
     body, _ = OPENAPI.v3_group(path)
     document = orjson.loads(body)
@@ -51,6 +56,7 @@ def test_v3_documents_refer_only_to_what_they_have(path: str) -> None:
     assert {name.rpartition("/")[2] for name in _references(document)} <= schemas.keys()
     ids = [item[m]["operationId"] for item in document["paths"].values() for m in item if m != "parameters"]
     assert len(ids) == len(set(ids))
+    assert _empty_lists(document["paths"]) == [], "kube-openapi would not read what it writes of them"
 
 
 def test_patch_operations_say_what_kubectl_looks_for() -> None:
@@ -92,13 +98,78 @@ def test_operations_and_their_parameters_are_described() -> None:
     documents = [orjson.loads(OPENAPI.v2_json()), *(orjson.loads(OPENAPI.v3_group(path)[0]) for path in PATHS)]
     for document in documents:
         for item in document["paths"].values():
-            parameters = item.pop("parameters") + [each for one in item.values() for each in one["parameters"]]
+            parameters = item.pop("parameters", [])
+            parameters += [each for one in item.values() for each in one.get("parameters", ())]
             assert all(each.get("description") for each in parameters if each["in"] != "body")
             assert all(one["description"] for one in item.values())
     for some in (documents[:1], documents[1:]):
         operations = [one for document in some for item in document["paths"].values() for one in item.values()]
         found = {one["operationId"]: one["description"] for one in operations}
         assert {name: found.get(name) for name in DESCRIBED} == DESCRIBED
+
+
+PODS = "/api/v1/namespaces/{namespace}/pods"
+
+
+@pytest.fixture(scope="module")
+def swagger() -> dict[str, Any]:
+    return orjson.loads(OPENAPI.v2_json())
+
+
+@pytest.mark.parametrize(
+    ("path", "method", "tag", "identity", "codes", "result"),
+    [
+        (PODS, "post", "core_v1", "createCoreV1NamespacedPod", "200 201 202", "v1.Pod"),
+        (PODS + "/{name}", "patch", "core_v1", "patchCoreV1NamespacedPod", "200 201", "v1.Pod"),
+        (PODS + "/{name}", "delete", "core_v1", "deleteCoreV1NamespacedPod", "200 202", "v1.Pod"),
+        (PODS, "delete", "core_v1", "deleteCoreV1CollectionNamespacedPod", "200", "v1.Status"),
+        (PODS + "/{name}/proxy/{path}", "head", "core_v1", "connectCoreV1HeadNamespacedPodProxyWithPath", "200", ""),
+        ("/api/v1/watch/pods", "get", "core_v1", "watchCoreV1PodListForAllNamespaces", "200", "v1.WatchEvent"),
+        ("/api/v1/watch/nodes/{name}", "get", "core_v1", "watchCoreV1Node", "200", "v1.WatchEvent"),
+        ("/apis/", "get", "apis", "getAPIVersions", "200", "v1.APIGroupList"),
+        ("/apis/node.k8s.io/", "get", "node", "getNodeAPIGroup", "200", "v1.APIGroup"),
+        ("/apis/apps/v1/", "get", "apps_v1", "getAppsV1APIResources", "200", "v1.APIResourceList"),
+        ("/version/", "get", "version", "getCodeVersion", "200", "version.Info"),
+        (
+            *("/apis/autoscaling/v1/namespaces/{namespace}/horizontalpodautoscalers/{name}/status", "get"),
+            *("autoscaling_v1", "readAutoscalingV1NamespacedHorizontalPodAutoscalerStatus", "200"),
+            "v1.HorizontalPodAutoscaler",
+        ),
+    ],
+)
+def test_generators_make_upstreams_methods(swagger, path, method, tag, identity, codes, result) -> None:
+    operation = swagger["paths"][path][method]
+    assert (operation["tags"], operation["operationId"]) == ([tag], identity)
+    assert list(operation["responses"]) == [*codes.split(), "401"]
+    for code in codes.split():
+        assert ".".join(operation["responses"][code]["schema"].get("$ref", "").split(".")[-2:]) == result
+
+
+def test_generators_make_upstreams_arguments_in_their_order(swagger) -> None:
+    item = swagger["paths"][PODS + "/{name}"]
+    names = [each["name"] for each in (*item["parameters"], *item["patch"]["parameters"])]
+    assert names == ["name", "namespace", "pretty", "body", "dryRun", "fieldManager", "fieldValidation", "force"]
+    assert "watch" not in [each["name"] for each in swagger["paths"][PODS]["delete"]["parameters"]]
+
+
+def _fields(definitions: dict[str, Any], keyword: str) -> dict[str, Any]:
+    return {
+        f"{name.split('.')[-3]}.{name.split('.')[-1]}.{field}".removeprefix("core."): inner[keyword]
+        for name, definition in definitions.items()
+        for field, schema in definition.get("properties", {}).items()
+        if keyword in (inner := schema.get("items") or schema.get("additionalProperties") or schema)
+    }
+
+
+def test_every_field_of_the_tables_is_in_the_documents(swagger) -> None:
+    assert _fields(swagger["definitions"], "enum") == field_values.ENUMS
+    assert _fields(swagger["definitions"], "default") == {}
+    schemas = {}
+    for path in PATHS:
+        schemas |= orjson.loads(OPENAPI.v3_group(path)[0])["components"]["schemas"]
+    assert _fields(schemas, "enum") == field_values.ENUMS
+    assert _fields(schemas, "default") == field_values.DEFAULTS
+    assert _fields(schemas, "enum")["PodSpec.restartPolicy"] == ["Always", "Never", "OnFailure"]
 
 
 def test_schemas_are_real() -> None:

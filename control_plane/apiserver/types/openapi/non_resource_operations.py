@@ -1,0 +1,35 @@
+"""The operations that are about no object: discovery, the version, and the issuer of tokens."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from argosy.control_plane.apiserver.types.openapi.operations import group_path, id_part, tag_of
+from argosy.control_plane.apiserver.types.openapi.path_operation import JSON, MEDIA, VERSION_INFO, PathOperation
+
+
+def of_server(group_versions: Iterable[tuple[str, str]]) -> Iterator[PathOperation]:
+    """`group_versions` are the built-in ones."""
+    yield _discovery("api", "getCoreAPIVersions", "core", "the versions of the core group", "APIVersions")
+    yield _discovery("apis", "getAPIVersions", "apis", "the groups and their versions", "APIGroupList")
+    pairs = list(group_versions)
+    for group in dict.fromkeys(group for group, _ in pairs if group):
+        tag = tag_of(group)
+        yield _discovery(f"apis/{group}", f"get{id_part(tag)}APIGroup", tag, "the group's versions", "APIGroup")
+    for pair in pairs:
+        tag = tag_of(*pair)
+        yield _discovery(group_path(*pair), f"get{id_part(tag)}APIResources", tag, "the resources", "APIResourceList")
+    yield PathOperation(
+        "/version/", "get", "getCodeVersion", "version", "get the release", result=VERSION_INFO, produces=(JSON,)
+    )
+    yield _issuer("/.well-known/openid-configuration/", "Configuration", "WellKnown", "the configuration", JSON)
+    yield _issuer("/openid/v1/jwks/", "Keyset", "openid", "the public keys", "application/jwk-set+json")
+
+
+def _discovery(path: str, identity: str, tag: str, what: str, kind: str) -> PathOperation:
+    return PathOperation(f"/{path}/", "get", identity, tag, f"get {what}", result=("", "v1", kind), consumes=MEDIA)
+
+
+def _issuer(path: str, name: str, tag: str, what: str, media: str) -> PathOperation:
+    text = f"get {what} of the issuer of service accounts' tokens"
+    return PathOperation(path, "get", f"getServiceAccountIssuerOpenID{name}", tag, text, produces=(media,))
