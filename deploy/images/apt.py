@@ -41,7 +41,8 @@ INSTALLERS: Final = frozenset(
 """What only maintainer scripts and init systems need: left out, with all that nothing else needs."""
 
 _NAME: Final = re.compile(r"[a-z0-9][a-z0-9+.-]+")
-_URI: Final = re.compile(r"'(?P<uri>[^']+)' (?P<file>\S+) (?P<size>\d+) SHA256:(?P<sha256>[0-9a-f]{64})")
+_URI: Final = re.compile(r"'(?P<uri>[^']+)' (?P<file>\S+) (?P<size>\d+) (?P<hash>SHA(256|512)):(?P<digest>[0-9a-f]+)")
+"""apt names the strongest hash that the lists have: SHA512 on Ubuntu."""
 _RELATION: Final = re.compile(r"^ (?P<more>[ |])(?P<kind>PreDepends|Depends): (?P<name>\S+)$")
 
 
@@ -58,7 +59,8 @@ class Deb:
     """One package file of the cache."""
 
     path: Path
-    sha256: str
+    hash: str
+    digest: str
 
 
 Graph = Mapping[str, Sequence[Sequence[str]]]
@@ -159,7 +161,7 @@ class Apt:
         if len(listed) < len(wanted):
             missing = set(wanted) - {found["file"].partition("_")[0] for found in listed}
             raise AptError(f"apt has no source to fetch {', '.join(sorted(missing)) or 'all of them'} from")
-        debs = [Deb(self._debs / f"{found['sha256']}.deb", found["sha256"]) for found in listed]
+        debs = [Deb(self._debs / f"{found['digest']}.deb", found["hash"], found["digest"]) for found in listed]
         absent = {found["file"]: deb for found, deb in zip(listed, debs, strict=True) if not deb.path.exists()}
         if absent:
             self._debs.mkdir(parents=True, exist_ok=True)
@@ -211,6 +213,6 @@ def _keep(path: Path, deb: Deb) -> None:
         data = path.read_bytes()
     except FileNotFoundError:
         raise AptError(f"apt-get download left no {path.name}") from None
-    if hashlib.sha256(data).hexdigest() != deb.sha256:
-        raise AptError(f"{path.name} is not what the package lists say (SHA-256 differs)")
+    if hashlib.new(deb.hash.lower(), data).hexdigest() != deb.digest:
+        raise AptError(f"{path.name} is not what the package lists say ({deb.hash} differs)")
     os.replace(path, deb.path)

@@ -115,7 +115,7 @@ def build(spec: PackageImage, cache: Path | None = None, apt_options: Sequence[s
     busybox = Path(busybox_path()).read_bytes()
     inputs = {
         "recipe": RECIPE,
-        "spec": {**asdict(spec), "packages": [deb.sha256 for deb in debs], "name": name},
+        "spec": {**asdict(spec), "packages": [deb.digest for deb in debs], "name": name},
         "busybox": oci.digest(busybox),
     }
     key = hashlib.sha256(json.dumps(inputs, sort_keys=True).encode()).hexdigest()[:32]

@@ -219,7 +219,7 @@ class Repository:
         }
         self.options = tuple(part for key, value in settings.items() for part in ("-o", f"{key}={value}"))
 
-    def add(self, name: str, files: Mapping[str, str], depends: str = "") -> Path:
+    def add(self, name: str, files: Mapping[str, str], depends: str = "", hashes: str = "SHA256") -> Path:
         root = self.folder / "build" / name
         control = f"Package: {name}\nVersion: 1:1.0\nArchitecture: all\nMaintainer: x <x@x.test>\nDescription: x\n"
         control += f"Depends: {depends}\n" if depends else ""
@@ -231,9 +231,8 @@ class Repository:
         deb = self.folder / "pool" / f"{name}.deb"
         subprocess.run(["dpkg-deb", "--root-owner-group", "-Znone", "-b", root, deb], check=True, capture_output=True)
         data = deb.read_bytes()
-        self._entries.append(
-            f"{control}Filename: ./{name}.deb\nSize: {len(data)}\nSHA256: {hashlib.sha256(data).hexdigest()}\n"
-        )
+        digests = "".join(f"{each}: {hashlib.new(each.lower(), data).hexdigest()}\n" for each in hashes.split())
+        self._entries.append(f"{control}Filename: ./{name}.deb\nSize: {len(data)}\n{digests}")
         (self.folder / "pool" / "Packages").write_text("\n".join(self._entries))
         return deb
 
@@ -278,6 +277,14 @@ def test_image_of_packages_from_apt(repository: Repository, tmp_path: Path) -> N
     assert content(layer, "usr/lib/argosy.txt") == b"library"
     assert content(layer, "usr/bin/app") == b"program"
     assert content(layer, "etc/app.conf") == b"setting"
+
+
+@needs_apt
+@pytest.mark.parametrize("hashes", ["MD5 SHA1 SHA256 SHA512", "SHA512"])
+def test_lists_with_stronger_hashes_as_ubuntus(repository: Repository, tmp_path: Path, hashes: str) -> None:
+    deb = repository.add("argosy-app", {"usr/bin/app": "program"}, hashes=hashes)
+    (fetched,) = Apt(tmp_path / "cache", repository.options).fetch(["argosy-app"])
+    assert fetched.path.read_bytes() == deb.read_bytes()
 
 
 @needs_apt
