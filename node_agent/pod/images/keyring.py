@@ -76,9 +76,12 @@ def _auth(server: str, entry: JsonObject) -> Auth:
     user, password = str(entry.get("username", "")), str(entry.get("password", ""))
     if entry.get("auth"):
         try:
-            user, _, password = base64.b64decode(entry["auth"]).decode().partition(":")
+            # Some tools write it without padding, and more of that than is needed does no harm.
+            user, colon, password = base64.b64decode(f"{entry['auth']}==").decode().partition(":")
         except (binascii.Error, UnicodeDecodeError) as error:
             raise ValueError(f"auth of {server}: {error}") from None
+        if not colon:
+            raise ValueError(f"auth of {server} must be formatted as base64(username:password)")
     # No server, as upstream: containerd would hold it against the mirror's host, and refuse one with a port.
     return Auth(user, password, "", str(entry.get("identitytoken", "")))
 

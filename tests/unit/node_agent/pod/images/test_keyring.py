@@ -49,3 +49,20 @@ def test_credentials_of_a_secret() -> None:
     assert (found.auth.username, found.auth.password) == ("u", "p")
     assert found.auth.server == "", "containerd would hold it against a mirror's host"
     assert keyring.find(listed, "busybox:1") == []
+
+
+def _with_auth(auth: str) -> list[tuple[str, Credential]]:
+    config = json.dumps({"auths": {"reg.example.com": {"auth": auth}}}).encode()
+    return keyring.entries({"metadata": {}, "data": {".dockerconfigjson": base64.b64encode(config).decode()}})
+
+
+@pytest.mark.parametrize("password", ["p", "pw", "p:w"])
+def test_auth_is_taken_with_padding_and_without(password: str) -> None:
+    padded = base64.b64encode(f"u:{password}".encode()).decode()
+    for auth in (padded, padded.rstrip("="), padded + "\n"):
+        assert _with_auth(auth)[0][1].auth == Auth("u", password, "", "")
+
+
+def test_auth_without_a_colon_is_refused() -> None:
+    with pytest.raises(ValueError, match=r"base64\(username:password\)"):
+        _with_auth("dXNlcg==")
