@@ -15,7 +15,7 @@ import ssl
 from collections.abc import AsyncIterator
 from typing import Any, Final
 
-from argosy.wire.http2.client_connection import ClientCall, ClientConnection
+from argosy.wire.http2.client_connection import ClientCall, ClientConnection, Pings
 from argosy.wire.http2.connection import Connection
 from argosy.wire.http2.connection_owner import ConnectionOwner
 from argosy.wire.http2.exchange import Exchange
@@ -41,6 +41,8 @@ class Caller(ConnectionOwner):
         self._context = client_context(tls) if tls is not None else None
         name = "localhost" if address.startswith("unix:") else address
         self._authority = (tls.server_name if tls is not None else "") or name
+        # Such are containerd and KMS plug-ins, whose end the kernel tells.
+        self._pings = Pings(are_rare=address.startswith("unix:") and tls is None)
         self._connection: ClientConnection | None = None
         self._attempt: asyncio.Task[None] | None = None
         self._failure = ""
@@ -180,7 +182,7 @@ class Caller(ConnectionOwner):
         if self._address.startswith("unix:"):
             path = self._address.removeprefix("unix:")
             _, connection = await loop.create_unix_connection(
-                lambda: ClientConnection(self), path, ssl=self._context, server_hostname=name
+                lambda: ClientConnection(self, self._pings), path, ssl=self._context, server_hostname=name
             )
             return connection
         host, _, port = self._address.rpartition(":")
@@ -188,7 +190,7 @@ class Caller(ConnectionOwner):
         if name == self._address:
             name = host
         transport, connection = await loop.create_connection(
-            lambda: ClientConnection(self), host, int(port), ssl=self._context, server_hostname=name
+            lambda: ClientConnection(self, self._pings), host, int(port), ssl=self._context, server_hostname=name
         )
         _keep_alive(transport)
         return connection

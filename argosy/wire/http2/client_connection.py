@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from argosy.wire.http2 import frames
@@ -24,6 +25,7 @@ WINDOW_BYTES: Final = 4 << 20
 MAX_STREAM_ID: Final = (1 << 31) - 1
 DOUBT_S: Final = 1.0
 """A server that let a call's time pass in silence has so long for a sign of life."""
+RARE_PINGS_S: Final = 305.0
 _PREFIX_BYTES: Final = 5
 _RESETS: Final = {
     frames.REFUSED_STREAM: Code.UNAVAILABLE,
@@ -158,9 +160,9 @@ class ClientCall(Exchange):
     def hear(self, part: AnswerPart, end: bool) -> None:
         """A header block: the answer's head, or its trailers, which may be all there is."""
         self._ended = end
-        if not end:
+        if not end and part.status in (b"200", b""):
             return
-        if part.code is None:
+        if part.code is None:  # a proxy's page may follow, which is no message
             self.fail(_HTTP.get(part.status, Code.UNKNOWN), f"no gRPC answer, but HTTP {part.status.decode()}")
         elif part.code:
             self.conclude(RpcError(Code(part.code), part.message, part.metadata))
@@ -204,11 +206,20 @@ class ClientCall(Exchange):
             self._changed.set_result(None)
 
 
+@dataclass
+class Pings:
+    """What the connections to one server know of it."""
+
+    are_rare: bool
+    """It takes one every `RARE_PINGS_S`, as gRPC's servers by default; the fourth in a silence ends all calls."""
+
+
 class ClientConnection(Connection):
     """The same frames and windows as a server's connection, from the other end."""
 
-    def __init__(self, service: ConnectionOwner) -> None:
+    def __init__(self, service: ConnectionOwner, pings: Pings) -> None:
         super().__init__(service)
+        self._pings = pings
         self._greeted = True
         self._most_streams = MAX_STREAM_ID
         self._waiting_calls: deque[asyncio.Future[None]] = deque()
@@ -263,6 +274,10 @@ class ClientConnection(Connection):
         if self._streams:
             super().check_alive()
 
+    @property
+    def silent_s(self) -> float:
+        return RARE_PINGS_S if self._pings.are_rare else super().silent_s
+
     def doubt(self, since_s: float) -> None:
         """A call got no answer in its time. Where nothing at all came since it began, the server may be cut off."""
         if self._heard_s > since_s or self._doubted or self._closing:
@@ -294,6 +309,7 @@ class ClientConnection(Connection):
                 call.reset(int.from_bytes(payload, "big"))
         elif kind == frames.GOAWAY:
             self._closing = True
+            self._pings.are_rare |= payload[8:] == b"too_many_pings"
             last = int.from_bytes(payload[:4], "big") & MAX_STREAM_ID
             for number, stream in list(self._streams.items()):
                 if number > last:

@@ -186,6 +186,11 @@ class Connection(asyncio.Protocol):
         if self._transport is not None:
             self._transport.abort()
 
+    @property
+    def silent_s(self) -> float:
+        """After which the other side is asked for a sign of life."""
+        return SILENT_S
+
     def check_alive(self) -> None:
         """Called every few seconds: a client that shows no sign of life is lost."""
         now = self.loop.time()
@@ -204,7 +209,7 @@ class Connection(asyncio.Protocol):
             if now - self._pinged_s > PONG_S and now - self._taken_s >= self._service.slowness_s:
                 log.info("a silent client is dropped", peer=self.peer)
                 self.abort()
-        elif now - self._heard_s >= SILENT_S:
+        elif now - self._heard_s >= self.silent_s:
             self._pinged_s = now
             self.write(_PING)
 

@@ -49,14 +49,18 @@ class Peer:
 class Server:
     """Runs a script for each connection."""
 
-    def __init__(self, *scripts: Script) -> None:
+    def __init__(self, *scripts: Script, path: str = "") -> None:
+        self._path = path
         self._scripts = iter(scripts)
         self.connections = 0
 
     async def __aenter__(self) -> Caller:
-        self._server = await asyncio.start_server(self._serve, "127.0.0.1", 0)
-        host, port = self._server.sockets[0].getsockname()
-        self._caller = Caller(f"{host}:{port}", None)
+        if self._path:
+            self._server = await asyncio.start_unix_server(self._serve, self._path)
+            self._caller = Caller(f"unix:{self._path}", None)
+        else:
+            self._server = await asyncio.start_server(self._serve, "127.0.0.1", 0)
+            self._caller = Caller(f"127.0.0.1:{self._server.sockets[0].getsockname()[1]}", None)
         return self._caller
 
     async def __aexit__(self, *unused: object) -> None:
@@ -90,12 +94,19 @@ async def refused(call: Awaitable[bytes]) -> RpcError:
     return caught.value
 
 
+def _page(status: bytes) -> bytes:
+    head = frames.frame(frames.HEADERS, frames.END_HEADERS, 1, literal(b":status", status))
+    return head + frames.frame(frames.DATA, frames.END_STREAM, 1, b"<html>Bad Gateway</html>")
+
+
 @pytest.mark.parametrize(
     ("answer", "code"),
     [
         (frames.frame(frames.HEADERS, LAST, 1, trailers(5, "not here", {})), Code.NOT_FOUND),
         (frames.frame(frames.HEADERS, LAST, 1, trailers(99, "", {})), Code.UNKNOWN),
         (frames.frame(frames.HEADERS, LAST, 1, literal(b":status", b"503")), Code.UNAVAILABLE),
+        *((_page(status), Code.UNAVAILABLE) for status in (b"502", b"503", b"504")),
+        (_page(b"500"), Code.UNKNOWN),
         (frames.frame(frames.HEADERS, LAST, 1, OK_TRAILERS), Code.INTERNAL),
         (frames.frame(frames.DATA, frames.END_STREAM, 1, b"\0\0\0\0\1x"), Code.INTERNAL),
         (frames.frame(frames.DATA, 0, 1, b"\0\xff\0\0\0"), Code.RESOURCE_EXHAUSTED),
@@ -166,6 +177,34 @@ async def test_signs_of_life_are_asked_for_during_calls_only(*, monkeypatch: pyt
         await asyncio.sleep(0)
         caller.watch_over()
         assert await second == b"second"
+
+
+@pytest.mark.parametrize("is_local", [True, False], ids=["a runtime's socket", "one that said so"])
+@scene(run)
+async def test_servers_that_take_few_pings_get_few(*, is_local: bool, monkeypatch, tmp_path_factory) -> None:
+    monkeypatch.setattr(connection, "SILENT_S", 0.0)
+    is_asked = asyncio.Event()
+
+    async def complains(peer: Peer) -> None:
+        await peer.next(frames.DATA)
+        peer.send(frames.frame(frames.GOAWAY, 0, 0, bytes(7) + b"\x0btoo_many_pings"))
+
+    async def counts(peer: Peer) -> None:
+        quiet = (await peer.next(frames.DATA))[2]
+        is_asked.set()
+        peer.answer((await peer.next(frames.DATA))[2], b"")
+        peer.answer(quiet, b"%d pings" % peer.pings)
+        await peer.next(frames.GOAWAY)
+
+    path = f"{tmp_path_factory.mktemp('cri')}/s"
+    async with Server(counts, path=path) if is_local else Server(complains, counts) as caller:
+        if not is_local:
+            await refused(caller.unary("/t.T/Any", b""))
+        waiting = asyncio.ensure_future(caller.unary("/t.T/Any", b""))
+        await is_asked.wait()
+        caller.watch_over()
+        await caller.unary("/t.T/Any", b"")
+        assert await waiting == b"0 pings"
 
 
 @scene(run)
