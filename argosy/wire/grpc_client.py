@@ -17,6 +17,7 @@ os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "false")
 import grpc
 import grpc.aio
 
+from argosy.wire.loopback import is_loopback
 from argosy.wire.renewed_tls import stamps
 from argosy.wire.rpc import MAX_MESSAGE_BYTES, Channel, Code, Metadata, RpcError, Tls, requests_failed
 
@@ -28,6 +29,8 @@ _CHANNEL_OPTIONS: list[tuple[str, int | str]] = [
     # that one whose packets were lost in a partition is given up soon after that has healed.
     ("grpc.min_reconnect_backoff_ms", 5_000),
     ("grpc.max_reconnect_backoff_ms", 1000),
+]
+_KEEPALIVE: list[tuple[str, int | str]] = [
     ("grpc.keepalive_time_ms", 10_000),
     ("grpc.keepalive_timeout_ms", 5_000),
     ("grpc.http2.max_pings_without_data", 0),
@@ -160,6 +163,10 @@ def dial(address: str, tls: Tls | None) -> Channel:
     options = list(_CHANNEL_OPTIONS)
     if address.startswith("unix:"):
         options.append(("grpc.default_authority", "localhost"))
+    elif is_loopback(address.rpartition(":")[0].strip("[]")):
+        options.append(("grpc.enable_http_proxy", 0))  # as in Go: a proxy's loopback is another one
+    if tls is not None or not address.startswith("unix:"):  # containerd ends the calls of who pings so often
+        options += _KEEPALIVE
     if tls is None:
         return GrpcChannel(lambda: grpc.aio.insecure_channel(address, options=options))
     if tls.server_name:

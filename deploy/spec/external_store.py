@@ -16,6 +16,7 @@ from urllib.parse import urlsplit
 
 from argosy.deploy.spec.cluster import ConfigError
 from argosy.deploy.spec.layout import ETCD_CLIENT_PORT, LAN_CIDR, Layout
+from argosy.wire.loopback import is_loopback
 
 CONNECT_S: Final = 3.0
 
@@ -39,16 +40,6 @@ def address(url: str) -> tuple[str, int]:
     if parts.scheme not in ("http", "https") or not host or parts.path.strip("/"):
         raise ConfigError(f"--etcd-servers {url}: a URL such as http://127.0.0.1:{ETCD_CLIENT_PORT} is needed")
     return host, port
-
-
-def is_loopback(host: str) -> bool:
-    """Whether it names this machine's own loopback."""
-    if host == "localhost":
-        return True
-    try:
-        return ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return False
 
 
 def on_loopback(urls: Sequence[str]) -> list[tuple[str, int]]:

@@ -10,9 +10,9 @@ from typing import Final
 
 from argosy.deploy.join import bootstrap
 from argosy.deploy.network.virtual_ip import VirtualIp
-from argosy.deploy.spec import external_store
 from argosy.deploy.spec.cluster import ClusterConfig, Endpoint
 from argosy.places import which
+from argosy.wire.loopback import is_loopback
 
 _HOST: Final = re.compile(r"([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z]([a-z0-9-]{0,61}[a-z0-9])?", re.ASCII)
 
@@ -61,7 +61,7 @@ def _virtual(text: str, port: int, flag: str) -> Endpoint:
 def _users(text: str, own_port: int, flag: str) -> Endpoint:
     host, port = bootstrap.parse_server(text.strip(), own_port)
     host = _host(host, flag)
-    if ":" in host or external_store.is_loopback(host) or port == 65_535:
+    if ":" in host or is_loopback(host) or port == 65_535:
         raise ValueError(f"{flag}: other machines are to reach it by IPv4, at that port and the next")
     return Endpoint(host, port)
 

@@ -3,6 +3,7 @@
 import asyncio
 import datetime
 import functools
+import socket
 from collections.abc import AsyncIterator, Awaitable, Callable
 
 import pytest
@@ -428,3 +429,23 @@ async def test_mutual_tls_shows_the_client_and_keeps_strangers_out(network: Netw
         )
         await channel.close()
     await server.stop(0)
+
+
+@pytest.mark.parametrize("host", ["127.0.0.1", "localhost"])
+def test_loopback_is_not_asked_through_a_proxy(host: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in ("no_proxy", "NO_PROXY", "no_grpc_proxy"):
+        monkeypatch.delenv(name, raising=False)
+
+    async def ask() -> bytes:
+        server = await GrpcNetwork().serve("127.0.0.1:0", Probe().methods())
+        channel = GrpcNetwork().dial(f"{host}:{server.address.rpartition(':')[2]}")
+        try:
+            return await channel.unary("/t.T/Echo", b"x", timeout_s=20)
+        finally:
+            await channel.close()
+            await server.stop(0)
+
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        monkeypatch.setenv("grpc_proxy", f"http://127.0.0.1:{closed.getsockname()[1]}")
+        assert asyncio.run(ask()) == b"<x>"
