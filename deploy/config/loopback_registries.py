@@ -7,7 +7,6 @@ node agent links before it pulls: containerd has no patterns for hosts.
 
 from __future__ import annotations
 
-import base64
 import contextlib
 import glob
 import os
@@ -17,12 +16,12 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Final
 from urllib.parse import SplitResult, urlsplit
 
-from argosy.deploy.config import toml
+from argosy.deploy.config import registry_passwords, toml
 from argosy.deploy.config.registry_hosts import CERTS, DEFAULT_FOLDER
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.spec.cluster import LOOPBACK, Mount
-from argosy.deploy.spec.external_store import is_loopback
 from argosy.deploy.spec.layout import REGISTRY_GATEWAY_PORT, REGISTRY_KEY_HEADER, Layout
+from argosy.wire.loopback import is_loopback
 
 FOLDER: Final = "/run/argosy/registries"
 ANY: Final = f"{FOLDER}/_loopback"
@@ -96,7 +95,8 @@ def _led(registry: str, tree: dict[str, Any], auth: Mapping[str, Mapping[str, st
         if not is_loopback(parts.hostname or "") or {"ca", "client", "identitytoken"} & {*settings, *login}:
             return url, settings
         port = "" if parts.port else f":{80 if parts.scheme == 'http' else 443}"
-        header = {**settings.get("header", {}), **_basic(login), REGISTRY_KEY_HEADER: secret}
+        # containerd finds passwords by the host that it asks, which is the gateway for them all.
+        header = {**settings.get("header", {}), **registry_passwords.header(login), REGISTRY_KEY_HEADER: secret}
         kept = {name: value for name, value in settings.items() if name != "skip_verify"}
         return f"{_GATEWAY}/{parts.netloc}{port}{parts.path}", {**kept, "header": header}
 
@@ -127,11 +127,3 @@ def _parts(url: str) -> SplitResult:
 def _is_container(url: str) -> bool:
     """Such as `kind-registry:5000`: the same registry by its name in Docker's network, where kind's nodes are."""
     return re.fullmatch(r"[\w-]*registry[\w-]*", _parts(url).hostname or "") is not None
-
-
-def _basic(login: Mapping[str, str]) -> dict[str, str]:
-    """containerd finds passwords by the host that it asks, which is the gateway for them all."""
-    if not login:
-        return {}
-    pair = f"{login.get('username', '')}:{login.get('password', '')}"
-    return {"Authorization": f"Basic {login.get('auth') or base64.b64encode(pair.encode()).decode()}"}

@@ -8,19 +8,20 @@ machine's network), registries by `certs.d`; plugins that are not used are left 
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import tomllib
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 from urllib.parse import urlsplit
 
-from argosy.deploy.config import loopback_registries, registry_hosts, toml
+from argosy.deploy.config import loopback_registries, registry_hosts, registry_passwords, toml
 from argosy.deploy.config.registry_hosts import CERTS
 from argosy.deploy.images.builtin import PAUSE_IMAGE
 from argosy.deploy.linux import programs
 from argosy.deploy.spec.cluster import ClusterConfig, Mount
-from argosy.deploy.spec.external_store import is_loopback
 from argosy.deploy.spec.layout import Layout
+from argosy.wire.loopback import is_loopback
 
 SOCKET: Final = "/run/containerd/containerd.sock"
 CRI: Final = "io.containerd.grpc.v1.cri"
@@ -53,6 +54,13 @@ def runtime() -> str:
 def program() -> str:
     """Distributions have it in /usr/bin, its own guide puts it into /usr/local/bin."""
     return programs.find("containerd") or "/usr/bin/containerd"
+
+
+def release() -> tuple[int, ...]:
+    """(1, 6); empty where it does not say. Raises OSError."""
+    said = subprocess.run([program(), "--version"], capture_output=True, text=True, check=False).stdout
+    found = re.search(r" v?(\d+)\.(\d+)", said)
+    return tuple(map(int, found.groups())) if found else ()
 
 
 def cni_bin_folder() -> str:
@@ -140,10 +148,13 @@ def files(layout: Layout, config: ClusterConfig, mounts: Iterable[Mount] = ()) -
     """What containerd reads in a node that has these mounts: its configuration, and where images come from."""
     text = _config(config)
     kept = registry_hosts.load(layout)
-    if kept["auth"]:
+    result = registry_files(kept, config)
+    if kept["auth"] and release() >= registry_passwords.HEADERS_FROM:
+        hosts = registry_passwords.with_headers(loopback_registries.by_registry(result), kept["auth"])
+        result |= {f"{CERTS}/{registry}/hosts.toml": said for registry, said in hosts.items()}
+    elif kept["auth"]:
         auth = {host: {"auth": given} for host, given in kept["auth"].items()}
         text = _patched(text, {"plugins": {CRI: {"registry": {"configs": auth}}}})
-    result = registry_files(kept, config)
     if key := loopback_registries.key(layout):
         hosts = loopback_registries.by_registry(loopback_registries.mounted(mounts) | result)
         result |= loopback_registries.files(hosts, kept["auth"], key)

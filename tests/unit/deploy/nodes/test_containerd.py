@@ -46,3 +46,13 @@ def test_the_machines_proxy_is_for_what_is_outside(monkeypatch: pytest.MonkeyPat
     assert found["HTTPS_PROXY"] == "http://proxy.example:3128" and "HTTP_PROXY" not in found
     assert found["NO_PROXY"].split(",")[0] == "corp.example" and config.service_cidr in found["NO_PROXY"]
     assert containerd.unreachable_proxies() == ["HTTP_PROXY"]
+
+
+def test_a_containerd_without_passwords_in_its_configuration_gets_headers(layout, monkeypatch) -> None:
+    assert containerd.release() >= (1, 6)
+    monkeypatch.setattr(containerd, "release", lambda: (2, 4))
+    registry_hosts.save(layout, {"files": {}, "auth": {"a.example": {"auth": "bWU6cHc="}}})
+    files = containerd.files(layout, ClusterConfig(layout.name))
+    assert "configs" not in files[containerd.CONFIG]
+    hosts = tomllib.loads(files[f"{registry_hosts.CERTS}/a.example/hosts.toml"])
+    assert hosts["header"] == {"Authorization": "Basic bWU6cHc="}

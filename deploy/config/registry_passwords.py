@@ -1,0 +1,48 @@
+"""Registries' passwords as headers in `hosts.toml`, for a containerd that takes none in its configuration. Pure.
+
+It shows a host's headers to that host's server of tokens, too. Older ones do not, and get `registry.configs`.
+"""
+
+from __future__ import annotations
+
+import base64
+import tomllib
+from collections.abc import Mapping
+from typing import Any, Final
+from urllib.parse import urlsplit
+
+from argosy.deploy.config import toml
+from argosy.deploy.config.registry_hosts import DEFAULT_FOLDER, DOCKER
+
+HEADERS_FROM: Final = (2, 4)
+"""The release of containerd for which the end of `registry.configs` is announced."""
+
+Logins = Mapping[str, Mapping[str, str]]
+"""By the host that is asked."""
+
+
+def header(login: Mapping[str, str]) -> dict[str, str]:
+    if not login:
+        return {}
+    pair = f"{login.get('username', '')}:{login.get('password', '')}"
+    return {"Authorization": f"Basic {login.get('auth') or base64.b64encode(pair.encode()).decode()}"}
+
+
+def with_headers(hosts: Mapping[str, str], logins: Logins) -> dict[str, str]:
+    """Texts of `hosts.toml` by registry; one that has only a password gets one. Raises ValueError."""
+    for host, login in logins.items():
+        if login.get("identitytoken"):
+            release = ".".join(map(str, HEADERS_FROM))
+            raise ValueError(f"containerd {release} takes no identity token for {host}: put it into a pull secret")
+    named = (DOCKER[0] if host == DOCKER[1] else host for host in logins)
+    texts = {**dict.fromkeys(named, hosts.get(DEFAULT_FOLDER, "")), **hosts}
+    return {registry: _with_headers(registry, tomllib.loads(text), logins) for registry, text in texts.items()}
+
+
+def _with_headers(registry: str, tree: dict[str, Any], logins: Logins) -> str:
+    server = tree.get("server") or (DOCKER[1] if registry == DOCKER[0] else registry)
+    mirrors = tree.setdefault("host", {})
+    for url, settings in ((server, tree), *mirrors.items()):
+        if login := logins.get(urlsplit(url if "://" in url else f"https://{url}").netloc):
+            settings["header"] = {**settings.get("header", {}), **header(login)}
+    return toml.dumps(tree)
