@@ -1,0 +1,26 @@
+"""What the scheduler and the controllers tell of their health checks, and to whom."""
+
+from types import SimpleNamespace
+
+from argosy.daemon.api_calls import ApiCalls
+from argosy.daemon.component_server import ComponentServer
+from argosy.daemon.status_server import StatusRequest
+from tests.clock import HandClock
+from tests.scene import real_time, scene
+
+ADMINISTRATOR = {"subject": ((("organizationName", "system:masters"),), (("commonName", "admin"),))}
+
+
+@scene(real_time)
+async def test_health_checks_are_counted_for_who_may_ask() -> None:
+    async def refuse(_review):
+        return {"status": {"allowed": False}}
+
+    clock, reviews = HandClock(), SimpleNamespace(create=refuse)
+    api = SimpleNamespace(tokenreviews=reviews, subjectaccessreviews=reviews)
+    server = ComponentServer(SimpleNamespace(listen="127.0.0.1:0"), clock, api, ApiCalls(clock), list)
+    for _ in range(2):
+        assert (await server.answer(StatusRequest("/livez"))).body == b"ok"
+    assert (await server.answer(StatusRequest("/metrics/slis"))).code == 403
+    told = (await server.answer(StatusRequest("/metrics/slis", certificate=ADMINISTRATOR))).body.decode()
+    assert 'kubernetes_healthchecks_total{name="ping",status="success",type="livez"} 2\n' in told
