@@ -18,6 +18,7 @@ from argosy import logs
 from argosy.client import Client
 from argosy.daemon.api_calls import ApiCalls
 from argosy.daemon.flags import parse
+from argosy.daemon.fork import be_known_as
 from argosy.host import Host, real_host
 from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.config import Config
@@ -136,6 +137,7 @@ async def _serve(server: KubeletServer, certificates: NodeCertificates | None) -
 
 if __name__ == "__main__":
     settings = parse(Config, "node_agent", "The node agent: runs the pods that are bound to its node.")
+    be_known_as("kubelet")  # scripts for nodes find its namespaces by `pidof kubelet`
     logs.setup(settings.log_level, settings.log_file)
     try:
         uvloop.run(main(settings))

@@ -27,6 +27,15 @@ def become(arguments: Sequence[str]) -> None:
     runpy.run_module(module, run_name="__main__", alter_sys=True)
 
 
+def be_known_as(name: str) -> None:
+    """Have this name instead of Python's: for `pidof`, which reads the command line, and for `pgrep` and `top`."""
+    with open("/proc/self/cmdline", "rb") as file:
+        arguments = file.read().rstrip(b"\0").split(b"\0")
+    show([name, *map(os.fsdecode, arguments[1:])])
+    with open("/proc/self/comm", "w", encoding="ascii") as file:
+        file.write(name)
+
+
 def show(arguments: Sequence[str]) -> None:
     """Let /proc/PID/cmdline say what this process is now, for `ps` and for whoever cleans up, as far as there is room
     where it began with another."""
