@@ -7,6 +7,7 @@ socket, because GetContainerEvents is not implemented before containerd 1.7.
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from typing import TypeVar
 
@@ -42,6 +43,7 @@ STATS_TIMEOUT_S = 5.0
 STOP_ATTEMPTS = 5
 """A stop that races the container's own exit can answer `ttrpc: closed`."""
 
+_QUERY = re.compile(r"""(https?://[^\s"?]+\?)([^\s"]*[^\s":,])""")
 _REASONS = {
     Code.NOT_FOUND: rt.NOT_FOUND,
     Code.UNAVAILABLE: rt.UNAVAILABLE,
@@ -52,9 +54,11 @@ M = TypeVar("M", bound=Message)
 
 
 def _failure(error: RpcError) -> rt.RuntimeFailure:
-    if "deadline exceeded" in error.message:  # also of what the runtime itself waited for, whatever its code
-        return rt.RuntimeFailure(error.message, rt.TIMEOUT)
-    return rt.RuntimeFailure(error.message, _REASONS.get(error.code, ""))
+    # Registries send to signed addresses, and the message becomes an event that many may read.
+    message = _QUERY.sub(lambda found: found[1] + re.sub("=[^&]*", "=[REDACTED]", found[2]), error.message)
+    if "deadline exceeded" in message:  # also of what the runtime itself waited for, whatever its code
+        return rt.RuntimeFailure(message, rt.TIMEOUT)
+    return rt.RuntimeFailure(message, _REASONS.get(error.code, ""))
 
 
 class CriRuntime:

@@ -41,6 +41,7 @@ def pack(log_path: str) -> None:
             continue
         temporary = path + ".tmp"
         with open(path, "rb") as source, gzip.open(temporary, "wb") as target:
+            shutil.copymode(path, temporary)
             shutil.copyfileobj(source, target)
         os.replace(temporary, path + PACKED)
         os.unlink(path)

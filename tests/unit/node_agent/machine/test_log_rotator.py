@@ -5,6 +5,7 @@ import os
 from pathlib import Path
 
 from argosy.node_agent.machine.log_rotator import LogRotator
+from argosy.node_agent.runtime import rotated_logs
 from argosy.node_agent.runtime.interface import TIMEOUT, ContainerStatus, RuntimeFailure, State
 from tests.scene import real_time, scene
 
@@ -80,3 +81,10 @@ async def test_a_log_that_an_agent_left_moved_aside_is_begun_anew(*, tmp_path: P
     await LogRotator(100, 4).keep(writer.status, writer.reopen)
     writer.write("after")
     assert writer.path.read_text() == "after\n" and writer.kept() == writer.written
+
+
+def test_a_packed_log_is_for_those_who_might_read_it_before(tmp_path: Path) -> None:
+    for number in (1, 2):
+        (tmp_path / f"0.log.{number}").touch(0o640)
+    rotated_logs.pack(str(tmp_path / "0.log"))
+    assert (tmp_path / "0.log.1.gz").stat().st_mode & 0o777 == 0o640

@@ -150,3 +150,35 @@ async def test_a_network_whose_note_is_half_written_is_taken_down(
     broken.write_text("{}")
     with pytest.raises(RuntimeFailure, match="cached result"):
         await runtime.stop_sandbox("one")
+
+
+class Refusing(Containerd):
+    def __init__(self, error: RpcError) -> None:
+        super().__init__(0)
+        self._error = error
+
+    async def unary(self, method: str, request: bytes, **_: object) -> bytes:
+        raise self._error
+
+
+@scene(virtual_time)
+async def test_a_failure_does_not_repeat_the_secrets_in_a_registrys_addresses() -> None:
+    """Messages become events, which more people may read than may pull the image."""
+    said = (
+        'failed to do request: Get "https://blobs.test/a/data?sig=s3cret&se=2026": EOF, also http://b.test/?t=s3cret'
+    )
+    with pytest.raises(RuntimeFailure) as caught:
+        await CriRuntime(Refusing(RpcError(Code.UNKNOWN, said))).pull_image("reg.test/app:1", None, None)
+    assert caught.value.message == (
+        'failed to do request: Get "https://blobs.test/a/data?sig=[REDACTED]&se=[REDACTED]": EOF, '
+        "also http://b.test/?t=[REDACTED]"
+    )
+
+
+@scene(virtual_time)
+async def test_what_is_gone_is_stopped() -> None:
+    runtime = CriRuntime(Refusing(RpcError(Code.NOT_FOUND, "not found")))
+    await runtime.stop_container("c", 1)
+    await runtime.stop_sandbox("s")
+    with pytest.raises(RuntimeFailure):
+        await runtime.start_container("c")
