@@ -155,6 +155,7 @@ class NodeAgent:
             lookup=lookup,
             services=self._services,
             network_problem=self._network_problem,
+            has_apparmor=machine.facts.has_apparmor,
             metrics=machine.metrics,
         )
 

@@ -13,16 +13,24 @@ from collections.abc import Collection, Iterable, Mapping
 from argosy import logs
 from argosy.node_agent.config import Config
 from argosy.node_agent.eviction import image_gc
-from argosy.node_agent.eviction.ranking import PodConsumption, ThresholdTimes, eviction_message, rank
+from argosy.node_agent.eviction.ranking import (
+    PodConsumption,
+    ThresholdTimes,
+    eviction_annotations,
+    eviction_message,
+    rank,
+)
 from argosy.node_agent.node import pressure
 from argosy.node_agent.node.node_status import Facts
 from argosy.node_agent.node.pressure import DISKS, IMAGEFS, SIGNALS, Threshold
 from argosy.node_agent.node.registration import Registration
 from argosy.node_agent.pod.context import PodContext
+from argosy.node_agent.pod.status.pod_status import Failure
 from argosy.node_agent.pod.worker import EVICTION_GRACE_S, PodWorker
 from argosy.node_agent.pod_spec.containers import named_containers
 from argosy.node_agent.runtime.interface import RuntimeFailure, image_names
 from argosy.objects import meta
+from argosy.objects.pod_qos import qos_class
 from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.eviction.eviction_manager")
@@ -42,6 +50,7 @@ class EvictionManager:
         self._thresholds = pressure.thresholds(
             config.eviction_hard, config.eviction_soft, config.eviction_soft_grace_period
         )
+        image_gc.check(config)
         self._threshold_times = ThresholdTimes()
         self._images = image_gc.ImageRecords()
         self._told = pressure.pressure(())
@@ -52,6 +61,8 @@ class EvictionManager:
         while True:
             await asyncio.sleep(self._config.eviction_monitoring_period_s)
             try:
+                if not self._images.has_looked:
+                    await self._delete_images(workers.values(), 0)
                 ended = await self.look(workers.values())
                 if ended is not None:
                     await self._until_gone(ended)
@@ -78,6 +89,8 @@ class EvictionManager:
             self._registration.reference(), "Warning", "EvictionThresholdMet", f"Attempting to reclaim {resource}"
         )
         if due[0].signal in DISKS:
+            for worker in list(workers):
+                await worker.free_disk()
             await self._delete_images(workers, None)
             still = {item.signal for item in self._short()}
             if not any(item.signal in still for item in due):
@@ -92,12 +105,11 @@ class EvictionManager:
         usage = await self._usage(active.values())
         level = self._facts.signals()[short.signal]
         for pod in rank([worker.pod for worker in active.values()], usage, short.signal):
-            if meta.is_deleting(pod):
-                continue
             worker = active[meta.uid(pod)]
             message = eviction_message(pod, usage.get(worker.uid), short, level)
             log.warning("pod is evicted", pod=meta.key(pod), why=message)
-            worker.evict(message, self._grace_s(pod, short))
+            annotations = eviction_annotations(pod, usage.get(worker.uid), short)
+            worker.evict(Failure("Evicted", message, disruption=message), self._grace_s(pod, short), annotations)
             self._context.metrics.evicted(short.signal)
             return worker
         log.warning("the node is short, and no pod can be evicted", signal=short.signal)
@@ -133,7 +145,8 @@ class EvictionManager:
                 for name in [str(container["name"]) for container in named_containers(worker.pod)]
             }
             volumes = sum((await self._context.volumes.usage_bytes(worker.pod)).values())
-            result[worker.uid] = PodConsumption(memory[worker.uid], with_logs, volumes)
+            processes = self._context.cgroups.processes(worker.uid, qos_class(worker.pod))
+            result[worker.uid] = PodConsumption(memory[worker.uid], with_logs, volumes, processes)
         return result
 
     # Images
@@ -150,9 +163,8 @@ class EvictionManager:
         if level is not None and config.image_gc_high_threshold < 100:
             wanted = image_gc.to_free(level, config.image_gc_high_threshold, config.image_gc_low_threshold)
         freed = await self._delete_images(workers, wanted)
-        if freed < wanted:
-            message = f"Failed to garbage collect required amount of images. Attempted to free {wanted} bytes, "
-            message += f"but only found {freed} bytes eligible to free."
+        if level is not None and freed < wanted:
+            message = image_gc.too_little(level, freed)
             self._context.recorder.event(self._registration.reference(), "Warning", "FreeDiskSpaceFailed", message)
 
     async def _delete_images(self, workers: Collection[PodWorker], wanted: int | None) -> int:
@@ -184,6 +196,8 @@ def in_use(workers: Iterable[PodWorker]) -> set[str]:
             continue
         for status in worker.observer.last.containers:
             result |= {status.image_ref, *image_names(status.image)}
+        if worker.is_over:
+            continue
         for container in named_containers(worker.pod):
             result.update(image_names(str(container.get("image") or "")))
         for volume in meta.spec(worker.pod).get("volumes") or ():

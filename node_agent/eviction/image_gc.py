@@ -6,9 +6,11 @@ container uses go, the longest unused first, until `low_percent`; an image that 
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
+from argosy.node_agent.config import Config
 from argosy.node_agent.node.node_status import Level
 from argosy.node_agent.runtime.interface import Image
 
@@ -24,15 +26,16 @@ class ImageRecords:
     """When each image was first seen and last used, by id. Times are monotonic seconds."""
 
     records: dict[str, _Record] = field(default_factory=dict)
+    has_looked: bool = False
 
     def seen(self, images: Iterable[Image], used: Iterable[str], now_s: float) -> None:
         """`used`: ids, tags and digests that containers refer to."""
         names = set(used)
         there = {image.id: image for image in images}
-        self.records = {
-            id_: self.records.get(id_) or _Record(now_s, 0.0 if not is_used(image, names) else now_s)
-            for id_, image in there.items()
-        }
+        # What is there at the first look may be of any age.
+        first_s = now_s if self.has_looked else -math.inf
+        self.records = {id_: self.records.get(id_) or _Record(first_s, 0.0) for id_ in there}
+        self.has_looked = True
         for id_, image in there.items():
             if is_used(image, names):
                 self.records[id_].used_s = now_s
@@ -78,3 +81,27 @@ def enough(images: Sequence[Image], wanted_bytes: int) -> list[Image]:
         result.append(image)
         freed += image.size_bytes
     return result
+
+
+def too_little(level: Level, freed_bytes: int) -> str:
+    """What is said when deleting images did not free enough."""
+    size, units = float(level.capacity), ["B", "KiB", "MiB", "GiB", "TiB"]
+    while size >= 1024 and len(units) > 1:
+        size, units = size / 1024, units[1:]
+    used = f"{100 - level.available * 100 // level.capacity}% of {size:.1f} {units[0]} used"
+    return (
+        f"Insufficient free disk space on the node's image filesystem ({used}). "
+        f"Failed to free sufficient space by deleting unused images (freed {freed_bytes} bytes). "
+        "Investigate disk usage, as it could be used by active images, logs, volumes, or other data."
+    )
+
+
+def check(config: Config) -> None:
+    """Raises ValueError for flags that cannot be."""
+    high, low = config.image_gc_high_threshold, config.image_gc_low_threshold
+    if config.minimum_image_ttl_s < 0:
+        raise ValueError(f"--minimum-image-ttl-s {config.minimum_image_ttl_s:g}: an age is not negative")
+    if not 0 <= high <= 100:
+        raise ValueError(f"--image-gc-high-threshold {high:g}: a percentage from 0 to 100")
+    if not 0 <= low <= 100:
+        raise ValueError(f"--image-gc-low-threshold {low:g}: a percentage from 0 to 100")

@@ -5,7 +5,7 @@ The order and the messages are upstream's (pkg/kubelet/eviction, `helpers.go`). 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from argosy.node_agent.node.node_status import Level
@@ -25,20 +25,24 @@ class PodConsumption:
     """Writable layers and logs."""
     volumes: int = 0
     """Bytes of its volumes on disk."""
+    processes: int = 0
 
 
 def rank(pods: Iterable[JsonObject], usage: Mapping[str, PodConsumption], signal: str) -> list[JsonObject]:
     """Who goes first: pods beyond their requests, then by priority, then by how far they are beyond them.
 
-    `usage` is by pod uid; a pod of which nothing is known goes first.
+    `usage` is by pod uid; a pod of which nothing is known goes first. Nobody requests process numbers: for those it
+    goes by priority, then by how many a pod holds.
     """
     resource = SIGNALS[signal]
 
     def order(pod: JsonObject) -> tuple[bool, bool, int, int]:
         used = usage.get(meta.uid(pod))
         priority = int(meta.spec(pod).get("priority") or 0)
-        if resource == "pids" or used is None:
-            return used is not None, False, priority, 0
+        if resource == "pids":
+            return True, False, priority, -used.processes if used else 0
+        if used is None:
+            return False, False, priority, 0
         beyond = _usage(used, resource) - _request(pod, resource)
         return True, beyond <= 0, priority, -beyond
 
@@ -52,18 +56,42 @@ def eviction_message(pod: JsonObject, used: PodConsumption | None, short: Thresh
     threshold, available = short.value(level), level.available
     shown = [quantity.of_bytes(value) if binary else str(value) for value in (threshold, available)]
     text = f"The node was low on resource: {resource}. Threshold quantity: {shown[0]}, available: {shown[1]}. "
-    by_name = {"memory": used.memory, "ephemeral-storage": used.disk}.get(resource, {}) if used else {}
+    for what, name, using, wanted in _excesses(pod, used, resource):
+        text += (
+            f"{what} {name} was using {quantity.of_bytes(using)}, "
+            f"request is {quantity.of_bytes(wanted) if wanted else 0}, has larger consumption of {resource}. "
+        )
+    return text
+
+
+def eviction_annotations(pod: JsonObject, used: PodConsumption | None, short: Threshold) -> dict[str, str]:
+    """The same for programs, on its event."""
+    resource = SIGNALS[short.signal]
+    result, containers = {"starved_resource": resource}, {}
+    for what, name, using, _ in _excesses(pod, used, resource):
+        if what == "Pod":
+            result |= {"offending_pod": name, "offending_pod_usage": quantity.of_bytes(using)}
+        else:
+            containers[name] = quantity.of_bytes(using)
+    result["offending_containers"] = ",".join(containers)
+    result["offending_containers_usage"] = ",".join(containers.values())
+    return result
+
+
+def _excesses(pod: JsonObject, used: PodConsumption | None, resource: str) -> Iterator[tuple[str, str, int, int]]:
+    """(Pod or Container, its name, bytes used, bytes requested): a pod with a request of its own, and containers
+    that use more than theirs."""
+    if used is None:
+        return
+    own = amount(meta.spec(pod), "requests", resource)
+    if own is not None and resource == "memory":
+        yield "Pod", meta.name(pod), _usage(used, resource), own.value
+    by_name = {"memory": used.memory, "ephemeral-storage": used.disk}.get(resource, {})
     for container in all_containers(pod):
-        name = str(container["name"])
-        request = amount(container, "requests", resource)
+        name, request = str(container["name"]), amount(container, "requests", resource)
         wanted = request.value if request else 0
         if by_name.get(name, 0) > wanted:
-            is_told = quantity.of_bytes(wanted) if wanted else "0"
-            text += (
-                f"Container {name} was using {quantity.of_bytes(by_name[name])}, request is {is_told}, "
-                f"has larger consumption of {resource}. "
-            )
-    return text
+            yield "Container", name, by_name[name], wanted
 
 
 def _usage(used: PodConsumption, resource: str) -> int:

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 
 from argosy import logs
 from argosy.node_agent.pod.context import PodContext
+from argosy.node_agent.pod.status.pod_status import Failure
 from argosy.node_agent.pod.worker import PodWorker
 from argosy.node_agent.pod_spec.containers import all_containers
 from argosy.node_agent.pod_spec.resources import amount, pod_amount
@@ -105,5 +106,5 @@ class StorageLimits:
             signal, message = overuse(pod, StorageUsage(await self._context.volumes.usage_bytes(pod), containers))
             if message:
                 log.info("pod uses too much disk", pod=meta.key(pod), why=message)
-                worker.evict(message)
+                worker.evict(Failure("Evicted", message))
                 self._context.metrics.evicted(signal)

@@ -19,7 +19,7 @@ from argosy.node_agent.config import Config
 from argosy.node_agent.machine.machine import Machine, ObjectSource
 from argosy.node_agent.node.informers import Informers
 from argosy.node_agent.node.node_status import Capacity, Level, SystemInfo
-from argosy.node_agent.pod.machine_interfaces import VolumeError, VolumePlace
+from argosy.node_agent.pod.machine_interfaces import VolumeError, VolumePlace, Warn
 from argosy.node_agent.pod.probes.probe import Outcome, Result, Subject
 from argosy.node_agent.pod_spec.environment import Surroundings
 from argosy.node_agent.pod_spec.resources import PodLimits
@@ -36,7 +36,7 @@ class NoVolumes:
     def __init__(self, source: ObjectSource) -> None:
         self._source = source
 
-    async def set_up(self, pod: JsonObject, around: Surroundings) -> None:
+    async def set_up(self, pod: JsonObject, around: Surroundings, warn: Warn | None = None) -> None:
         """Nothing is mounted. Annotation `fake.argosy.dev/volumes` = fail or stale makes it fail so."""
         outcome = meta.annotations(pod).get(PREFIX + "volumes")
         if outcome:
@@ -129,6 +129,9 @@ class NoCgroups:
     def memory_bytes(self, pod_uid: str, qos: str, container_id: str = "") -> int:
         return 0
 
+    def processes(self, pod_uid: str, qos: str) -> int:
+        return 0
+
     def weigh(self, burstable_milli: int) -> None:
         """There are none."""
 
@@ -156,6 +159,9 @@ class HollowFacts:
 
     def system(self) -> SystemInfo:
         return SystemInfo(kernel="0.0-hollow", os_image="Hollow", boot_id="hollow", machine_id="hollow")
+
+    def has_apparmor(self) -> bool:
+        return True
 
 
 class HollowNetwork:

@@ -40,6 +40,7 @@ def document(config: Config) -> JsonObject:
             "clusterDNS": list(config.cluster_dns),
             "resolvConf": config.resolv_conf,
             "maxPods": config.max_pods,
+            "cgroupDriver": "cgroupfs",
             "cgroupRoot": config.cgroup_root,
             "containerRuntimeEndpoint": config.runtime_endpoint,
             "containerLogMaxSize": str(config.container_log_max_bytes),

@@ -34,6 +34,8 @@ def work(metrics: AgentMetrics) -> Iterator[Lines]:
         ("pleg_relist_interval", "Interval in seconds between relisting in PLEG.", metrics.relist_intervals),
         ("pod_worker_duration", "Duration in seconds to sync a single pod.", metrics.passes),
         ("pod_start_duration", "Duration in seconds from first seeing a pod to its running.", metrics.pod_starts),
+        ("pod_start_total_duration", "Duration in seconds to start a pod since creation.", metrics.pod_start_totals),
+        ("pod_start_sli_duration", "The same without image pulls and init containers.", metrics.pod_start_slis),
         ("cgroup_manager_duration", "Duration in seconds for cgroup manager operations.", metrics.cgroups),
         ("runtime_operations_duration", "Duration in seconds of runtime operations.", metrics.runtime_calls),
     )
@@ -45,6 +47,12 @@ def work(metrics: AgentMetrics) -> Iterator[Lines]:
     yield family("counter", "kubelet_runtime_operations_errors_total", "Those that failed.", errors, kind)
     about = "Pod evictions by eviction signal."
     yield family("counter", "kubelet_evictions", about, metrics.evictions, ("eviction_signal",))
+    about = "Pod preemptions by the resource that was lacking."
+    yield family("counter", "kubelet_preemptions", about, metrics.preemptions, ("preemption_signal",))
+    about = "Pods that the node did not admit."
+    yield family("counter", "kubelet_admission_rejections_total", about, metrics.rejections, ("reason",))
+    about, labels = "Container terminations.", ("container_type", "exit_code", "reason")
+    yield family("counter", "kubelet_terminated_containers_total", about, metrics.terminations, labels)
     yield histogram("storage_operation_duration_seconds", "Storage operation duration.", metrics.volumes)
 
 

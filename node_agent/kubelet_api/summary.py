@@ -178,6 +178,14 @@ def resource_metrics(found: Usages, node: NodeUsage) -> Iterator[Lines]:
         name = f"{scope}_memory_working_set_bytes"
         memory = [f"{name}{labels} {working_set} {at}" for labels, _, working_set in groups]
         yield [*head(name, "gauge", f"Current working set of the {scope} in bytes"), *memory]
+    for scope, swapped in (
+        ("container", [(labels, item.usage.swap_bytes) for labels, item in items]),
+        ("node", [("", found.node.swap_bytes)] if found.node is not None else []),
+        ("pod", [(labels, usage.swap_bytes) for labels, usage in pods]),
+    ):
+        name = f"{scope}_swap_usage_bytes"
+        swap = [f"{name}{labels} {used} {at}" for labels, used in swapped if used is not None]
+        yield [*head(name, "gauge", f"Current swap usage of the {scope} in bytes"), *swap]
     name = "container_start_time_seconds"
     starts = [f"{name}{labels} {item.started_at} {at}" for labels, item in items]
     yield [*head(name, "gauge", "Start time of the container since unix epoch in seconds"), *starts]

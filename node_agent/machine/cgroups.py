@@ -113,6 +113,16 @@ class NodeCgroups:
         mount, file = ("unified", "memory.current") if self.is_v2 else ("memory", "memory.usage_in_bytes")
         return _number(os.path.join(self._mounts[mount] + self.parent(pod_uid, qos), container_id, file))
 
+    def processes(self, pod_uid: str, qos: str) -> int:
+        """How many process numbers a pod holds; each thread has one. 0 when it has no group."""
+        mount = self._mounts.get("unified" if self.is_v2 else "pids")
+        if mount is not None:
+            with contextlib.suppress(OSError):
+                return _number(f"{mount}{self.parent(pod_uid, qos)}/pids.current")
+        # Without the controller nothing counts threads.
+        folders = self.folders(pod_uid)
+        return len({pid for folder in folders for path, _, _ in os.walk(folder) for pid in _processes(path)})
+
     def weigh(self, burstable_milli: int) -> None:
         """Give the QoS classes their weights; best effort pods get what the others leave."""
         mount = self._mounts.get("unified" if self.is_v2 else "cpu")

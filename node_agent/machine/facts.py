@@ -93,6 +93,11 @@ class MachineFacts:
     def system(self) -> SystemInfo:
         return self._system
 
+    def has_apparmor(self) -> bool:
+        """As runtimes tell it."""
+        is_enabled = _read("/sys/module/apparmor/parameters/enabled").startswith("Y")
+        return is_enabled and os.path.exists("/sys/kernel/security/apparmor")
+
     def _existing(self, path: str) -> str:
         while path != "/" and not os.path.exists(path):
             path = os.path.dirname(path)

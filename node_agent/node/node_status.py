@@ -82,6 +82,8 @@ class Facts(Protocol):
 
     def system(self) -> SystemInfo: ...
 
+    def has_apparmor(self) -> bool: ...
+
 
 @dataclass(frozen=True)
 class Present:

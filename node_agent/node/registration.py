@@ -41,6 +41,7 @@ RETRY_MIN_S = 0.1
 RETRY_MAX_S = 7.0
 REGISTER_RETRY_MAX_S = 1.0
 """Short: a node that starts together with its API server shall not wait longer than that."""
+FRESH_S = 10.0
 IMAGES_PERIOD_S = 300.0
 LOADING_S = 30.0
 """For so long a starting node waits for the images that it is to keep: no registry has them, so a pod that came
@@ -106,6 +107,15 @@ class Registration:
     def node(self) -> JsonObject | None:
         return self._informer.get(self._config.node_name)
 
+    async def fresh_node(self) -> JsonObject | None:
+        """As the API server has it now; as it was last heard of where that does not answer."""
+        try:
+            async with asyncio.timeout(FRESH_S):
+                return await self._nodes.get(self._config.node_name)
+        except (ApiError, TimeoutError) as error:
+            log.warning("the node cannot be read", error=error)
+            return self.node()
+
     def reference(self) -> JsonObject:
         """As upstream's node events have it: the node's name is its uid."""
         name = self._config.node_name
@@ -134,6 +144,10 @@ class Registration:
         It is looked for first: whoever may not make a new one, by a policy or a webhook, still goes on with its own.
         """
         node = self._answered = await self._register()
+        boot_id = self._facts.system().boot_id
+        if (meta.status(node).get("nodeInfo") or {}).get("bootID") not in (None, "", boot_id):
+            message = f"Node {self._config.node_name} has been rebooted, boot id: {boot_id}"
+            self._recorder.event(self.reference(), "Warning", "Rebooted", message)
         self.registered.set()
         return node
 

@@ -96,6 +96,11 @@ def _to_reset(containers: Sequence[JsonObject], seen: PodState) -> tuple[Contain
     return (*others, *sources)
 
 
+def is_initialized(pod: JsonObject, seen: PodState) -> bool:
+    """Whether the init containers have done their part in this sandbox, whatever is left of them."""
+    return any(seen.active(container["name"]) is not None for container in meta.spec(pod).get("containers") or [])
+
+
 def _may_restart(pod: JsonObject) -> bool:
     containers = meta.spec(pod).get("containers") or []
     return any(restart_policy(pod, item) != "Never" or item.get("restartPolicyRules") for item in containers)
@@ -111,7 +116,7 @@ def compute_actions(pod: JsonObject, seen: PodState, health: ContainerHealth) ->
     if reset:
         return PodActions(reset=reset)
     ephemeral = tuple(item for item in spec.get("ephemeralContainers") or [] if seen.latest(item["name"]) is None)
-    init = replace(_init_step(pod, seen, health, inits, mains), ephemeral=ephemeral)
+    init = replace(_init_step(pod, seen, health, inits), ephemeral=ephemeral)
     if init.kill_pod or not init.initialized:
         return init
     kill, start, kept = list(init.kill), [], 0
@@ -191,11 +196,9 @@ def _trouble(
     return resized, bool(resized)
 
 
-def _init_step(
-    pod: JsonObject, seen: PodState, health: ContainerHealth, inits: list[JsonObject], mains: list[JsonObject]
-) -> PodActions:
+def _init_step(pod: JsonObject, seen: PodState, health: ContainerHealth, inits: list[JsonObject]) -> PodActions:
     """One step of the init sequence: each runs to its end, a sidecar only until it has started."""
-    begun = any(seen.active(container["name"]) is not None for container in mains)
+    begun = is_initialized(pod, seen)
     kill: list[Kill] = []
     start: list[JsonObject] = []
     for container in inits:

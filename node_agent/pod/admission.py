@@ -11,6 +11,8 @@ from argosy.objects.types import JsonObject
 from argosy.scheduling import node_affinity, ports, taints
 
 BUILT_IN = ("cpu", "memory", "pods", "ephemeral-storage")
+NO_APPARMOR = ("AppArmor", "Cannot enforce AppArmor: AppArmor is not enabled on the host")
+OS_LABEL = "kubernetes.io/os"
 
 
 def with_extended(allocatable: Mapping[str, str], node: JsonObject | None) -> dict[str, str]:
@@ -27,6 +29,9 @@ def admit(
     allowed_sysctls: Mapping[str, str] = sysctls.SAFE,
 ) -> tuple[str, str] | None:
     """(reason, message) of the refusal, or None. `others` are the pods that the node has taken and that still run."""
+    if meta.labels(pod).get(OS_LABEL, "linux") != "linux":
+        message = f"Failed to admit pod as the `{OS_LABEL}` label doesn't match node label"
+        return "PodOSSelectorNodeLabelDoesNotMatch", message
     system = (meta.spec(pod).get("os") or {}).get("name", "linux")
     if system != "linux":
         return "PodOSNotSupported", "Failed to admit pod as the OS field doesn't match node OS"
@@ -47,11 +52,16 @@ def admit(
     return _failed_predicate(pod, running, node)
 
 
+def is_for(pod: JsonObject, node: JsonObject) -> bool:
+    """By its selector and its affinity."""
+    return node_affinity.matches(pod, meta.labels(node), meta.name(node))
+
+
 def _failed_predicate(
     pod: JsonObject, running: Iterable[JsonObject], node: JsonObject | None
 ) -> tuple[str, str] | None:
     """A predicate of the scheduler that does not hold here, for pods that never met a scheduler."""
-    if node is not None and not node_affinity.matches(pod, meta.labels(node), meta.name(node)):
+    if node is not None and not is_for(pod, node):
         return _refusal("NodeAffinity", "node(s) didn't match Pod's node affinity/selector")
     used = [port for other in running for port in ports.host_ports(other)]
     if ports.any_conflict(ports.host_ports(pod), used):

@@ -61,6 +61,7 @@ class PodContext:
     """All services; None before they were read once."""
     network_problem: Callable[[], str]
     """Why pods cannot get an address yet; empty when they can."""
+    has_apparmor: Callable[[], bool]
     metrics: AgentMetrics = field(default_factory=AgentMetrics)
     sandbox_slots: asyncio.Semaphore = field(default_factory=lambda: asyncio.Semaphore(PARALLEL_SANDBOXES))
     """Sandboxes that are made at the same time."""

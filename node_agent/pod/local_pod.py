@@ -37,8 +37,11 @@ class Stage(Enum):
 class Neighbours(Protocol):
     """The other pods of the node, and what they leave for one: `PodManager` tells."""
 
-    def admit(self, pod: JsonObject) -> tuple[str, str] | None:
-        """(reason, message) when the node cannot take a pod that it has not taken yet."""
+    async def admit(self, pod: JsonObject) -> tuple[str, str] | None:
+        """(reason, message) when the node cannot take a pod that it has not taken yet.
+
+        None holds only until the caller next waits: by then it has to count as taken.
+        """
 
     def judge_resize(self, pod: JsonObject, granted: JsonObject) -> tuple[str, str] | None:
         """(Deferred or Infeasible, message), or None when the node has what a running pod asks for."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
@@ -10,6 +10,9 @@ from argosy.node_agent.pod_spec.environment import Surroundings
 from argosy.node_agent.pod_spec.resources import PodLimits
 from argosy.node_agent.runtime.interface import ContainerStatus, Dns, FileSystem, Mount
 from argosy.objects.types import JsonObject
+
+Warn = Callable[[str, str], None]
+"""Makes an event of the pod from a reason and a message."""
 
 
 class VolumeError(Exception):
@@ -42,8 +45,8 @@ class VolumePlace:
 class Volumes(Protocol):
     """The volumes of pods. `set_up` is idempotent and brings contents up to date."""
 
-    async def set_up(self, pod: JsonObject, around: Surroundings) -> None:
-        """Raises VolumeError."""
+    async def set_up(self, pod: JsonObject, around: Surroundings, warn: Warn | None = None) -> None:
+        """`warn` hears of what takes long. Raises VolumeError."""
 
     def places(self, pod: JsonObject) -> Sequence[VolumePlace]:
         """Of each volume that the pod names."""
@@ -122,6 +125,9 @@ class Cgroups(Protocol):
 
     def memory_bytes(self, pod_uid: str, qos: str, container_id: str = "") -> int:
         """What a pod, or one of its containers, uses now, caches too. Raises OSError, ValueError."""
+
+    def processes(self, pod_uid: str, qos: str) -> int:
+        """How many process numbers a pod holds; each thread has one. 0 when it has no group."""
 
     def weigh(self, burstable_milli: int) -> None:
         """What Burstable pods together ask for, in thousandths of a CPU: their class's weight. Raises OSError."""

@@ -4,18 +4,21 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from argosy import logs
 from argosy.node_agent.node import pressure
 from argosy.node_agent.node.informers import AnyInformer
 from argosy.node_agent.node.registration import Registration
-from argosy.node_agent.pod import shutdown
-from argosy.node_agent.pod.admission import admit, with_extended
+from argosy.node_agent.pod import admission, preemption, shutdown
+from argosy.node_agent.pod.admission import with_extended
 from argosy.node_agent.pod.container_stopper import clear
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.resize import allocation
+from argosy.node_agent.pod.status.pod_status import Failure
 from argosy.node_agent.pod.worker import PodWorker
+from argosy.node_agent.pod_spec import security
+from argosy.node_agent.pod_spec.resources import shortage
 from argosy.node_agent.runtime.interface import RuntimeFailure
 from argosy.node_agent.runtime.relister import Relister
 from argosy.node_agent.runtime.shield import finish_despite_cancel
@@ -28,6 +31,7 @@ from argosy.scheduling.resources import RESIZE_PENDING
 log = logs.get("node_agent.pod.manager")
 
 HOUSEKEEPING_S = 60.0
+PREEMPTION_POLL_S = 0.2
 END_S = 20.0
 """How long an agent that ends waits for calls to the runtime: another one is to renew the node's lease in time."""
 
@@ -68,14 +72,43 @@ class PodManager:
         for worker in self._workers.values():
             worker.wake()
 
-    def admit(self, pod: JsonObject) -> tuple[str, str] | None:
+    async def admit(self, pod: JsonObject) -> tuple[str, str] | None:
+        node = self._registration.node()
+        if node is not None and not admission.is_for(pod, node):
+            # The scheduler may have heard of a new label before this agent.
+            node = await self._registration.fresh_node()
+        if pressure.is_critical(pod):
+            await self._make_room(pod, node)
+        return self._refusal(pod, node, self._others(pod))
+
+    async def _make_room(self, pod: JsonObject, node: JsonObject | None) -> None:
+        """End others while resources are all that a critical pod lacks, and their end would help."""
+        allocatable = with_extended(self._context.settings.allocatable, node)
+        failure = Failure(preemption.REASON, preemption.MESSAGE, preemption.DISRUPTION)
+        while lack := shortage(pod, others := self._others(pod), allocatable):
+            victims = preemption.victims(pod, others, allocatable) or []
+            if not victims or self._refusal(pod, node, [other for other in others if other not in victims]):
+                return
+            workers = [self._workers[meta.uid(victim)] for victim in victims]
+            for worker in workers:
+                log.info("pod is preempted", pod=meta.key(worker.pod), by=meta.key(pod))
+                worker.evict(failure, worker.grace_s)
+                self._context.metrics.preemptions[(lack["resource"],)] += 1
+            while any(worker.has_object and worker.is_active for worker in workers):  # noqa: ASYNC110  # seldom
+                await asyncio.sleep(PREEMPTION_POLL_S)
+
+    def _refusal(
+        self, pod: JsonObject, node: JsonObject | None, others: Sequence[JsonObject]
+    ) -> tuple[str, str] | None:
         if self._registration.shutting_down:
             return shutdown.NOT_ADMITTED
         refused = pressure.refusal(pod, self._registration.pressure)
         if refused:
             return "Evicted", refused
-        settings, node = self._context.settings, self._registration.node()
-        return admit(pod, self._others(pod), settings.allocatable, node, settings.allowed_sysctls)
+        if security.needs_apparmor(pod) and not self._context.has_apparmor():
+            return admission.NO_APPARMOR
+        settings = self._context.settings
+        return admission.admit(pod, others, settings.allocatable, node, settings.allowed_sysctls)
 
     def _others(self, pod: JsonObject) -> list[JsonObject]:
         """Pods that the node has taken and that still run, as they were granted.

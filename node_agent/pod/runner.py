@@ -70,7 +70,7 @@ class PodRunner:
         context.cgroups.make(local.uid, qos_class(pod), local.resizer.limits(pod, seen))
         log_directory = context.files.prepare(pod)
         try:
-            await context.volumes.set_up(pod, self._starter.surroundings(pod, seen.ips))
+            await context.volumes.set_up(pod, self._starter.surroundings(pod, seen.ips), local.warn)
             self._volume_failures, local.status.blocked = 0, None
         except ConfigError as error:
             log.info("pod waits", pod=meta.key(pod), error=error)

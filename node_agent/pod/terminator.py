@@ -19,7 +19,7 @@ from argosy import logs
 from argosy.node_agent.pod import shutdown
 from argosy.node_agent.pod.container_stopper import clear
 from argosy.node_agent.pod.local_pod import LocalPod, Stage
-from argosy.node_agent.pod.status.pod_status import ready_as_told
+from argosy.node_agent.pod.status.pod_status import Failure, ready_as_told
 from argosy.node_agent.runtime.interface import RuntimeFailure
 from argosy.node_agent.runtime.pod_state import PodState
 from argosy.objects import meta
@@ -68,11 +68,10 @@ class PodTerminator:
             with contextlib.suppress(RuntimeFailure):
                 seen = await local.observer.look()
 
-    async def fail(self, seen: PodState, reason: str, message: str, *, grace_s: int, kind: str = "Warning") -> None:
-        """End a pod that should run; it has Failed for good, its object stays. `kind` is the event's type."""
+    async def fail(self, seen: PodState, failure: Failure, grace_s: int) -> None:
+        """End a pod that should run; it has Failed for good, its object stays."""
         local = self._local
-        self._context.recorder.event(local.pod, kind, reason, message)
-        local.status.failure = (reason, message)
+        local.status.failure = failure
         await self.stop_all(seen, grace_s)
         local.status.update(await local.observer.look(), terminal=True)
         local.neighbours.retry_resizes()
@@ -84,7 +83,7 @@ class PodTerminator:
             return
         await self.stop_all(seen, stop.grace_s)
         if stop.for_good:
-            local.status.failure = (shutdown.REASON, shutdown.MESSAGE)
+            local.status.failure = Failure(shutdown.REASON, shutdown.MESSAGE, disruption=shutdown.MESSAGE)
         local.status.update(await local.observer.look(), terminal=stop.for_good)
         await local.reporter.written()
 
@@ -103,6 +102,16 @@ class PodTerminator:
         await self._tear_down_volumes()
         await clear(self._context.cgroups.remove, local.uid, "cgroup")
         self._cleared = True
+
+    async def free_disk(self) -> None:
+        """Give up the dead containers and logs that `clear` has kept. Raises RuntimeFailure, OSError."""
+        local = self._local
+        if not self._cleared or not local.observer.last.containers:
+            return
+        for container in local.observer.last.containers:
+            await self._context.runtime.remove_container(container.id)
+            self._context.files.forget_attempt(local.pod, container.name, container.attempt)
+        await local.observer.look()
 
     async def remove(self) -> None:
         """Nothing runs any more: tell the last status, clear the node, and let the object go."""

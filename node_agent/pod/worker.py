@@ -24,7 +24,7 @@ from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.local_pod import DEFAULT_GRACE_S, LocalPod, Neighbours, Stage
 from argosy.node_agent.pod.resize.allocation import grows
 from argosy.node_agent.pod.runner import IDLE_S, RETRY_MAX_S, RETRY_MIN_S, PodRunner
-from argosy.node_agent.pod.status.pod_status import rejected_status
+from argosy.node_agent.pod.status.pod_status import Failure, rejected_status
 from argosy.node_agent.pod.terminator import PodTerminator
 from argosy.node_agent.runtime.interface import RuntimeFailure
 from argosy.node_agent.runtime.pod_state import PodState
@@ -37,6 +37,7 @@ log = logs.get("node_agent.pod.worker")
 TOLD_AFTER_S = 4 * RETRY_MIN_S
 """A runtime that just starts again is not told of: the third failure is, once."""
 EVICTION_GRACE_S = 1
+OVERDUE = Failure("DeadlineExceeded", "Pod was active on the node longer than the specified deadline")
 
 
 @dataclass(frozen=True)
@@ -50,7 +51,7 @@ class Termination:
 class Eviction:
     """For a pod that the node cannot bear any longer: it has Failed, its object stays."""
 
-    message: str
+    failure: Failure
     grace_s: int
 
 
@@ -89,7 +90,7 @@ class PodWorker:
         self.has_object = has_object
         """The API still knows the pod; the scheduler counts no other."""
         self._eviction: Eviction | None = None
-        """Never taken back; the message and the time of the first one hold."""
+        """Never taken back; the first one says why, and a later one may leave less time."""
         self._node_stop: shutdown.NodeStop | None = None
         """Once set, it stays: the node comes back with another agent."""
         self._stopped = asyncio.Event()
@@ -118,6 +119,15 @@ class PodWorker:
         """The node has taken it, and it is not over: its requests count."""
         return self._local.stage is Stage.ACCEPTED and not self._local.is_over
 
+    @property
+    def is_over(self) -> bool:
+        """It has Succeeded or Failed."""
+        return self._local.is_over
+
+    @property
+    def grace_s(self) -> int:
+        return self._local.grace_s
+
     # For others, who tell it what has changed
 
     def update(self, pod: JsonObject) -> None:
@@ -130,13 +140,21 @@ class PodWorker:
         self.reporter.stop_reporting()
         self._changed()
 
-    def evict(self, message: str, grace_s: int = EVICTION_GRACE_S) -> None:
-        """The node cannot bear it any longer: it ends soon and has Failed."""
-        if self._eviction is None:
-            self._eviction = Eviction(message, grace_s)
-            if self._pass_under_way is not None and self._pass_under_way.termination is None:
-                self._pass_under_way.interrupt()
-            self._wake.set()
+    def evict(
+        self, failure: Failure, grace_s: int = EVICTION_GRACE_S, annotations: dict[str, str] | None = None
+    ) -> None:
+        """The node cannot bear it any longer: it ends soon and has Failed. `annotations` are for its event."""
+        before = self._eviction
+        if before is None:
+            self._context.recorder.event(
+                self.pod, "Warning", failure.reason, failure.message, annotations=annotations
+            )
+        elif before.grace_s <= grace_s:
+            return
+        self._eviction = Eviction(before.failure if before else failure, grace_s)
+        if self._pass_under_way is not None and self._pass_under_way.termination is None:
+            self._pass_under_way.interrupt()
+        self._changed()
 
     async def end_with_node(self, grace_s: int, *, for_good: bool) -> None:
         """The node stops: returns when nothing of the pod runs, and the API server was told."""
@@ -145,6 +163,10 @@ class PodWorker:
             self._pass_under_way.interrupt()
         self._wake.set()
         await self._stopped.wait()
+
+    async def free_disk(self) -> None:
+        """The node is short of disk: a pod that is over keeps nothing. Raises RuntimeFailure, OSError."""
+        await self._terminator.free_disk()
 
     def wake(self) -> None:
         self._wake.set()
@@ -169,8 +191,9 @@ class PodWorker:
         grace_s = meta.metadata(self.pod).get("deletionGracePeriodSeconds")
         if grace_s is None:
             grace_s = meta.spec(self.pod).get("terminationGracePeriodSeconds", DEFAULT_GRACE_S)
-        if self._node_stop is not None:
-            grace_s = min(int(grace_s), self._node_stop.grace_s)
+        for hurry in (self._node_stop, self._eviction):
+            if hurry is not None:
+                grace_s = min(int(grace_s), hurry.grace_s)
         return Termination(max(1, int(grace_s)))
 
     # Passes
@@ -248,7 +271,7 @@ class PodWorker:
             await self._terminator.end_with_node(seen, self._node_stop)
             return IDLE_S
         if local.stage is Stage.NEW:
-            refused = self._neighbours.admit(self.pod)
+            refused = await self._neighbours.admit(self.pod)
             if refused is not None:
                 return self._reject(*refused)
             self.resizer.admitted(self.reporter.pod)
@@ -258,12 +281,12 @@ class PodWorker:
         if self.resizer.consider(self.reporter.pod, seen, self._neighbours.judge_resize) and grows(before, self.pod):
             self._neighbours.retry_resizes()
         if self._eviction is not None:
-            await self._terminator.fail(seen, "Evicted", self._eviction.message, grace_s=self._eviction.grace_s)
+            await self._terminator.fail(seen, self._eviction.failure, self._eviction.grace_s)
             return 0.0
         overdue_s = self._overdue_s()
         if overdue_s is not None and overdue_s <= 0:
-            message = "Pod was active on the node longer than the specified deadline"
-            await self._terminator.fail(seen, "DeadlineExceeded", message, grace_s=local.grace_s, kind="Normal")
+            self._context.recorder.event(self.pod, "Normal", OVERDUE.reason, OVERDUE.message)
+            await self._terminator.fail(seen, OVERDUE, local.grace_s)
             return 0.0
         delay_s = await self._runner.advance(seen)
         return delay_s if overdue_s is None else min(delay_s, overdue_s)
@@ -279,6 +302,7 @@ class PodWorker:
     def _reject(self, reason: str, message: str) -> float:
         self._local.stage = Stage.REJECTED
         self._local.warn(reason, message)
+        self._context.metrics.rejected(reason)
         log.info("pod rejected", pod=meta.key(self.pod), reason=reason)
         self.reporter.report(
             rejected_status(self.pod, reason, f"Pod was rejected: {message}", self._context.host.clock.now())
@@ -286,6 +310,8 @@ class PodWorker:
         return IDLE_S
 
     async def _terminate(self, seen: PodState, grace_s: int) -> None:
+        if self._eviction is not None and not self._local.is_over:
+            self._local.status.failure = self._eviction.failure
         await self._terminator.stop_all(seen, grace_s)
         if self._pass_under_way is not None:
             self._pass_under_way.stopped = True

@@ -5,6 +5,7 @@ from __future__ import annotations
 import posixpath
 from dataclasses import replace
 
+from argosy.node_agent.pod_spec.containers import named_containers
 from argosy.node_agent.pod_spec.environment import ConfigError
 from argosy.node_agent.runtime.interface import Image, Namespace, Profile, Security, SecurityProfile, SELinuxLabel
 from argosy.node_agent.runtime.pod_state import PodState
@@ -19,6 +20,8 @@ MASKED_PATHS = (
 SECCOMP_ROOT = "/var/lib/kubelet/seccomp"
 """Where upstream's nodes have profiles, and what installs them puts them."""
 READONLY_PATHS = ("/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger")
+APPARMOR_ANNOTATION = "container.apparmor.security.beta.kubernetes.io/"
+_NOTED_PROFILES = {"runtime/default": Profile.RUNTIME_DEFAULT, "unconfined": Profile.UNCONFINED}
 
 
 def namespaces(pod: JsonObject) -> tuple[Namespace, Namespace, Namespace]:
@@ -47,6 +50,23 @@ def _profile(value: JsonObject | None, field: str) -> SecurityProfile | None:
     if kind == "Localhost":
         return SecurityProfile(Profile.LOCALHOST, str(value.get("localhostProfile", "")))
     raise ConfigError(f"{field} type {kind!r} is not supported")
+
+
+def apparmor(pod: JsonObject, container: JsonObject) -> SecurityProfile | None:
+    """By the container's field, else by the annotation that came before it, else by the pod's. Raises ConfigError."""
+    own = (container.get("securityContext") or {}).get("appArmorProfile")
+    noted = str(meta.annotations(pod).get(APPARMOR_ANNOTATION + container["name"], ""))
+    if not own and noted.startswith("localhost/"):
+        return SecurityProfile(Profile.LOCALHOST, noted.removeprefix("localhost/"))
+    if not own and noted in _NOTED_PROFILES:
+        return SecurityProfile(_NOTED_PROFILES[noted])
+    return _profile(own or (meta.spec(pod).get("securityContext") or {}).get("appArmorProfile"), "appArmorProfile")
+
+
+def needs_apparmor(pod: JsonObject) -> bool:
+    """Raises ConfigError."""
+    profiles = [apparmor(pod, container) for container in named_containers(pod)]
+    return any(profile is not None and profile.type is not Profile.UNCONFINED for profile in profiles)
 
 
 def _refuse(context: JsonObject, where: str) -> None:
@@ -121,7 +141,7 @@ def container_security(pod: JsonObject, container: JsonObject, image: Image) -> 
         add_capabilities=tuple(capabilities.get("add") or ()),
         drop_capabilities=tuple(capabilities.get("drop") or ()),
         seccomp=seccomp or SecurityProfile(Profile.UNCONFINED),
-        apparmor=_profile(inner.get("appArmorProfile") or outer.get("appArmorProfile"), "appArmorProfile"),
+        apparmor=apparmor(pod, container),
         selinux=_selinux(inner.get("seLinuxOptions") or outer.get("seLinuxOptions")),
         masked_paths=() if bare else MASKED_PATHS,
         readonly_paths=() if bare else READONLY_PATHS,

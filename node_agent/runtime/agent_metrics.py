@@ -6,6 +6,7 @@ pods.
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import Final
 
 from argosy.wire.histogram import Histogram
@@ -15,6 +16,12 @@ POD_START_BOUNDS: Final = (
 )
 VOLUME_BOUNDS: Final = (0.1, 0.25, 0.5, 1, 2.5, 5, 10, 15, 25, 50, 120, 300, 600)
 CALL_BOUNDS: Final = tuple(round(0.005 * 2.5**step, 9) for step in range(14))
+REJECTIONS: Final = (
+    *("OutOfcpu", "OutOfmemory", "OutOfephemeral-storage", "OutOfpods", "Evicted", "NodeShutdown", "AppArmor"),
+    *("PodOSNotSupported", "PodOSSelectorNodeLabelDoesNotMatch", "SupplementalGroupsPolicyNotSupported"),
+    *("SysctlForbidden", "UnexpectedAdmissionError"),
+)
+"""Reasons that are counted by their own name (upstream `admissionRejectionReasons`)."""
 
 
 class AgentMetrics:
@@ -27,6 +34,10 @@ class AgentMetrics:
         """Of pods' workers."""
         self.pod_starts = Histogram(POD_START_BOUNDS)
         """From when the agent saw a pod first until it ran."""
+        self.pod_start_totals = Histogram(POD_START_BOUNDS)
+        """From a pod's creation until all its containers ran."""
+        self.pod_start_slis = Histogram(POD_START_BOUNDS)
+        """The same without pulls and init containers, of pods whose volumes keep no state."""
         self.cgroups = Histogram(labels=("operation_type",))
         self.volumes = Histogram(VOLUME_BOUNDS, ("migrated", "operation_name", "status", "volume_plugin"))
         self.runtime_calls = Histogram(CALL_BOUNDS, ("operation_type",))
@@ -34,6 +45,17 @@ class AgentMetrics:
         """By operation."""
         self.evictions: dict[tuple[str], int] = {}
         """By what the node was short of, or the pod had too much of."""
+        self.preemptions: Counter[tuple[str]] = Counter()
+        """By what a critical pod lacked."""
+        self.rejections: Counter[tuple[str]] = Counter()
+        """Of pods, by reason."""
+        self.terminations: Counter[tuple[str, str, str]] = Counter()
+        """Of containers, by their type, exit code and reason."""
+
+    def rejected(self, reason: str) -> None:
+        if reason not in REJECTIONS:
+            reason = "OutOfExtendedResources" if reason.startswith("OutOf") else "Other"
+        self.rejections[(reason,)] += 1
 
     def runtime_call(self, operation: str, seconds: float, *, failed: bool) -> None:
         self.runtime_calls.observe(seconds, operation)

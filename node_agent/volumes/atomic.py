@@ -47,6 +47,7 @@ def write(volume: str, payload: Payload, group: int | None, now: float) -> bool:
     """Make the volume hold exactly `payload`; whether anything changed. Raises OSError."""
     wanted = {path: _with_group(entry, group) for path, entry in payload.items()}
     if is_written(volume) and read(volume) == wanted:
+        _link_names(volume, wanted)  # an agent may have ended before it did
         return False
     os.makedirs(volume, mode=0o777, exist_ok=True)
     stamp = ".." + rfc3339(now).replace("-", "_").replace("T", "_").replace(":", "_").rstrip("Z")
@@ -65,7 +66,7 @@ def write(volume: str, payload: Payload, group: int | None, now: float) -> bool:
         os.unlink(temporary)
     os.symlink(name, temporary)
     os.rename(temporary, os.path.join(volume, DATA))
-    _link_names(volume, dict.fromkeys(path.split("/")[0] for path in wanted))
+    _link_names(volume, wanted)
     if old and old != name:
         shutil.rmtree(os.path.join(volume, old), ignore_errors=True)
     return True
@@ -103,12 +104,15 @@ def _link_target(path: str) -> str:
         return ""
 
 
-def _link_names(volume: str, names: dict[str, None]) -> None:
+def _link_names(volume: str, payload: Payload) -> None:
+    names = {path.split("/")[0]: entry.user for path, entry in payload.items()}
     for name in os.listdir(volume):
         path = os.path.join(volume, name)
         if not name.startswith("..") and name not in names and os.path.islink(path):
             os.unlink(path)
-    for name in names:
+    for name, user in names.items():
         path = os.path.join(volume, name)
         if not os.path.islink(path):
             os.symlink(os.path.join(DATA, name), path)
+            if user:
+                os.lchown(path, user, -1)

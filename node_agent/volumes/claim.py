@@ -7,6 +7,7 @@ removing that folder can never reach the data.
 
 from __future__ import annotations
 
+import asyncio
 import os
 import stat
 
@@ -19,6 +20,7 @@ from argosy.scheduling import volume_binding as matching
 
 OWN_S = 3600.0
 """How long a volume's files may take to be given to a group: there may be millions."""
+OWN_QUIETLY_S = 30.0
 
 
 class _Claimed:
@@ -66,8 +68,8 @@ class _Claimed:
             raise setting.error(f"{what} is not supported on this node", final=True)
         if complaint:
             raise setting.error(complaint)
-        if kind == "local" and setting.fs_group is not None:
-            await ask(path, OWN_S, own_tree, path, setting.fs_group, _change_policy(setting.pod))
+        if kind == "local" and setting.fs_group is not None and setting.is_new:
+            await _give_to_group(setting, path, setting.fs_group)
         return path
 
 
@@ -87,11 +89,11 @@ class EphemeralVolume(_Claimed):
 
 
 def _unusable(claim: JsonObject, pod: JsonObject, *, own: bool) -> str:
-    """Why a pod may not use a claim. One whose containers run already goes on with a claim that is being deleted."""
+    """Why a pod may not use a claim. One that is being deleted stays for the pod while it is protected."""
     if own and not storage.is_owned_by(claim, pod):
         return f"PVC {meta.key(claim)} was not created for pod {meta.key(pod)} (pod is not owner)"
     started = any(item.get("containerID") for item in meta.status(pod).get("containerStatuses") or ())
-    if meta.is_deleting(claim) and not started:
+    if meta.is_deleting(claim) and not started and storage.PVC_PROTECTION not in meta.finalizers(claim):
         return "PVC is being deleted"
     if meta.status(claim).get("phase") != "Bound" or not meta.spec(claim).get("volumeName"):
         return "PVC is not bound"
@@ -112,6 +114,21 @@ def _missing(path: str) -> str:
 
 def _change_policy(pod: JsonObject) -> str:
     return str((meta.spec(pod).get("securityContext") or {}).get("fsGroupChangePolicy") or "Always")
+
+
+async def _give_to_group(setting: Setting, path: str, group: int) -> None:
+    """Raises OSError."""
+
+    def tell() -> None:
+        if setting.warn is not None:
+            message = f"Setting volume ownership for {path} is taking longer than expected, "
+            setting.warn("VolumePermissionChangeInProgress", message + "consider using OnRootMismatch")
+
+    telling = asyncio.get_running_loop().call_later(OWN_QUIETLY_S, tell)
+    try:
+        await ask(path, OWN_S, own_tree, path, group, _change_policy(setting.pod))
+    finally:
+        telling.cancel()
 
 
 def _is_owned(status: os.stat_result, group: int) -> bool:

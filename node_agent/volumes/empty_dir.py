@@ -20,8 +20,15 @@ class EmptyDirVolume:
         medium = str(source.get("medium") or "")
         if medium not in ("", "Memory"):
             raise setting.error(f"emptyDir medium {medium!r} is not supported on this node", final=True)
-        make(setting.path, setting.fs_group, in_memory=medium == "Memory", size_bytes=_most_bytes(setting))
+        in_memory = medium == "Memory"
+        if setting.is_new or not _is_there(setting.path, in_memory=in_memory):
+            make(setting.path, setting.fs_group, in_memory=in_memory, size_bytes=_most_bytes(setting))
         return setting.path
+
+
+def _is_there(path: str, *, in_memory: bool) -> bool:
+    """A reboot takes those in memory away."""
+    return os.path.ismount(path) if in_memory else os.path.isdir(path)
 
 
 def _most_bytes(setting: Setting) -> int:

@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from argosy import logs
 from argosy.host import Clock
 from argosy.node_agent.machine.machine import ObjectSource
-from argosy.node_agent.pod.machine_interfaces import VolumeError, VolumePlace
+from argosy.node_agent.pod.machine_interfaces import VolumeError, VolumePlace, Warn
 from argosy.node_agent.pod_spec.environment import Surroundings, expand
 from argosy.node_agent.runtime.agent_metrics import AgentMetrics
 from argosy.node_agent.runtime.interface import FileSystem, Mount, Propagation
@@ -52,6 +52,13 @@ def _plugin(source: Source) -> str:
     return source.folder.replace("~", "/")
 
 
+def _has_begun(pod: JsonObject) -> bool:
+    """Whether any of its containers was made, by this agent or a former one."""
+    status = meta.status(pod)
+    statuses = [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
+    return any(item.get("containerID") for item in statuses)
+
+
 class NodeVolumes:
     def __init__(
         self, root_dir: str, objects: ObjectSource, clock: Clock, metrics: AgentMetrics | None = None
@@ -64,7 +71,7 @@ class NodeVolumes:
         self._paths: dict[tuple[str, str], str] = {}
         """Paths on the node by pod uid and volume name."""
 
-    async def set_up(self, pod: JsonObject, around: Surroundings) -> None:
+    async def set_up(self, pod: JsonObject, around: Surroundings, warn: Warn | None = None) -> None:
         """A volume that was set up before keeps its contents when they cannot be renewed: the pod goes on with it."""
         stale: VolumeError | None = None
         for volume in meta.spec(pod).get("volumes") or []:
@@ -73,7 +80,8 @@ class NodeVolumes:
             path = os.path.join(self._pods, uid, "volumes", source.folder, name)
             if (uid, name) not in self._paths and atomic.is_written(path):
                 self._paths[uid, name] = path
-            setting = Setting(pod, volume, path, around, self._objects, self._tokens, self._clock)
+            is_new = (uid, name) not in self._paths and not _has_begun(pod)
+            setting = Setting(pod, volume, path, around, self._objects, self._tokens, self._clock, is_new, warn)
             try:
                 self._paths[uid, name] = await self._one(source, setting)
             except VolumeError as error:

@@ -8,7 +8,7 @@ from typing import Protocol
 
 from argosy.host import Clock
 from argosy.node_agent.machine.machine import ObjectSource
-from argosy.node_agent.pod.machine_interfaces import VolumeError
+from argosy.node_agent.pod.machine_interfaces import VolumeError, Warn
 from argosy.node_agent.pod_spec.containers import all_containers
 from argosy.node_agent.pod_spec.environment import Surroundings
 from argosy.node_agent.volumes.tokens import Tokens
@@ -44,6 +44,9 @@ class Setting:
     objects: ObjectSource
     tokens: Tokens
     clock: Clock
+    is_new: bool = True
+    """No container has had the volume yet: from then on owners and modes in it are the pod's business."""
+    warn: Warn | None = None
 
     @property
     def name(self) -> str:

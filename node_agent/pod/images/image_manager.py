@@ -31,6 +31,11 @@ _PULLED_ANYWAY = (
     "The node has this image, but imagePullPolicy Always (the default for the tag latest) asks its registry: "
     "set imagePullPolicy: IfNotPresent to use the node's"
 )
+_RUNTIME_REASONS = {
+    "RegistryUnavailable": "the registry is unavailable",
+    "SignatureValidationFailed": "the signature validation failed",
+}
+"""What a runtime may begin its message with (k8s.io/cri-api/pkg/errors)."""
 _REFERENCE = re.compile(
     r"(?:[a-zA-Z0-9][a-zA-Z0-9.-]*(?::[0-9]+)?/)?[a-z0-9]+(?:(?:\.|_{1,2}|-+|/)[a-z0-9]+)*"
     r"(?::[A-Za-z0-9_][A-Za-z0-9_.-]{0,127})?(?:@[a-z0-9]+:[0-9a-f]{32,})?"
@@ -74,12 +79,22 @@ class ImageManager:
         self._lookup = lookup
         self._backoff = backoff.Backoff()
         self._slots = asyncio.Semaphore(PARALLEL_PULLS)
-        self._last_error: dict[str, str] = {}
-        """Of a pull, by pod and image: it is said again while the back-off runs."""
+        self._last_error: dict[str, tuple[str, str]] = {}
+        """(reason, message) of a pull, by pod and image: it is said again while the back-off runs."""
         self._failures: dict[str, float] = {}
         """When that was."""
+        self._pull_s: dict[str, float] = {}
+        """By pod."""
+        self._missing_secrets: dict[str, list[str]] = {}
+        """As each pod was last told."""
+
+    def pull_s(self, pod_uid: str) -> float:
+        """How long the pulls took that brought a pod's images."""
+        return self._pull_s.get(pod_uid, 0.0)
 
     def forget(self, pod_uid: str) -> None:
+        self._pull_s.pop(pod_uid, None)
+        self._missing_secrets.pop(pod_uid, None)
         for key in [key for key in self._last_error if key.startswith(f"{pod_uid}_")]:
             del self._last_error[key]
             self._failures.pop(key, None)
@@ -97,6 +112,7 @@ class ImageManager:
             self._error(pod, "InvalidImageName", field_path)
             raise ImageError("InvalidImageName", message, backoff.MAX_S) from None
         policy = container.get("imagePullPolicy") or ("Always" if reference.endswith(":latest") else "IfNotPresent")
+        await self._tell_of_missing_secrets(pod)
         await self.records.settle(runtime)
         present = await runtime.image_status(reference)
         if present is not None and policy != "Always" and await self._may_use(pod, present, reference):
@@ -116,6 +132,21 @@ class ImageManager:
             if error.reason == "ErrImagePull":
                 recorder.event(pod, "Warning", "PresentButPulled", _PULLED_ANYWAY, field_path=field_path)
             raise ImageError(error.reason, f"{error.message}. {_PULLED_ANYWAY}", error.retry_s) from None
+
+    async def _tell_of_missing_secrets(self, pod: JsonObject) -> None:
+        """Also where the image is here: the next node may not have it."""
+        missing = []
+        for name in filter(None, (entry.get("name") for entry in meta.spec(pod).get("imagePullSecrets") or [])):
+            try:
+                if await self._lookup(SECRET, meta.namespace(pod), name) is None:
+                    missing.append(name)
+            except ApiError:
+                missing.append(name)
+        if missing and missing != self._missing_secrets.get(meta.uid(pod)):
+            self._missing_secrets[meta.uid(pod)] = missing
+            message = f"Unable to retrieve some image pull secrets ({', '.join(missing)}); "
+            message += "attempting to pull the image may not succeed."
+            self._recorder.event(pod, "Warning", "FailedToRetrieveImagePullSecret", message)
 
     async def _may_use(self, pod: JsonObject, image: Image, reference: str) -> bool:
         """Else the registry is asked whether this pod may have it."""
@@ -138,12 +169,12 @@ class ImageManager:
         wait_s = self._backoff.wait_s(key, self._failures.get(key, 0.0), clock.now())
         shown_s = clock.now() - self._failures.get(key, 0.0)
         if wait_s > 0 and shown_s < SHOW_FAILURE_S:
-            raise ImageError("ErrImagePull", self._last_error.get(key, ""), SHOW_FAILURE_S - shown_s)
+            raise ImageError(*self._last_error[key], SHOW_FAILURE_S - shown_s)
         if wait_s > 0:
             message = f'Back-off pulling image "{name}"'
             recorder.event(pod, "Normal", "BackOff", message, field_path=field_path)
             self._error(pod, "ImagePullBackOff", field_path)
-            raise ImageError("ImagePullBackOff", f"{message}: ErrImagePull: {self._last_error.get(key, '')}", wait_s)
+            raise ImageError("ImagePullBackOff", ": ".join((message, *self._last_error[key])), wait_s)
         recorder.event(pod, "Normal", "Pulling", f'Pulling image "{name}"', field_path=field_path)
         asked = clock.monotonic()
         await self._slots.acquire()
@@ -159,13 +190,14 @@ class ImageManager:
             now = clock.now()
             self._backoff.failed(key, now)
             self._failures[key] = now
-            self._last_error[key] = failure.message
+            reason, why = self._last_error[key] = _pull_error(name, failure.message)
             message = f'Failed to pull image "{name}": {failure.message}'
             recorder.event(pod, "Warning", "Failed", message, field_path=field_path)
-            self._error(pod, "ErrImagePull", field_path)
+            self._error(pod, reason, field_path)
             log.info("image pull failed", image=reference, error=failure.message, delay_s=delay_s)
-            raise ImageError("ErrImagePull", failure.message, SHOW_FAILURE_S) from None
+            raise ImageError(reason, why, SHOW_FAILURE_S) from None
         took, waited = clock.monotonic() - begun, clock.monotonic() - asked
+        self._pull_s[meta.uid(pod)] = self.pull_s(meta.uid(pod)) + waited
         message = (
             f'Successfully pulled image "{name}" in {_duration(took)} ({_duration(waited)} including waiting). '
             f"Image size: {image.size_bytes} bytes."
@@ -247,6 +279,14 @@ class _Slot:
         if self._held:
             self._held = False
             self._slots.release()
+
+
+def _pull_error(image: str, said: str) -> tuple[str, str]:
+    """(reason, message) of a container that waits, from what the runtime `said`."""
+    for reason, because in _RUNTIME_REASONS.items():
+        if said.startswith(reason):
+            return reason, f"image pull failed for {image} because {because}{said.removeprefix(reason)}"
+    return "ErrImagePull", said
 
 
 def _duration(seconds: float) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from argosy.node_agent.pod.probes.probe import Outcome, Result, Subject
+from argosy.node_agent.pod_spec.environment import expand
 from argosy.node_agent.runtime.interface import TIMEOUT, UNAVAILABLE, Runtime, RuntimeFailure
 from argosy.objects.types import JsonObject
 
@@ -10,7 +11,8 @@ MAX_OUTPUT_BYTES = 10 << 10
 
 
 async def probe_exec(runtime: Runtime, action: JsonObject, subject: Subject, timeout_s: float) -> Result:
-    command = [str(word) for word in action.get("command") or []]
+    given = {item["name"]: str(item.get("value") or "") for item in subject.container.get("env") or []}
+    command = [expand(str(word), given) for word in action.get("command") or []]
     try:
         done = await runtime.exec_sync(subject.container_id, command, timeout_s)
     except RuntimeFailure as failure:

@@ -10,8 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from argosy.node_agent.pod import shutdown
-from argosy.node_agent.pod.actions import restart_policy, restarts_after
+from argosy.node_agent.pod.actions import is_initialized, restart_policy, restarts_after
 from argosy.node_agent.pod.status.status_patch import RESIZE_CONDITIONS
 from argosy.node_agent.pod_spec.containers import all_containers, is_sidecar
 from argosy.node_agent.runtime.interface import RESTART_COUNT_ANNOTATION, ContainerStatus, State
@@ -27,6 +26,16 @@ ALL_RESTARTING = "AllContainersRestarting"
 LOST_REASON = "ContainerStatusUnknown"
 LOST_EXIT_CODE = 137
 LOST_MESSAGE = "The container could not be located when the pod was terminated"
+_COMPLETED_UNSEEN = {
+    "exitCode": 0,
+    "reason": "Completed",
+    "message": "Unable to get init container status from container runtime and pod has been initialized, "
+    "treat it as exited normally",
+}
+_REMOVED = {
+    "reason": "RestartingAllContainers",
+    "message": "The container is removed because RestartAllContainers in place",
+}
 
 
 @dataclass(frozen=True)
@@ -35,6 +44,16 @@ class Waiting:
 
     reason: str
     message: str
+
+
+@dataclass(frozen=True)
+class Failure:
+    """Why the node itself ends a pod."""
+
+    reason: str
+    message: str
+    disruption: str = ""
+    """The message of its DisruptionTarget condition; none where the fault is the pod's own, for Jobs to count it."""
 
 
 @dataclass(frozen=True)
@@ -52,8 +71,8 @@ class Inputs:
     started: Mapping[str, bool] = field(default_factory=dict)
     messages: Mapping[str, str] = field(default_factory=dict)
     """Termination messages by container id."""
-    failure: tuple[str, str] | None = None
-    """(reason, message) when the agent ended the pod itself: the phase is Failed."""
+    failure: Failure | None = None
+    """With one the phase is Failed."""
     blocked: tuple[str, str] | None = None
     """(reason, message) why not even the sandbox can be made."""
     allocated: Mapping[str, JsonObject] = field(default_factory=dict)
@@ -82,10 +101,14 @@ def container_statuses(pod: JsonObject, inputs: Inputs, field_name: str) -> list
     old_field = f"{field_name[:-1]}Statuses"
     old = {item["name"]: item for item in meta.status(pod).get(old_field) or []}
     default = "PodInitializing" if init or spec.get("initContainers") else "ContainerCreating"
-    return [
-        _container(container, inputs, old.get(container["name"]), default, field_name)
-        for container in spec.get(field_name) or []
-    ]
+    containers = spec.get(field_name) or []
+    statuses = [_container(item, inputs, old.get(item["name"]), default, field_name) for item in containers]
+    if init and is_initialized(pod, inputs.seen):
+        for container, status in zip(containers, statuses, strict=True):
+            ended = status["state"].get("terminated") or {}
+            if not is_sidecar(container) and not inputs.seen.latest(status["name"]) and ended.get("exitCode") != 0:
+                status["state"], status["ready"] = {"terminated": dict(_COMPLETED_UNSEEN)}, True
+    return statuses
 
 
 def _container(
@@ -114,6 +137,7 @@ def _container(
         result["state"] = {"waiting": {"reason": default}}
         if name in inputs.removed and old is not None:
             result["containerID"] = old["containerID"]
+            result["state"] = {"waiting": dict(_REMOVED)}
     if waiting is not None and "running" not in result["state"]:
         if "terminated" in result["state"]:
             result["lastState"] = {"terminated": result["state"]["terminated"]}
@@ -150,7 +174,7 @@ def _from_history(
     if ended is not None:
         result["lastState"] = {"terminated": exit_state(ended, inputs)}
     elif inputs.removed.get(latest.name):
-        result["lastState"] = {"terminated": inputs.removed[latest.name]}
+        result["lastState"] = {"terminated": {**inputs.removed[latest.name], **_REMOVED, "exitCode": LOST_EXIT_CODE}}
     elif old is not None and old.get("lastState"):
         result["lastState"] = old["lastState"]
 
@@ -274,7 +298,14 @@ def _has_started(pod: JsonObject, status: JsonObject) -> bool:
     return any(item.get("exitCode") == 0 for item in ended)
 
 
-def phase(pod: JsonObject, inits: Sequence[JsonObject], mains: Sequence[JsonObject], terminal: bool) -> str:
+def phase(
+    pod: JsonObject,
+    inits: Sequence[JsonObject],
+    mains: Sequence[JsonObject],
+    terminal: bool,
+    initialized: bool = False,
+) -> str:
+    """`initialized`: in its present sandbox; from then on a sidecar that starts again holds nothing up."""
     spec = meta.spec(pod)
     by_name = {status["name"]: status for status in inits}
     pending_init = pending_sidecars = failed_init = unknown = running = waiting = stopped = succeeded = 0
@@ -307,10 +338,9 @@ def phase(pod: JsonObject, inits: Sequence[JsonObject], mains: Sequence[JsonObje
                 waiting += 1
         else:
             unknown += 1
-    begun = any("waiting" not in status["state"] or status["lastState"].get("terminated") for status in mains)
     if failed_init:
         return "Failed"
-    if pending_init or (pending_sidecars and not begun) or waiting:
+    if pending_init or (pending_sidecars and not initialized) or waiting:
         if not terminal:
             return "Pending"
         return "Failed"
@@ -388,7 +418,7 @@ def pod_status(pod: JsonObject, inputs: Inputs) -> JsonObject:
     mains = container_statuses(pod, inputs, "containers")
     if inputs.terminal:
         _give_up(pod, inits, mains)
-    phase_ = phase(pod, inits, mains, inputs.terminal)
+    phase_ = phase(pod, inits, mains, inputs.terminal, is_initialized(pod, inputs.seen))
     if inputs.failure is not None:
         phase_ = "Failed"
     if old.get("phase") in ("Succeeded", "Failed"):
@@ -404,7 +434,7 @@ def pod_status(pod: JsonObject, inputs: Inputs) -> JsonObject:
         result["podIP"] = ips[0]
         result["podIPs"] = [{"ip": ip} for ip in ips]
     if inputs.failure is not None:
-        result["reason"], result["message"] = inputs.failure
+        result["reason"], result["message"] = inputs.failure.reason, inputs.failure.message
     elif old.get("reason") and phase_ == "Failed":
         result["reason"], result["message"] = old["reason"], old.get("message", "")
     if inits:
@@ -444,9 +474,9 @@ def _conditions(
         }
     elif conditions.get(pod, ALL_RESTARTING):
         wanted[ALL_RESTARTING] = {"status": "False"}
-    if inputs.failure is not None and inputs.failure[0] in ("Evicted", shutdown.REASON):
+    if inputs.failure is not None and inputs.failure.disruption:
         wanted["DisruptionTarget"] = {
-            "status": "True", "reason": "TerminationByKubelet", "message": inputs.failure[1],
+            "status": "True", "reason": "TerminationByKubelet", "message": inputs.failure.disruption,
         }  # fmt: skip
     result: list[JsonObject] = [
         item for item in meta.status(pod).get("conditions") or [] if item.get("type") not in RESIZE_CONDITIONS

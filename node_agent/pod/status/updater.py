@@ -5,7 +5,8 @@ from __future__ import annotations
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.resize.allocation import allocation_of
 from argosy.node_agent.pod.resize.resizer import Resizer
-from argosy.node_agent.pod.status.pod_status import Inputs, Waiting, pod_status
+from argosy.node_agent.pod.status.pod_metrics import PodMetrics
+from argosy.node_agent.pod.status.pod_status import Failure, Inputs, Waiting, pod_status
 from argosy.node_agent.pod.status.reporter import Reporter
 from argosy.node_agent.pod_spec.containers import find_container
 from argosy.node_agent.runtime.interface import State
@@ -17,8 +18,7 @@ from argosy.objects.types import JsonObject
 class StatusUpdater:
     def __init__(self, context: PodContext, reporter: Reporter, resizer: Resizer, *, is_new: bool) -> None:
         self._context = context
-        self._new_since_s = context.host.clock.monotonic() if is_new else None
-        """When the pod was first seen, until it runs."""
+        self._metrics = PodMetrics(context, is_new=is_new)
         self._reporter = reporter
         self._resizer = resizer
         self._messages: dict[str, str] = {}
@@ -27,10 +27,9 @@ class StatusUpdater:
         """Why containers do not run, by name."""
         self.removed: dict[str, JsonObject] = {}
         """How containers ended that were removed, for the pod to begin anew."""
-        self.failure: tuple[str, str] | None = None
-        """(reason, message) of the node's for ending the pod."""
+        self.failure: Failure | None = None
         self.blocked: tuple[str, str] | None = None
-        """The same for its not even having a sandbox."""
+        """(reason, message) of the node's for the pod's not even having a sandbox."""
 
     def forget(self, container_id: str) -> None:
         self._messages.pop(container_id, None)
@@ -67,6 +66,4 @@ class StatusUpdater:
             removed=self.removed,
         )
         self._reporter.report(pod_status(pod, inputs))
-        if self._new_since_s is not None and meta.status(self._reporter.local).get("phase") == "Running":
-            self._context.metrics.pod_starts.observe(self._context.host.clock.monotonic() - self._new_since_s)
-            self._new_since_s = None
+        self._metrics.observe(pod, self._reporter.local, seen)

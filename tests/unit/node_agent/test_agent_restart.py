@@ -255,3 +255,27 @@ async def test_an_agent_ends_at_once_while_a_slow_call_holds_up_a_deleted_pod(
     begun_s = asyncio.get_running_loop().time()
     await world.stop()
     assert asyncio.get_running_loop().time() - begun_s < 3
+
+
+@scene(play)
+async def test_a_pod_that_is_over_is_not_judged_again_and_keeps_its_address(world: World) -> None:
+    world.api.put("pods", make_pod(restartPolicy="Never", annotations={"fake.argosy.dev/exit-after-s": "1"}))
+    await world.until(lambda: world.status("default/web")["phase"] == "Succeeded")
+    await asyncio.sleep(5)
+    before = world.status("default/web")
+    await world.stop()
+    world.start(max_pods=0)
+    await asyncio.sleep(90)
+    assert world.status("default/web") == before and before["podIP"] == "10.244.1.2"
+
+
+@scene(play)
+async def test_a_new_agent_finishes_the_ending_of_a_pod(world: World) -> None:
+    world.api.put("pods", make_pod(annotations={"fake.argosy.dev/stop-after-s": "1000"}))
+    await world.running("default/web")
+    await world.delete("web")
+    await asyncio.sleep(5)
+    await world.stop()
+    world.start()
+    await world.until(lambda: world.pod("default/web") is None)
+    assert world.runtime.sandboxes() == []

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 
+import pytest
+
 from argosy.node_agent.hollow.hollow_agent import HollowFacts
 from argosy.node_agent.node.node_status import Level
-from argosy.node_agent.node.pressure import IMAGEFS, MEMORY, NODEFS
+from argosy.node_agent.node.pressure import IMAGEFS, MEMORY, NODEFS, PIDS
 from argosy.node_agent.runtime.interface import ContainerStats
-from argosy.objects import conditions
+from argosy.objects import conditions, meta
 from tests.scene import scene
 from tests.unit.node_agent.node_world import NODE, World, make_pod, play
 
@@ -45,6 +47,13 @@ async def test_pods_are_evicted_one_by_one_and_new_ones_refused(world: World) ->
         "The node was low on resource: memory. Threshold quantity: 100Mi, available: 50Mi. "
         "Container main was using 300Mi, request is 0, has larger consumption of memory. "
     )
+    (event,) = [event for event in world.api.all("events") if event["reason"] == "Evicted"]
+    assert event["metadata"]["annotations"] == {
+        "offending_containers": "main",
+        "offending_containers_usage": "300Mi",
+        "starved_resource": "memory",
+    }
+    assert world.condition("default/large", "DisruptionTarget") == "True"
     assert world.status("default/small")["phase"] == "Running"
     assert "Attempting to reclaim memory" in world.events("EvictionThresholdMet")
     assert conditions.is_true(world.api.one("nodes", NODE) or {}, "MemoryPressure"), "told for a while yet"
@@ -106,3 +115,111 @@ async def test_an_image_that_a_new_pod_wants_stays(world: World) -> None:
     await asyncio.sleep(700)
     left = {tag for item in await world.runtime.list_images() for tag in item.tags}
     assert left == {"busybox:1", world.container("default/new")["image"]}
+
+
+STUBBORN = {"fake.argosy.dev/stop-after-s": "1000"}
+
+
+@scene(play)
+async def test_a_node_short_of_process_numbers_ends_the_pod_that_has_most(world: World) -> None:
+    await world.stop()
+    agent = world.start(eviction_hard=("pid.available<100",))
+    counts = {}
+    for name, count in (("one", 1), ("many", 900), ("two", 2)):
+        counts[meta.uid(world.api.put("pods", make_pod(name)))] = count
+        await world.running(f"default/{name}")
+    setattr(agent.machine.cgroups, "processes", lambda uid, _qos: counts[uid])  # noqa: B010
+    facts(world).levels = {PIDS: Level(50, 1000)}
+    await world.until(lambda: world.events("Evicted"))
+    facts(world).levels = {}
+    await asyncio.sleep(5)
+    assert [meta.name(pod) for pod in world.api.all("pods") if pod["status"]["phase"] == "Failed"] == ["many"]
+
+
+@pytest.mark.parametrize(("is_hard", "own_s", "wanted_s"), [(True, 30, 2), (False, 30, 20), (False, 8, 8)])
+@scene(play)
+async def test_an_evicted_pod_has_no_more_time_than_the_threshold_and_its_spec_allow(
+    world: World, *, is_hard: bool, own_s: int, wanted_s: int
+) -> None:
+    await world.stop()
+    world.start(
+        eviction_soft=("memory.available<500Mi",),
+        eviction_soft_grace_period=("memory.available=1s",),
+        eviction_max_pod_grace_period=20,
+    )
+    world.api.put("pods", make_pod(terminationGracePeriodSeconds=own_s, annotations=STUBBORN))
+    await world.running("default/web")
+    facts(world).levels = {MEMORY: Level((50 if is_hard else 400) * MIB, GIB)}
+    await world.until(lambda: world.events("Evicted"))
+    begun_s = world.host.clock.monotonic()
+    await world.until(lambda: world.status("default/web")["phase"] == "Failed")
+    assert world.host.clock.monotonic() - begun_s == pytest.approx(wanted_s, abs=1.1)
+
+
+@scene(play)
+async def test_a_pod_that_is_slow_to_go_is_evicted_when_it_is_its_turn(world: World) -> None:
+    """Else the others would go one by one, while it keeps what the node is short of."""
+    world.api.put("pods", make_pod("slow", terminationGracePeriodSeconds=900, annotations=STUBBORN))
+    world.api.put("pods", make_pod("other", priority=10))
+    await world.running("default/slow")
+    await world.delete("slow", 900)
+    facts(world).levels = {MEMORY: Level(50 * MIB, GIB)}
+    await world.until(lambda: world.pod("default/slow") is None, limit_s=15)
+    assert world.status("default/other")["phase"] == "Running"
+
+
+@scene(play)
+async def test_images_that_were_there_before_the_agent_go_at_the_first_shortage(world: World) -> None:
+    world.api.put("pods", make_pod())
+    await world.running("default/web")
+    facts(world).levels = {IMAGEFS: Level(5, 100)}
+    await world.until(lambda: world.events("EvictionThresholdMet"))
+    assert [image.tags[0] for image in await world.runtime.list_images()] == ["busybox:1"]
+
+
+@scene(play)
+async def test_a_disk_that_images_cannot_free_is_told_of_with_its_figures(world: World) -> None:
+    await world.stop()
+    world.start(eviction_hard=())
+    facts(world).levels = {IMAGEFS: Level(GIB // 2, 10 * GIB)}
+    await world.until(lambda: world.events("FreeDiskSpaceFailed"), limit_s=400)
+    assert world.events("FreeDiskSpaceFailed")[0].startswith(
+        "Insufficient free disk space on the node's image filesystem (95% of 10.0 GiB used). "
+        "Failed to free sufficient space by deleting unused images (freed 2097152 bytes). "
+    )
+
+
+@pytest.mark.parametrize(
+    ("flags", "said"),
+    [
+        ({"minimum_image_ttl_s": -1}, "--minimum-image-ttl-s -1"),
+        ({"image_gc_high_threshold": 101}, "--image-gc-high-threshold 101"),
+        ({"image_gc_low_threshold": -5}, "--image-gc-low-threshold -5"),
+    ],
+)
+@scene(play, start=False)
+async def test_impossible_rules_for_images_are_refused(world: World, *, flags: dict[str, int], said: str) -> None:
+    with pytest.raises(ValueError, match=said):
+        world.start(**flags)
+
+
+@scene(play)
+async def test_containers_of_pods_that_are_over_go_before_running_pods_do(world: World) -> None:
+    """With their images. What an evicted pod wrote is in such a container, too."""
+    done = make_pod("done", containers=[{"name": "main", "image": "other:1"}], restartPolicy="Never")
+    done["metadata"]["annotations"] = {"fake.argosy.dev/exit-after-s": "1"}
+    world.api.put("pods", done)
+    world.api.put("pods", make_pod())
+    await asyncio.sleep(200)
+    before, remove = world.status("default/done"), world.runtime.remove_image
+
+    async def frees(image_id: str) -> None:
+        await remove(image_id)
+        facts(world).levels = {}
+
+    world.runtime.remove_image = frees  # type: ignore[method-assign]
+    facts(world).levels = {NODEFS: Level(5, 100)}
+    await asyncio.sleep(100)
+    assert world.status("default/web")["phase"] == "Running"
+    assert len(await world.runtime.list_containers()) == len(await world.runtime.list_images()) == 1
+    assert world.status("default/done") == before

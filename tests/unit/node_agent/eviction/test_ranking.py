@@ -62,3 +62,15 @@ def test_what_is_said() -> None:
         "Container main was using 3Mi, request is 0, has larger consumption of ephemeral-storage. "
     )
     assert eviction_message(pod("a", "90Mi"), used, short, Level(1, GIB)).endswith("available: 1. ")
+
+
+def test_init_containers_and_a_pods_own_request_are_told_of_too() -> None:
+    shared = pod("a")
+    shared["spec"]["initContainers"] = [{"name": "sidecar", "restartPolicy": "Always"}]
+    shared["spec"]["resources"] = {"requests": {"memory": "10Mi"}}
+    used = PodConsumption(memory={"main": MIB, "sidecar": 60 * MIB})
+    assert eviction_message(shared, used, Threshold(MEMORY, 100 * MIB), Level(1, GIB)).endswith(
+        "available: 1. Pod a was using 61Mi, request is 10Mi, has larger consumption of memory. "
+        "Container sidecar was using 60Mi, request is 0, has larger consumption of memory. "
+        "Container main was using 1Mi, request is 0, has larger consumption of memory. "
+    )

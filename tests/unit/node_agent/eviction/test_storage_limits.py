@@ -3,7 +3,6 @@
 import pytest
 
 from argosy.node_agent.eviction.storage_limits import StorageUsage, overuse
-from argosy.objects import conditions
 from argosy.objects.types import JsonObject
 from tests.scene import scene
 from tests.unit.node_agent.node_world import World, make_pod, play
@@ -64,6 +63,5 @@ async def test_a_pod_that_fills_its_volume_is_evicted(world: World) -> None:
     message = 'Usage of EmptyDir volume "v" exceeds the limit "1Mi". '
     assert (status["reason"], status["message"]) == ("Evicted", message)
     assert world.events("Evicted") == [message]
-    found = conditions.get(world.pod("default/web") or {}, "DisruptionTarget")
-    assert found is not None and (found["status"], found["reason"]) == ("True", "TerminationByKubelet")
+    assert world.condition("default/web", "DisruptionTarget") == "", "its own fault, which a Job is to count"
     assert world.container("default/web")["state"]["terminated"]["exitCode"] == 137

@@ -13,4 +13,6 @@ def test_configz_says_the_flags_in_upstreams_words():
     assert found["authentication"]["anonymous"] == {"enabled": False}
     assert found["authorization"]["webhook"] == {"cacheAuthorizedTTL": "5m0s", "cacheUnauthorizedTTL": "30s"}
     assert found["evictionHard"]["memory.available"] == "100Mi"
+    assert found["evictionHard"]["imagefs.inodesFree"] == "5%"
+    assert found["cgroupDriver"] == "cgroupfs"
     assert configz.duration(7325.5) == "2h2m5.5s"

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from argosy.daemon.exposition import text
 from argosy.node_agent.kubelet_api.summary import NodeIdentity, Space, Storage, VolumeSpace, resource_metrics, summary
 from argosy.node_agent.machine.cgroups import NodeUsage
-from tests.unit.node_agent.kubelet_api.known_usage import FOUND
+from tests.unit.node_agent.kubelet_api.known_usage import FOUND, MAIN
 
 
 def test_a_metrics_server_reads_containers_pods_and_the_node():
@@ -38,3 +40,16 @@ def test_the_summary_has_node_pods_and_containers():
     (main,) = pod["containers"]
     assert (main["cpu"]["usageNanoCores"], main["rootfs"]["usedBytes"], main["logs"]["usedBytes"]) == (250, 7, 5)
     assert "usageNanoCores" not in pod["cpu"]
+
+
+def test_swap_is_told_of_where_the_kernel_counts_it():
+    (pod,) = FOUND.pods
+    main = replace(MAIN, usage=replace(MAIN.usage, swap_bytes=5))
+    swapping = replace(pod, usage=replace(pod.usage, swap_bytes=7), containers=(main,))
+    found = replace(FOUND, node=replace(FOUND.node, swap_bytes=9), pods=(swapping,))
+    lines = text(resource_metrics(found, NodeUsage(1, 1))).decode().splitlines()
+    assert 'container_swap_usage_bytes{container="main",namespace="default",pod="web"} 5 1700000000500' in lines
+    assert 'pod_swap_usage_bytes{namespace="default",pod="web"} 7 1700000000500' in lines
+    assert "node_swap_usage_bytes 9 1700000000500" in lines
+    uncounted = text(resource_metrics(FOUND, NodeUsage(1, 1))).decode().splitlines()
+    assert not [line for line in uncounted if "swap" in line and not line.startswith("#")]

@@ -31,3 +31,13 @@ def test_usage_of_a_node_with_v2_groups(tmp_path: Path) -> None:
     )
     mounts = f"1 2 3:4 / {tmp_path} rw - cgroup2 cgroup rw\n"
     assert NodeCgroups("n", mounts).usage() == NodeUsage(77_000, 0)
+
+
+def test_process_numbers_of_a_pod(tmp_path: Path) -> None:
+    groups = NodeCgroups("/", f"1 1 0:1 / {tmp_path} rw - cgroup2 cgroup2 rw")
+    assert groups.processes("u", "Guaranteed") == 0
+    (tmp_path / "kubepods/podu/c").mkdir(parents=True)
+    (tmp_path / "kubepods/podu/c/cgroup.procs").write_text("7\n8\n")
+    assert groups.processes("u", "Guaranteed") == 2, "without the controller"
+    (tmp_path / "kubepods/podu/pids.current").write_text("900\n")
+    assert groups.processes("u", "Guaranteed") == 900

@@ -75,3 +75,14 @@ def test_what_is_kept_survives_and_a_broken_file_is_no_answer(tmp_path: Path) ->
     assert files.allocation("u") is None
     files.remove("u")
     assert files.pod_uids() == []
+
+
+def test_everybody_may_read_the_hosts_file_whatever_the_umask(tmp_path: Path) -> None:
+    files, pod = node_files(tmp_path), pod_with_uid()
+    before = os.umask(0o077)
+    try:
+        files.prepare(pod)
+        hosts = files.container_mounts(pod, {"name": "main"}, 0, ("1.2.3.4",))[-1]
+    finally:
+        os.umask(before)
+    assert (hosts.container_path, os.stat(hosts.host_path).st_mode & 0o777) == ("/etc/hosts", 0o644)

@@ -6,6 +6,8 @@ from argosy.node_agent.hollow.hollow_agent import HollowFacts
 from argosy.node_agent.node.node_status import Level
 from argosy.node_agent.node.pressure import NODEFS
 from argosy.objects import conditions, meta
+from argosy.objects.errors import unavailable
+from argosy.objects.types import JsonObject
 from tests.scene import scene
 from tests.unit.node_agent.node_world import NODE, World, make_pod, play
 
@@ -79,3 +81,42 @@ async def test_resources_that_others_wrote_into_the_node_stay_and_can_be_had(wor
     await world.running("default/web")
     world.api.change("nodes", NODE, {"status": {"capacity": {"example.com/gpu": None}}})
     await world.until(lambda: "example.com/gpu" not in meta.status(world.api.one("nodes", NODE))["allocatable"])
+
+
+@scene(play)
+async def test_a_ready_node_stays_ready_while_its_agent_starts_again(world: World) -> None:
+    before = conditions.get(world.api.one("nodes", NODE) or {}, "Ready") or {}
+    await world.stop()
+    await asyncio.sleep(5)
+    world.start()
+    await asyncio.sleep(30)
+    after = conditions.get(world.api.one("nodes", NODE) or {}, "Ready") or {}
+    assert (after["status"], after["lastTransitionTime"]) == ("True", before["lastTransitionTime"])
+    assert world.events("Rebooted") == []
+
+
+@scene(play)
+async def test_a_reboot_is_told_of_once_also_while_the_status_cannot_be_written(world: World) -> None:
+    await world.stop()
+    world.api.change("nodes", NODE, {"status": {"nodeInfo": {"bootID": "former"}}})
+    check, refusals = world.api._check, [unavailable("later")] * 3
+
+    def refuse(verb: str, resource: str, obj: JsonObject) -> None:
+        if resource == "nodes" and refusals:
+            raise refusals.pop()
+        check(verb, resource, obj)
+
+    setattr(world.api, "_check", refuse)  # noqa: B010
+    world.start()
+    await asyncio.sleep(30)
+    (event,) = [event for event in world.api.all("events") if event["reason"] == "Rebooted"]
+    assert (event["message"], event["count"]) == (f"Node {NODE} has been rebooted, boot id: hollow", 1)
+    assert not refusals
+
+
+@scene(play)
+async def test_events_name_the_api_version_of_nodes_and_pods(world: World) -> None:
+    world.api.put("pods", make_pod())
+    await world.running("default/web")
+    about = [event["involvedObject"] for event in world.api.all("events")]
+    assert {(item["apiVersion"], item["kind"]) for item in about} == {("v1", "Node"), ("v1", "Pod")}

@@ -1,8 +1,12 @@
 """What a node refuses although the scheduler chose it."""
 
+import pytest
+
+from argosy.node_agent.hollow.hollow_agent import HollowFacts
 from argosy.node_agent.pod.admission import admit
 from argosy.objects.types import JsonObject
-from tests.unit.node_agent.node_world import make_pod
+from tests.scene import scene
+from tests.unit.node_agent.node_world import NODE, World, make_pod, play
 
 
 def sized(**lists: JsonObject) -> JsonObject:
@@ -32,3 +36,67 @@ def test_admission() -> None:
     assert (admit(make_pod(os={"name": "windows"}), [], full, None) or ("",))[0] == "PodOSNotSupported"
     strict = make_pod(securityContext={"supplementalGroupsPolicy": "Strict"})
     assert (admit(strict, [], full, None) or ("",))[0] == "SupplementalGroupsPolicyNotSupported"
+
+
+def test_a_request_of_nothing_fits_a_node_that_is_overfull() -> None:
+    large = make_pod("large", containers=[sized(requests={"cpu": "2"})])
+    modest = make_pod(containers=[sized(requests={"cpu": "0", "memory": "1Mi"})])
+    assert admit(modest, [large], {"cpu": "1", "memory": "1Gi"}, None) is None
+
+
+def test_a_pod_labelled_for_another_system_is_refused() -> None:
+    pod = make_pod()
+    pod["metadata"]["labels"] = {"kubernetes.io/os": "windows"}
+    assert (admit(pod, [], {}, None) or ("",))[0] == "PodOSSelectorNodeLabelDoesNotMatch"
+
+
+CONFINED = {"appArmorProfile": {"type": "RuntimeDefault"}}
+ANNOTATION = "container.apparmor.security.beta.kubernetes.io/main"
+
+
+@pytest.mark.parametrize(
+    ("spec", "is_refused"),
+    [
+        ({"securityContext": CONFINED}, True),
+        ({"containers": [{**sized(), "securityContext": CONFINED}]}, True),
+        ({"annotations": {ANNOTATION: "localhost/mine"}}, True),
+        ({"annotations": {ANNOTATION: "unconfined"}}, False),
+        ({"securityContext": {"appArmorProfile": {"type": "Unconfined"}}}, False),
+    ],
+)
+@scene(play)
+async def test_a_node_without_apparmor_refuses_pods_that_ask_for_it(
+    world: World, *, spec: JsonObject, is_refused: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await world.stop()
+    monkeypatch.setattr(HollowFacts, "has_apparmor", lambda _self: False)
+    world.start()
+    world.api.put("pods", make_pod(**spec))
+    await world.until(lambda: world.status("default/web")["phase"] != "Pending")
+    refusal = "Pod was rejected: Cannot enforce AppArmor: AppArmor is not enabled on the host"
+    status = world.status("default/web")
+    assert (status.get("reason"), status.get("message")) == (("AppArmor", refusal) if is_refused else (None, None))
+
+
+@scene(play)
+async def test_a_label_that_the_agent_has_not_heard_of_yet_refuses_no_pod(world: World) -> None:
+    assert world.agent is not None
+    stale = world.agent.registration.node()
+    setattr(world.agent.registration, "node", lambda: stale)  # noqa: B010
+    world.api.change("nodes", NODE, {"metadata": {"labels": {"disk": "ssd"}}})
+    world.api.put("pods", make_pod(nodeSelector={"disk": "ssd"}))
+    await world.running("default/web")
+
+
+@scene(play)
+async def test_a_refused_pod_keeps_its_class_and_goes_when_it_is_deleted_while_no_agent_runs(world: World) -> None:
+    pod = make_pod(containers=[sized(requests={"cpu": "1000000000000"})])
+    world.api.put("pods", {**pod, "status": {"phase": "Pending", "qosClass": "Burstable"}})
+    await world.until(lambda: world.status("default/web").get("reason") == "OutOfcpu")
+    assert world.status("default/web")["qosClass"] == "Burstable"
+    await world.stop()
+    world.api.put("pods", make_pod("unjudged", nodeSelector={"disk": "ssd"}))
+    await world.delete("web")
+    await world.delete("unjudged")
+    world.start()
+    await world.until(lambda: not world.api.all("pods"), limit_s=5)

@@ -293,3 +293,10 @@ async def test_a_dead_sandbox_is_made_anew(world: World) -> None:
     await world.until(lambda: world.container("default/web")["restartCount"] == 1)
     await world.running("default/web")
     assert world.events("SandboxChanged") == ["Pod sandbox changed, it will be killed and re-created."]
+
+
+@scene(play)
+async def test_a_pod_is_ready_to_start_containers_before_its_images_are_there(world: World) -> None:
+    world.runtime.stalled.append("slow:1")
+    world.api.put("pods", make_pod(containers=[{"name": "main", "image": "slow:1"}]))
+    await world.until(lambda: world.condition("default/web", "PodReadyToStartContainers") == "True", limit_s=2)

@@ -87,3 +87,21 @@ async def test_what_an_agent_lets_go_is_ended_once(world: World, *, monkeypatch:
     deletions = [call for call in world.api.calls if call[:2] == ("delete", "pods")]
     assert len(deletions) == 2, "the user's and the agent's"
     assert world.events("Killing") == ["Stopping container main"]
+
+
+@scene(play)
+async def test_a_pod_that_waits_for_a_volume_goes_at_once(world: World) -> None:
+    world.api.put("pods", make_pod(annotations={"fake.argosy.dev/volumes": "fail"}))
+    await asyncio.sleep(100)
+    await world.delete("web")
+    await world.until(lambda: world.pod("default/web") is None, limit_s=1)
+
+
+@scene(play)
+async def test_a_pre_stop_hook_takes_its_time_from_the_grace_period(world: World) -> None:
+    container = {"name": "main", "image": "busybox:1", "lifecycle": {"preStop": {"sleep": {"seconds": 20}}}}
+    world.api.put("pods", make_pod(containers=[container], annotations={"fake.argosy.dev/stop-after-s": "1000"}))
+    await world.running("default/web")
+    await world.delete("web")
+    await asyncio.sleep(28)
+    await world.until(lambda: world.pod("default/web") is None, limit_s=3)

@@ -60,7 +60,9 @@ async def test_one_exit_begins_all_containers_anew(world: World) -> None:
     assert not {"Failed", "Succeeded"} & set(phases)
     assert "True RestartAllContainersStarted" in conditions_seen and restarting(world) == "False"
     assert [item.id for item in await world.runtime.list_sandboxes()] == [sandbox.id]
-    assert world.container("default/web")["lastState"]["terminated"]["exitCode"] == 42
+    for name in ("init", "main", "helper", "done"):
+        last = world.container("default/web", name)["lastState"]["terminated"]
+        assert (last["reason"], last["exitCode"]) == ("RestartingAllContainers", 137), name
     inits = world.container("default/web", "init")["state"]["terminated"]["finishedAt"]
     assert inits <= world.container("default/web", "helper")["state"]["running"]["startedAt"]
 

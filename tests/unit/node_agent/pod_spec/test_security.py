@@ -13,6 +13,7 @@ from argosy.node_agent.runtime.interface import (
     Profile,
     Sandbox,
     Security,
+    SecurityProfile,
     SELinuxLabel,
     State,
 )
@@ -95,3 +96,20 @@ def test_forbidden_users_and_refused_fields(context: JsonObject, image: Image, m
     with pytest.raises(ConfigError) as caught:
         container_security(make_pod(containers=[container]), container, image)
     assert message in str(caught.value)
+
+
+def test_an_apparmor_annotation_counts_between_the_containers_field_and_the_pods() -> None:
+    notes = {"container.apparmor.security.beta.kubernetes.io/main": "localhost/mine"}
+    pod = make_pod(annotations=notes, securityContext={"appArmorProfile": {"type": "RuntimeDefault"}})
+    own = {"name": "main", "securityContext": {"appArmorProfile": {"type": "Unconfined"}}}
+    image = Image("i", (), (), 1)
+    assert [container_security(pod, item, image).apparmor for item in (own, {"name": "main"}, {"name": "other"})] == [
+        SecurityProfile(Profile.UNCONFINED),
+        SecurityProfile(Profile.LOCALHOST, "mine"),
+        SecurityProfile(Profile.RUNTIME_DEFAULT),
+    ]
+
+
+def test_what_tells_of_the_machines_power_use_is_masked() -> None:
+    masked = container_security(make_pod(), {"name": "main"}, Image("i", (), (), 1)).masked_paths
+    assert "/sys/devices/virtual/powercap" in masked

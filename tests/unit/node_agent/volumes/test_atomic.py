@@ -5,6 +5,7 @@ from pathlib import Path
 
 from argosy.node_agent.volumes import atomic
 from argosy.node_agent.volumes.source import Entry
+from tests.unit.node_agent.volumes.volume_cases import needs_root
 
 
 def test_an_update_is_seen_whole(tmp_path: Path) -> None:
@@ -18,3 +19,18 @@ def test_an_update_is_seen_whole(tmp_path: Path) -> None:
     assert Path(volume, "a").read_bytes() == b"3"
     assert sorted(os.listdir(volume)) == sorted(["..data", os.readlink(f"{volume}/..data"), "a", "c"])
     assert atomic.write(volume, {"a": Entry(b"3", 0o600), "c": Entry(b"4", 0o644)}, None, 1.0), "a mode is content"
+
+
+def test_names_that_an_agent_did_not_live_to_link_are_linked_by_the_next(tmp_path: Path) -> None:
+    payload = {"a": Entry(b"1", 0o644)}
+    atomic.write(str(tmp_path), payload, None, 0.0)
+    (tmp_path / "a").unlink()
+    atomic.write(str(tmp_path), payload, None, 1.0)
+    assert (tmp_path / "a").read_bytes() == b"1"
+
+
+@needs_root
+def test_a_link_belongs_to_the_owner_of_its_file(tmp_path: Path) -> None:
+    """In a sticky folder, as a tmpfs is, `fs.protected_symlinks` lets nobody follow a stranger's link."""
+    atomic.write(str(tmp_path), {"token": Entry(b"1", 0o600, 1001), "ca.crt": Entry(b"2", 0o644)}, None, 0.0)
+    assert [(tmp_path / name).lstat().st_uid for name in ("token", "ca.crt")] == [1001, 0]

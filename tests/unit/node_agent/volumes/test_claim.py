@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import os
+import threading
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from argosy.node_agent.pod.machine_interfaces import VolumeError
+from argosy.node_agent.volumes import claim as claims
 from argosy.node_agent.volumes.claim import own_tree
 from argosy.objects import storage
 from argosy.objects.types import JsonObject
-from tests.unit.node_agent.volumes.volume_cases import Node, needs_root, with_volume
+from tests.scene import real_time, scene
+from tests.unit.node_agent.volumes.volume_cases import AROUND, Node, needs_root, with_volume
 
 CLAIMED = {"persistentVolumeClaim": {"claimName": "c"}}
 
@@ -120,3 +123,59 @@ def test_the_pods_group_owns_the_volume_and_links_are_not_followed(tmp_path: Pat
     (volume / "late").write_text("x")
     own_tree(str(volume), 1234, "OnRootMismatch")
     assert os.stat(volume / "late").st_mode & 0o777 != 0o660, "the root was right already"
+
+
+def test_a_claim_that_is_being_deleted_serves_while_it_is_protected(tmp_path: Path) -> None:
+    """As a new agent finds it, of whose pod only an init container runs so far."""
+    node = Node(tmp_path)
+    claim = bound(node, {"local": {"path": str(tmp_path)}})
+    claim["metadata"] |= {"deletionTimestamp": "2026-01-01T00:00:00Z", "finalizers": ["kubernetes.io/pvc-protection"]}
+    pod = with_volume(CLAIMED)
+    node.set_up(pod)
+    assert node.path(pod) == tmp_path
+
+
+def test_one_claim_may_be_two_volumes_of_a_pod(tmp_path: Path) -> None:
+    node, pod = Node(tmp_path), with_volume(CLAIMED)
+    bound(node, {"local": {"path": str(tmp_path)}})
+    pod["spec"]["volumes"].append({"name": "again", **CLAIMED})
+    node.set_up(pod)
+    assert node.path(pod) == node.path(pod, {"name": "again"}) == tmp_path
+
+
+@needs_root
+@pytest.mark.parametrize("source", [CLAIMED, {"emptyDir": {}}], ids=["claim", "emptyDir"])
+def test_modes_that_a_running_pod_has_set_stay(tmp_path: Path, source: JsonObject) -> None:
+    """Databases and ssh refuse files that their group may write."""
+    node, pod = Node(tmp_path / "node"), with_volume(source, securityContext={"fsGroup": 1234})
+    (tmp_path / "data").mkdir()
+    bound(node, {"local": {"path": str(tmp_path / "data")}})
+    node.set_up(pod)
+    folder = node.path(pod)
+    assert folder.stat().st_gid == 1234
+    folder.chmod(0o700)
+    node.set_up(pod)
+    assert folder.stat().st_mode & 0o7777 == 0o700
+    after_restart = Node(tmp_path / "node")
+    bound(after_restart, {"local": {"path": str(tmp_path / "data")}})
+    after_restart.set_up(
+        {**pod, "status": {"containerStatuses": [{"name": "main", "containerID": "containerd://1"}]}}
+    )
+    assert folder.stat().st_mode & 0o7777 == 0o700
+
+
+@scene(real_time, 60)
+async def test_a_change_of_owners_that_takes_long_is_told_of(
+    *, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    node, told, heard = Node(tmp_path), [], threading.Event()
+    bound(node, {"local": {"path": str(tmp_path)}})
+    monkeypatch.setattr(claims, "OWN_QUIETLY_S", 0.0)
+    monkeypatch.setattr(claims, "own_tree", lambda *_: heard.wait(30))
+
+    def warn(reason: str, _message: str) -> None:
+        told.append(reason)
+        heard.set()
+
+    await node.volumes.set_up(with_volume(CLAIMED, securityContext={"fsGroup": 1234}), AROUND, warn)
+    assert told == ["VolumePermissionChangeInProgress"]

@@ -48,3 +48,17 @@ def test_links_are_followed_only_inside(tmp_path: Path) -> None:
     for outside in ("up", "loop", "../secret", "missing"):
         with pytest.raises(SubPathError):
             open_inside(str(base), outside, create=False)
+
+
+@pytest.mark.root
+@needs_root
+def test_a_file_that_was_a_sub_path_goes_with_its_pod_also_by_another_agent(tmp_path: Path) -> None:
+    node, pod = Node(tmp_path), with_volume({"emptyDir": {}})
+    try:
+        node.set_up(pod)
+        (node.path(pod) / "file").write_text("1")
+        assert node.path(pod, {"subPath": "file"}).read_text() == "1"
+        (node.path(pod).parent / "stray").write_text("no volume")
+    finally:
+        Node(tmp_path).tear_down()
+    assert os.listdir(tmp_path / "pods") == []

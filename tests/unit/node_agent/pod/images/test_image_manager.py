@@ -7,7 +7,7 @@ import json
 import pytest
 
 from argosy.node_agent.pod.images.image_manager import with_tag
-from argosy.node_agent.runtime.interface import Auth
+from argosy.node_agent.runtime.interface import Auth, RuntimeFailure
 from argosy.objects.types import JsonObject
 from tests.scene import scene
 from tests.unit.node_agent.node_world import World, make_pod, play
@@ -100,3 +100,34 @@ async def test_who_pulls_an_image_that_is_there_is_told_the_cure(world: World) -
     assert message.startswith('Back-off pulling image "app": ErrImagePull: failed to resolve')
     assert "set imagePullPolicy: IfNotPresent" in message
     assert "set imagePullPolicy: IfNotPresent" in world.events("PresentButPulled")[0]
+
+
+@scene(play)
+async def test_pull_secrets_that_are_not_there_are_told_of(world: World) -> None:
+    login(world, "good")
+    world.api.put("pods", using("web", "first", "good", "", "second", image="busybox:1"))
+    await world.running("default/web")
+    assert world.events("FailedToRetrieveImagePullSecret") == [
+        "Unable to retrieve some image pull secrets (first, second); attempting to pull the image may not succeed."
+    ]
+
+
+@pytest.mark.parametrize(
+    ("reason", "because"),
+    [
+        ("RegistryUnavailable", "the registry is unavailable"),
+        ("SignatureValidationFailed", "the signature validation failed"),
+    ],
+)
+@scene(play)
+async def test_a_runtimes_own_reason_for_a_failed_pull_is_the_containers(
+    world: World, *, reason: str, because: str
+) -> None:
+    async def fails(*_: object) -> str:
+        raise RuntimeFailure(f"{reason}: no")
+
+    setattr(world.runtime, "pull_image", fails)  # noqa: B010
+    world.api.put("pods", using("web"))
+    await world.until(lambda: waits(world, "web") == reason)
+    message = world.container("default/web")["state"]["waiting"]["message"]
+    assert message == f"image pull failed for {PRIVATE} because {because}: no"

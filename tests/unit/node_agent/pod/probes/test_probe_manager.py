@@ -2,6 +2,7 @@
 
 import asyncio
 
+from argosy.node_agent.pod.probes.probe import Outcome, Result
 from argosy.objects.types import JsonObject
 from tests.scene import scene
 from tests.sim import virtual
@@ -157,3 +158,36 @@ async def test_a_pod_in_the_nodes_network_is_probed_at_the_nodes_address(world: 
     assert world.agent is not None
     (worker,) = world.agent.pods.workers.values()
     assert worker.observer.last.ips == ("10.77.3.1",)
+
+
+@scene(play)
+async def test_probes_end_with_their_work_and_with_their_container(world: World) -> None:
+    assert world.agent is not None
+    asked: list[str] = []
+
+    async def probe(probe: JsonObject, *_: object) -> Result:
+        asked.append(probe["exec"]["command"][0])
+        return Result(Outcome.SUCCESS)
+
+    setattr(world.agent.machine.prober, "probe", probe)  # noqa: B010
+    probes = {f"{kind}Probe": {"exec": {"command": [kind]}, "periodSeconds": 1} for kind in ("startup", "liveness")}
+    pod = probed(**probes)
+    pod["spec"]["containers"][0]["restartPolicy"] = "Never"
+    pod["spec"]["containers"].append({"name": "other", "image": "busybox:1"})
+    world.api.put("pods", pod)
+    annotate(world, "exit-after-s.main", "10")
+    await asyncio.sleep(60)
+    assert asked.count("startup") == 1 and 8 <= asked.count("liveness") <= 10
+
+
+@scene(play)
+async def test_a_probe_without_a_result_is_told_of_and_ends_nothing(world: World) -> None:
+    async def probe(*_: object) -> Result:
+        return Result(Outcome.UNKNOWN, "no answer")
+
+    assert world.agent is not None
+    setattr(world.agent.machine.prober, "probe", probe)  # noqa: B010
+    world.api.put("pods", probed(livenessProbe={"exec": {"command": ["x"]}, "periodSeconds": 1}))
+    await asyncio.sleep(10)
+    assert world.events("Unhealthy") == ["Liveness probe errored and resulted in unknown state: no answer"]
+    assert world.container("default/web")["restartCount"] == 0

@@ -1,0 +1,79 @@
+"""Which pods make room for a critical one that does not fit its node; pure (upstream pkg/kubelet/preemption).
+
+The scheduler preempts for the pods that it places. This is for those that come with their node's name, or that lost
+a race for the room.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Final
+
+from argosy.node_agent.node.pressure import is_critical
+from argosy.node_agent.pod_spec.resources import pod_amount, resource_names
+from argosy.objects import meta, quantity
+from argosy.objects.pod_qos import BEST_EFFORT, BURSTABLE, GUARANTEED, qos_class
+from argosy.objects.types import JsonObject
+
+REASON: Final = "Preempting"
+MESSAGE: Final = "Preempted in order to admit critical pod"
+DISRUPTION: Final = "Pod was preempted by Kubelet to accommodate a critical pod."
+
+Lack = Mapping[str, int]
+"""Nano units by resource."""
+
+
+def victims(pod: JsonObject, others: Sequence[JsonObject], allocatable: Mapping[str, str]) -> list[JsonObject] | None:
+    """Those of `others` that are to end; None when `pod` would not fit without all that may.
+
+    A class loses pods only for what all pods of the classes below it cannot free.
+    """
+    lack = _lack(pod, others, allocatable)
+    lesser = [other for other in others if not is_critical(other) or _priority(other) < _priority(pod)]
+    if _without(lack, lesser):
+        return None
+    chosen: list[JsonObject] = []
+    for qos in (GUARANTEED, BURSTABLE, BEST_EFFORT):
+        of_class = [other for other in lesser if qos_class(other) == qos]
+        lesser = [other for other in lesser if qos_class(other) != qos]
+        chosen = _fewest(of_class, _without(lack, [*lesser, *chosen])) + chosen
+    return chosen
+
+
+def _lack(pod: JsonObject, others: Sequence[JsonObject], allocatable: Mapping[str, str]) -> Lack:
+    found = {}
+    for resource in ("pods", "cpu", "memory", *resource_names([pod])):
+        if _takes(pod, resource):
+            wanted = sum(_takes(each, resource) for each in (pod, *others))
+            found[resource] = wanted - quantity.parse(allocatable.get(resource, "0")).nano
+    return _without(found, ())
+
+
+def _without(lack: Lack, gone: Iterable[JsonObject]) -> Lack:
+    """What is still lacking when these have ended."""
+    pods = list(gone)
+    left = {resource: nano - sum(_takes(pod, resource) for pod in pods) for resource, nano in lack.items()}
+    return {resource: nano for resource, nano in left.items() if nano > 0}
+
+
+def _fewest(pods: Sequence[JsonObject], lack: Lack) -> list[JsonObject]:
+    """Again and again the one that leaves least to be freed; of equals, the smaller."""
+
+    def rank(pod: JsonObject) -> tuple[float, int, int]:
+        distance = sum((nano / lack[resource]) ** 2 for resource, nano in _without(lack, [pod]).items())
+        return distance, _takes(pod, "memory"), _takes(pod, "cpu")
+
+    left, chosen = list(pods), []
+    while lack:
+        chosen.append(min(left, key=rank))
+        left.remove(chosen[-1])
+        lack = _without(lack, chosen[-1:])
+    return chosen
+
+
+def _takes(pod: JsonObject, resource: str) -> int:
+    return 10**9 if resource == "pods" else pod_amount(pod, resource)
+
+
+def _priority(pod: JsonObject) -> int:
+    return int(meta.spec(pod).get("priority") or 0)

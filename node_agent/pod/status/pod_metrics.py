@@ -1,0 +1,74 @@
+"""What the agent's metrics learn from one pod's statuses: how its containers end, and how long it took to start.
+
+Upstream: pkg/kubelet/status (`updateStatusInternal`), pkg/kubelet/util/pod_startup_latency_tracker.go.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from argosy.node_agent.pod.context import PodContext
+from argosy.node_agent.pod_spec.containers import is_sidecar
+from argosy.node_agent.runtime.pod_state import PodState
+from argosy.objects import conditions, meta
+from argosy.objects.times import parse_rfc3339
+from argosy.objects.types import JsonObject
+
+_TYPES: Final = {
+    "initContainerStatuses": "init_container",
+    "containerStatuses": "container",
+    "ephemeralContainerStatuses": "ephemeral_container",
+}
+_STATELESS: Final = frozenset(("name", "secret", "configMap", "downwardAPI", "emptyDir", "projected"))
+"""Fields of volumes that the node has at hand."""
+_AT_ONCE_S: Final = 5.0
+"""A pod that was bound later than this after it was made has waited for a node, or at a gate."""
+
+
+class PodMetrics:
+    def __init__(self, context: PodContext, *, is_new: bool) -> None:
+        self._context = context
+        self._new_since_s = context.host.clock.monotonic() if is_new else None
+        """When the pod was first seen, until it runs."""
+        self._is_starting = is_new
+        """Not all of its containers have run yet."""
+
+    def observe(self, before: JsonObject, after: JsonObject, seen: PodState) -> None:
+        """The pod with its last status and with its new one."""
+        metrics, known = self._context.metrics, {run for run, _ in _ends(before)}
+        for run, labels in dict(_ends(after)).items():
+            if run not in known:
+                metrics.terminations[labels] += 1
+        if meta.status(after).get("phase") != "Running":
+            return
+        if self._new_since_s is not None:
+            metrics.pod_starts.observe(self._context.host.clock.monotonic() - self._new_since_s)
+            self._new_since_s = None
+        if self._is_starting and all("running" in item["state"] for item in after["status"]["containerStatuses"]):
+            self._is_starting = False
+            self._started(after, seen)
+
+    def _started(self, pod: JsonObject, seen: PodState) -> None:
+        context, spec, made = self._context, meta.spec(pod), meta.metadata(pod).get("creationTimestamp")
+        bound = (conditions.get(pod, "PodScheduled") or {}).get("lastTransitionTime")
+        if not made or not bound or parse_rfc3339(bound) - parse_rfc3339(made) > _AT_ONCE_S:
+            return
+        total_s = max(0.0, context.host.clock.now() - parse_rfc3339(made))
+        context.metrics.pod_start_totals.observe(total_s)
+        if all(_STATELESS.issuperset(volume) for volume in spec.get("volumes") or ()):
+            inits = {item["name"] for item in spec.get("initContainers") or () if not is_sidecar(item)}
+            runs = [item for item in seen.containers if item.name in inits and item.started_at]
+            init_s = sum(max(0.0, item.finished_at - item.started_at) for item in runs)
+            context.metrics.pod_start_slis.observe(max(0.0, total_s - init_s - context.images.pull_s(meta.uid(pod))))
+
+
+def _ends(pod: JsonObject) -> Iterator[tuple[tuple[str, str], tuple[str, str, str]]]:
+    """(name and id, labels) of the runs that a status says have ended. One that starts again at once is never shown
+    as terminated, only as the last state."""
+    for field, type_ in _TYPES.items():
+        for status in meta.status(pod).get(field) or ():
+            for state in ("lastState", "state"):
+                if ended := (status.get(state) or {}).get("terminated"):
+                    run = status["name"], ended.get("containerID", "")
+                    yield run, (type_, str(ended.get("exitCode", 0)), ended.get("reason", ""))

@@ -1,0 +1,66 @@
+"""What an agent counts of its pods, as `/metrics` tells it."""
+
+import asyncio
+
+from argosy.daemon.exposition import text
+from argosy.node_agent.kubelet_api import metrics
+from argosy.node_agent.runtime.fake import FakeTimes
+from tests.scene import scene
+from tests.unit.node_agent.node_world import World, make_pod, play
+
+
+def samples(world: World, name: str) -> dict[str, float]:
+    """Values by what follows the name."""
+    assert world.agent is not None
+    lines = text(metrics.work(world.agent.context.metrics)).decode().splitlines()
+    pairs = [line.removeprefix(name).rpartition(" ") for line in lines if line.startswith(name)]
+    return {labels: float(value) for labels, _, value in pairs}
+
+
+@scene(play)
+async def test_refused_pods_are_counted_by_reasons_that_no_user_makes_up(world: World) -> None:
+    for name, resource in (("a", "cpu"), ("b", "cpu"), ("c", "example.com/gpu")):
+        container = {"name": "main", "image": "busybox:1", "resources": {"limits": {resource: "1000000000000"}}}
+        world.api.put("pods", make_pod(name, containers=[container]))
+    world.api.put("pods", make_pod("d", nodeSelector={"disk": "ssd"}))
+    await asyncio.sleep(200)
+    assert samples(world, "kubelet_admission_rejections_total") == {
+        '{reason="OutOfcpu"}': 2,
+        '{reason="OutOfExtendedResources"}': 1,
+        '{reason="Other"}': 1,
+    }
+
+
+@scene(play)
+async def test_each_end_of_a_container_is_counted_once(world: World) -> None:
+    notes = {"fake.argosy.dev/exit-after-s": "1", "fake.argosy.dev/exit-code.main": "139"}
+    world.api.put("pods", make_pod(initContainers=[{"name": "init", "image": "busybox:1"}], annotations=notes))
+    await world.until(lambda: world.container("default/web").get("restartCount") == 2)
+    await asyncio.sleep(5)
+    assert samples(world, "kubelet_terminated_containers_total") == {
+        '{container_type="init_container",exit_code="0",reason="Completed"}': 1,
+        '{container_type="container",exit_code="139",reason="Error"}': 3,
+    }
+    await world.stop()
+    world.start()
+    await asyncio.sleep(0.5)
+    assert "init_container" not in str(samples(world, "kubelet_terminated_containers_total"))
+
+
+@scene(play)
+async def test_the_indicator_of_a_pods_start_leaves_out_pulls_init_containers_and_pods_with_state(
+    world: World,
+) -> None:
+    world.runtime.times = FakeTimes(pull_s=20)
+    inits, notes = [{"name": "init", "image": "pulled:1"}], {"fake.argosy.dev/exit-after-s.init": "30"}
+    world.api.put("pods", make_pod(initContainers=inits, annotations=notes))
+    await world.running("default/web")
+    assert 50 < samples(world, "kubelet_pod_start_total_duration_seconds")["_sum"] < 53
+    assert 0 < samples(world, "kubelet_pod_start_sli_duration_seconds")["_sum"] < 3
+    world.api.put("pods", make_pod("stateful", volumes=[{"name": "v", "hostPath": {"path": "/data"}}]))
+    await world.running("default/stateful")
+    await asyncio.sleep(200)
+    assert samples(world, "kubelet_pod_start_total_duration_seconds")["_count"] == 2
+    assert samples(world, "kubelet_pod_start_sli_duration_seconds")["_count"] == 1
+    buckets = samples(world, "kubelet_pod_start_duration_seconds_bucket")
+    assert (buckets['{le="45"}'], buckets['{le="60"}'], buckets['{le="3600"}']) == (1, 2, 2)

@@ -1,0 +1,82 @@
+"""Who makes room for a critical pod that no scheduler has made room for."""
+
+import asyncio
+
+import pytest
+
+from argosy.node_agent.pod.preemption import victims
+from argosy.objects import conditions, meta
+from argosy.objects.types import JsonObject
+from tests.scene import scene
+from tests.unit.node_agent.node_world import World, make_pod, play
+
+CRITICAL = 2_000_000_000
+
+
+def asking(name: str, cpu: str = "", priority: int = 0, *, guaranteed: bool = False) -> JsonObject:
+    amounts = {"cpu": cpu, "memory": "1Mi"} if cpu else {}
+    resources = {"requests": amounts, "limits": amounts if guaranteed else {}}
+    pod = make_pod(
+        name, containers=[{"name": "main", "image": "busybox:1", "resources": resources}], priority=priority
+    )
+    return {**pod, "metadata": {**pod["metadata"], "uid": name}, "status": {"phase": "Pending"}}
+
+
+@pytest.mark.parametrize(
+    ("cpu", "room_for_pods", "wanted"),
+    [
+        ("1", "110", ["small"]),
+        ("2", "110", ["large"]),
+        ("3", "110", ["large", "small"]),
+        ("4", "110", ["small", "guaranteed"]),
+        ("7", "110", None),
+        ("", "5", ["idle"]),
+        ("1", "5", ["small"]),
+    ],
+)
+def test_as_few_go_as_will_do_and_the_better_classes_last(
+    cpu: str, room_for_pods: str, wanted: list[str] | None
+) -> None:
+    others = [
+        asking("idle"),
+        asking("large", "2"),
+        asking("small", "1"),
+        asking("guaranteed", "3", guaranteed=True),
+        asking("equal", "2", CRITICAL),
+    ]
+    found = victims(asking("new", cpu, CRITICAL), others, {"cpu": "8", "memory": "1Gi", "pods": room_for_pods})
+    assert (found and [meta.name(pod) for pod in found]) == wanted
+
+
+@scene(play)
+async def test_a_critical_pod_starts_when_another_has_ended_for_it(world: World) -> None:
+    large = asking("large", "3")
+    large["metadata"]["annotations"] = {"fake.argosy.dev/stop-after-s": "20"}
+    world.api.put("pods", large)
+    await world.running("default/large")
+    world.api.put("pods", asking("important", "2", CRITICAL - 1))
+    await world.until(lambda: world.status("default/important").get("reason") == "OutOfcpu")
+    world.api.put("pods", asking("critical", "2", CRITICAL))
+    await asyncio.sleep(15)
+    assert len(world.runtime.sandboxes()) == 1, "not before the room is free"
+    await world.running("default/critical")
+    status = world.status("default/large")
+    assert (status["phase"], status["reason"]) == ("Failed", "Preempting")
+    assert world.events("Preempting") == [status["message"]] == ["Preempted in order to admit critical pod"]
+    assert world.container("default/large")["state"]["terminated"]["exitCode"] == 143, "it had its time"
+    target = conditions.get(world.pod("default/large") or {}, "DisruptionTarget") or {}
+    assert (target["status"], target["reason"]) == ("True", "TerminationByKubelet")
+    assert target["message"] == "Pod was preempted by Kubelet to accommodate a critical pod."
+
+
+@scene(play)
+async def test_nobody_goes_for_a_critical_pod_that_could_not_run_anyway(world: World) -> None:
+    world.api.put("pods", asking("large", "3"))
+    await world.running("default/large")
+    elsewhere = asking("elsewhere", "2", CRITICAL)
+    elsewhere["spec"]["nodeSelector"] = {"disk": "ssd"}
+    world.api.put("pods", elsewhere)
+    world.api.put("pods", asking("huge", "5", CRITICAL))
+    await asyncio.sleep(40)
+    phases = [world.status(f"default/{name}")["phase"] for name in ("large", "elsewhere", "huge")]
+    assert phases == ["Running", "Failed", "Failed"]
