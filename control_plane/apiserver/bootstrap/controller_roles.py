@@ -128,7 +128,7 @@ CONTROLLER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule("create delete get list update watch", "", "persistentvolumes"),
         rule("update", "", "persistentvolumes/status persistentvolumeclaims/status"),
         rule("get list update watch", "", "persistentvolumeclaims"),
-        rule("create delete get list watch", "", "pods endpoints services"),
+        rule("create delete get list watch", "", "pods"),
         rule("list watch", "", "nodes"),
         rule("watch", "", "events"),
         rule(READ, "storage.k8s.io", "storageclasses"),

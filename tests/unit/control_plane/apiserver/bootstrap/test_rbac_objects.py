@@ -44,3 +44,9 @@ async def test_the_roles_for_people_know_events_in_both_groups(api) -> None:
     assert (await viewer.list(namespace="default")).items == []
     await refused(viewer.delete("e", namespace="default"))
     await refused(editor.delete("e", namespace="default"), 404)
+
+
+def test_controllers_of_volumes_have_no_right_to_services_or_secrets() -> None:
+    for name in ("persistent-volume-binder", "expand-controller"):
+        resources = {resource for rule in CONTROLLER_ROLES[name] for resource in rule["resources"]}
+        assert not resources & {"endpoints", "services", "secrets"}, name
