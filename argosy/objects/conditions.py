@@ -35,6 +35,12 @@ def make(type_: str, status: bool | str, time: str, reason: str = "", message: s
     return condition
 
 
+def observed(condition: JsonObject, obj: JsonObject) -> JsonObject:
+    """A condition that says of which generation of `obj` it tells."""
+    generation = (obj.get("metadata") or {}).get("generation")
+    return {**condition, "observedGeneration": generation} if generation else condition
+
+
 def with_condition(conditions: Sequence[JsonObject], new: JsonObject) -> list[JsonObject]:
     """A list with `new` in the place of the condition of its type, or at the end.
 

@@ -171,6 +171,7 @@ class Writer:
     async def _write_condition(self, info: PodInfo, condition: JsonObject | None, nominated: str | None) -> None:
         status: JsonObject = {}
         if condition is not None:
+            condition = conditions.observed(condition, info.pod)
             listed = conditions.with_condition(meta.status(info.pod).get("conditions") or (), condition)
             status["conditions"] = [next(item for item in listed if item["type"] == SCHEDULED)]
         if nominated is not None:
@@ -195,7 +196,10 @@ class Writer:
         try:
             await self._pods.patch(
                 name,
-                {"metadata": {"uid": victim.uid}, "status": {"conditions": [target]}},
+                {
+                    "metadata": {"uid": victim.uid},
+                    "status": {"conditions": [conditions.observed(target, victim.pod)]},
+                },
                 namespace=space,
                 subresource="status",
                 type=PatchType.STRATEGIC,

@@ -62,7 +62,7 @@ def next_available_s(workload: JsonObject, pods: Iterable[JsonObject], now: floa
 
 def condition(pod: JsonObject, new: JsonObject) -> JsonObject:
     """`new` as it is to be written: its time moves only when its status does."""
-    listed = conditions.with_condition(meta.status(pod).get("conditions") or (), new)
+    listed = conditions.with_condition(meta.status(pod).get("conditions") or (), conditions.observed(new, pod))
     return next(item for item in listed if item["type"] == new["type"])
 
 

@@ -84,7 +84,7 @@ class DisruptionController(Controller):
         condition = conditions.get(pod, DISRUPTION_TARGET) or {}
         over = {**condition, "status": "False", "lastTransitionTime": rfc3339(self.host.clock.now())}
         try:
-            await pod_status.write_conditions(self.writer(PODS), pod, [over])
+            await pod_status.write_conditions(self.writer(PODS), pod, [conditions.observed(over, pod)])
         except ApiError as error:
             if error.code not in (404, 409):
                 raise

@@ -55,6 +55,7 @@ async def test_pods_are_bound_and_told_about(*, tmp_path: Path) -> None:
 
         condition = await until(told)
         assert (condition["status"], condition["reason"]) == ("False", "Unschedulable")
+        assert condition["observedGeneration"] == 1
         assert condition["message"].startswith("0/1 nodes are available: 1 Insufficient cpu. preemption: 0/1 nodes")
         await nodes.create(plain(node("big", cpu="4")))
         await _status(api, "big", "4")

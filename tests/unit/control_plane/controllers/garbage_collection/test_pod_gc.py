@@ -45,3 +45,4 @@ async def test_a_lost_pod_says_why_it_failed(cluster: Cluster) -> None:
     target = conditions.get(found, "DisruptionTarget")
     assert target is not None
     assert (target["reason"], target["message"]) == ("DeletionByPodGC", "PodGC: node no longer exists")
+    assert target["observedGeneration"] == 1
