@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy.daemon.health_metrics import HealthMetrics
 from argosy.daemon.status_server import NOT_FOUND, StatusRequest, StatusResponse, StatusServer
 from argosy.host import Clock
 from argosy.node_agent.runtime.relister import Relister
@@ -19,11 +20,14 @@ class Healthz:
     def __init__(self, relister: Relister, clock: Clock) -> None:
         self._relister = relister
         self._clock = clock
+        self.metrics = HealthMetrics()
 
     def answer(self) -> tuple[int, str]:
         """HTTP code and text. An agent that just started is well."""
         seen_at = self._relister.healthy_at
-        if seen_at is None or self._clock.monotonic() - seen_at < STALE_S:
+        is_well = seen_at is None or self._clock.monotonic() - seen_at < STALE_S
+        self.metrics.observe("ping", "healthz", is_well=True)
+        if self.metrics.observe("syncloop", "healthz", is_well):
             return 200, "ok"
         return 500, "[+]ping ok\n[-]syncloop failed: reason withheld\nhealthz check failed"
 

@@ -155,6 +155,8 @@ class KubeletServer:
                 return _json(self._found.config())
             case ["logs", *rest]:
                 return await self._host_logs(request, "/".join(rest))
+            case ["metrics", "slis"] if self._health is not None:
+                return _metrics(self._health.metrics.text())
             case ["stats" | "metrics", *_]:
                 return await self._statistics(parts)
         return _text(404, "404 page not found")

@@ -48,7 +48,9 @@ def _profile(value: JsonObject | None, field: str) -> SecurityProfile | None:
     if kind == "Unconfined":
         return SecurityProfile(Profile.UNCONFINED)
     if kind == "Localhost":
-        return SecurityProfile(Profile.LOCALHOST, str(value.get("localhostProfile", "")))
+        if not value.get("localhostProfile"):
+            raise ConfigError(f"localhostProfile must be set if {field} type is Localhost.")
+        return SecurityProfile(Profile.LOCALHOST, str(value["localhostProfile"]))
     raise ConfigError(f"{field} type {kind!r} is not supported")
 
 

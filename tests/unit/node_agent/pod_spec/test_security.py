@@ -113,3 +113,10 @@ def test_an_apparmor_annotation_counts_between_the_containers_field_and_the_pods
 def test_what_tells_of_the_machines_power_use_is_masked() -> None:
     masked = container_security(make_pod(), {"name": "main"}, Image("i", (), (), 1)).masked_paths
     assert "/sys/devices/virtual/powercap" in masked
+
+
+def test_a_seccomp_profile_of_the_node_needs_a_name() -> None:
+    """An empty one passes the API server."""
+    pod = make_pod(securityContext={"seccompProfile": {"type": "Localhost", "localhostProfile": ""}})
+    with pytest.raises(ConfigError, match="localhostProfile must be set if seccompProfile type is Localhost"):
+        container_security(pod, {"name": "main"}, Image("i", (), (), 1))
