@@ -137,11 +137,11 @@ def sleeper(name: str, **spec: Any) -> dict[str, Any]:
 
 
 def test_a_full_disk_of_a_node(pair: Cluster) -> None:
-    greedy = "dd if=/dev/zero of=/large bs=1M count=40; sleep 3600"
+    greedy = "dd if=/dev/zero of=/large bs=1M count=16; sleep 3600"  # too little to end the shortage
     pair.apply(sleeper("greedy", script=greedy), sleeper("modest"))
     pair.wait("pod/modest", "condition=Ready")
     pair.wait("pod/greedy", "condition=Ready")
-    pair.eventually(lambda: pair.exec("greedy", "stat", "-c", "%s", "/large").strip(), equals=str(40 << 20))
+    pair.eventually(lambda: pair.exec("greedy", "stat", "-c", "%s", "/large").strip(), equals=str(16 << 20))
     with pair.chaos.fill_disk("node-1", percent=92):
         pair.eventually(lambda: conditions(pair)["DiskPressure"], equals="True")
         pair.eventually(lambda: "node.kubernetes.io/disk-pressure" in taints(pair))
