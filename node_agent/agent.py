@@ -7,9 +7,10 @@ simulator on a hollow one (`hollow/hollow_agent.py`). Ending it ends no containe
 from __future__ import annotations
 
 import asyncio
+import functools
 from collections.abc import Coroutine, Mapping, Sequence
 
-from argosy import logs
+from argosy import instance_metadata, logs
 from argosy.client import Client
 from argosy.events import EventRecorder
 from argosy.host import Host
@@ -19,6 +20,7 @@ from argosy.node_agent.eviction.storage_limits import StorageLimits
 from argosy.node_agent.machine.machine import Machine
 from argosy.node_agent.network.former_range import end_sandboxes_outside
 from argosy.node_agent.node.informers import AnyInformer, Informers, OwnInformers
+from argosy.node_agent.node.interruption import Interruption
 from argosy.node_agent.node.node_status import pod_cidrs
 from argosy.node_agent.node.registration import Registration, StatusSources
 from argosy.node_agent.pod import shutdown
@@ -93,6 +95,8 @@ class NodeAgent:
         ]
         if self.machine.local_path_dir:
             jobs.append(("local volumes", self._run_local_path()))
+        if self.config.cloud:
+            jobs.append(("spot notices", self._run_interruption()))
         loop = asyncio.get_running_loop()
         tasks = [loop.create_task(job, name=name) for name, job in jobs]
         self._pod_informer.add_handler(added=self.objects.hold, updated=lambda _old, new: self.objects.hold(new))
@@ -185,6 +189,13 @@ class NodeAgent:
         await self.registration.registered.wait()
         folder = LocalFolder(self.machine.local_path_dir)
         await LocalPath(one_node(self.config.node_name), folder, self._host, self._client).run()
+
+    async def _run_interruption(self) -> None:
+        config = self.config
+        metadata = instance_metadata.service(config.cloud, self.machine.http, config.metadata_url)
+        await self.registration.registered.wait()
+        warn = functools.partial(self.recorder.event, self.registration.reference(), "Warning")
+        await Interruption(config.node_name, metadata, self._client, self._pod_informer.list, warn).run()
 
     async def _run_node(self) -> None:
         await self.registration.register()

@@ -51,6 +51,9 @@ class Config:
     max_pods: int = option(110, "how many pods the node takes")
     node_labels: tuple[str, ...] = option((), "further labels of the Node, KEY=VALUE,…")
     register_with_taints: tuple[str, ...] = option((), "taints of the Node when it registers, KEY=VALUE:EFFECT,…")
+    provider_id: str = option("", "spec.providerID of the Node: what its cloud calls the machine")
+    cloud: str = option("", "aws, gce or azure: a spot notice of that cloud drains the node", needs=("metadata_url",))
+    metadata_url: str = option("", "that cloud's metadata service", needs=("cloud",))
     allowed_unsafe_sysctls: tuple[str, ...] = option(
         (), "kernel settings that pods may have beside the safe ones, also NAME.*; comma-separated"
     )

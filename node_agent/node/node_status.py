@@ -139,7 +139,7 @@ def new_node(config: Config, arch: str) -> JsonObject:
             "labels": node_labels(config, arch),
             "annotations": {"volumes.kubernetes.io/controller-managed-attach-detach": "true"},
         },
-        "spec": {"taints": taints} if taints else {},
+        "spec": {key: value for key, value in (("providerID", config.provider_id), ("taints", taints)) if value},
     }
 
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from argosy import places
+from argosy.cli.machines import node_options
 from argosy.cli.options import DEFAULT_NAME, NAME_VARIABLE, own_name
 from argosy.cli.progress import Progress
 
@@ -16,7 +17,7 @@ if TYPE_CHECKING:
     from argosy.deploy.join.bootstrap import Identity
     from argosy.deploy.join.cluster_info import ClusterInfo
     from argosy.deploy.join.tokens import JoinToken
-    from argosy.deploy.spec.cluster import ClusterConfig
+    from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
     from argosy.deploy.spec.layout import Layout
 
 
@@ -36,6 +37,12 @@ def join(
     ] = "",
     node_cpus: Annotated[float, typer.Option(help="CPUs of the node; 0: the machine's.")] = 0.0,
     node_memory: Annotated[str, typer.Option(help="Memory of the node, such as 4Gi; empty: the machine's.")] = "",
+    node_label: node_options.Labels = None,
+    node_taint: node_options.Taints = None,
+    cloud: Annotated[
+        str, typer.Option(help="aws, gce or azure: name, providerID, zone and spot notices come from that cloud.")
+    ] = "",
+    metadata_url: node_options.MetadataUrl = "",
     proxy_mode: Annotated[str, typer.Option(help="How services are routed: iptables or nftables.")] = "iptables",
     registry: Annotated[list[str] | None, typer.Option(help="HOST=URL: where images of HOST come from.")] = None,
     flag: Annotated[list[str] | None, typer.Option(help="PROCESS:--flag=value, passed on; more than once.")] = None,
@@ -59,12 +66,17 @@ def join(
     flag_values.check_registries(registries)
     further = process_flags.read(flag or [])
     cpus, memory_bytes = flag_values.node_size(node_cpus, node_memory, 1)
-    node = _node_name(node_name)
+    labels, taints = node_options.checked(node_label, node_taint)
+    own = NodeConfig(node_name, 1, cpus, memory_bytes, labels=labels, taints=taints)
+    if metadata_url and not cloud:
+        raise ValueError("--metadata-url needs --cloud")
+    own = _in_cloud(own, cloud, metadata_url) if cloud else replace(own, name=_node_name(node_name))
+    node = own.name
     alone = ClusterConfig(
         name,
         stores=0,
         apiservers=0,
-        nodes=(NodeConfig(node, 1, cpus, memory_bytes),),
+        nodes=(own,),
         proxy_mode=proxy_mode,
         registries=registries,
         flags=further,
@@ -104,6 +116,24 @@ def _node_name(asked: str) -> str:
         return check_name(found)
     except ValueError:
         raise ValueError(f"this machine's name, {found!r}, cannot be a node's; give one with --node-name") from None
+
+
+def _in_cloud(node: NodeConfig, cloud: str, url: str) -> NodeConfig:
+    """With what the cloud's metadata service says of this machine. Raises ValueError, MetadataError."""
+    import asyncio
+
+    from argosy import instance_metadata
+    from argosy.deploy.spec.cluster import check_node_name
+    from argosy.wire.http import StreamHttp
+
+    url = url or instance_metadata.URL
+    identity = asyncio.run(instance_metadata.service(cloud, StreamHttp(), url).identity())
+    return replace(
+        node,
+        name=check_node_name(node.name or identity.name),
+        labels=(*map("=".join, identity.placement.labels().items()), *node.labels),
+        flags=("--provider-id", identity.provider_id, "--cloud", cloud, "--metadata-url", url),
+    )
 
 
 def _follows(layout: Layout, server: tuple[str, int], token: JoinToken, progress: Progress) -> bool:

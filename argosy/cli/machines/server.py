@@ -58,6 +58,7 @@ def server(options: Options) -> None:
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.machine import preflight
     from argosy.deploy.spec.layout import Layout
+    from argosy.instance_metadata import CLOUDS
 
     preflight.check_root()
     name = options.name
@@ -70,6 +71,10 @@ def server(options: Options) -> None:
     print(f"Cluster {name!r} has its control plane on this machine. On each machine that is to be a node:")
     print(f"    {join_command(config, make(layout, config))}")
     print(f"The token ends after a day; `argosy token create{which(name)}` makes another.")
+    for flag in config.flags.get("autoscaler", ()):
+        key, _, cloud = flag.partition("=")
+        if key == "--cloud-provider" and cloud in CLOUDS:
+            print(f"`argosy token create --start-script {cloud}{which(name)}` prints the cloud's start script.")
     if config.endpoint is not None:
         print(f"`argosy token create --server{which(name)}` says how a machine becomes a further control plane.")
 

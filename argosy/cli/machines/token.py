@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from argosy.cli.machines import node_options
 from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, check_output
 
 if TYPE_CHECKING:
@@ -29,16 +30,49 @@ def register(app: typer.Typer) -> None:
 def create(
     name: NameOption = DEFAULT_NAME,
     ttl: Annotated[
-        str, typer.Option(help="How long it is good, such as 2h30m; 0: until deleted. [default: 24h; --server: 2h]")
+        str,
+        typer.Option(
+            help="How long it is good, such as 2h30m; 0: until deleted. "
+            "[default: 24h; --server: 2h; --start-script: 0]"
+        ),
     ] = "",
     description: Annotated[str, typer.Option(help="What it is for.")] = "",
     server: Annotated[
         bool, typer.Option("--server", help="For a further control plane: who has it gets the cluster's keys.")
     ] = False,
+    start_script: Annotated[
+        str, typer.Option(help="aws, gce or azure: print a script by which that cloud's machines join at boot.")
+    ] = "",
+    install_from: Annotated[
+        str, typer.Option(help="For a start script: git+URL or a wheel's URL, where the image lacks Argosy.")
+    ] = "",
+    metadata_url: node_options.MetadataUrl = "",
+    node_label: node_options.Labels = None,
+    node_taint: node_options.Taints = None,
 ) -> None:
     """Make a token and print the command by which a machine joins."""
+    from argosy import instance_metadata
+    from argosy.deploy.join import start_script as script
+
+    labels, taints = node_options.checked(node_label, node_taint)
+    if start_script:
+        instance_metadata.check(start_script, metadata_url or instance_metadata.URL)
+        if server:
+            raise ValueError("--start-script makes nodes, and --server a control plane: give one of them")
+    elif install_from or metadata_url or labels or taints:
+        raise ValueError("--install-from, --metadata-url, --node-label and --node-taint need --start-script")
     layout, config = _server(name)
-    if server:
+    if start_script:
+        about = description or f"start script for {start_script}"
+        lasting = make(layout, config, ttl_s=_seconds(ttl or "0"), description=about)
+        lines = [
+            (config.api_address, "--token", str(lasting)),
+            ("--cloud", start_script, *(("--metadata-url", metadata_url) if metadata_url else ())),
+            *(("--node-label", label) for label in labels),
+            *(("--node-taint", taint) for taint in taints),
+        ]
+        print(script.text(lines, install_from), end="")
+    elif server:
         token = _make_for_servers(layout, config, _seconds(ttl or "2h"), description)
         print(f"argosy server --join {config.api_address} --token {token}")
     else:

@@ -1,0 +1,181 @@
+"""What a cloud's metadata service tells a machine: who it is, and whether it is about to be taken away.
+
+`argosy join --cloud` asks the first, the node agent the second. Sources: EC2's IMDSv2, Compute Engine's metadata
+server, Azure's Instance Metadata Service with its Scheduled Events.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from dataclasses import dataclass
+from typing import Any, Final, Protocol
+
+from argosy.errors import UserError
+from argosy.wire.http import HttpClient, HttpError, Request, parse_url
+
+URL: Final = "http://169.254.169.254"
+"""The same in all three clouds."""
+TIMEOUT_S: Final = 5.0
+
+
+class MetadataError(UserError):
+    """The service is away, or is not that cloud's."""
+
+
+@dataclass(frozen=True)
+class Placement:
+    """What kind of machine, and where."""
+
+    instance_type: str
+    region: str
+    zone: str
+
+    def labels(self) -> dict[str, str]:
+        return {
+            "node.kubernetes.io/instance-type": self.instance_type,
+            "topology.kubernetes.io/region": self.region,
+            "topology.kubernetes.io/zone": self.zone,
+        }
+
+
+@dataclass(frozen=True)
+class Identity:
+    name: str
+    """Of its Node, and what the autoscaler calls the instance."""
+    provider_id: str
+    placement: Placement
+
+
+class Metadata(Protocol):
+    """Both methods raise MetadataError."""
+
+    async def identity(self) -> Identity: ...
+
+    async def notice(self) -> str:
+        """Why the machine is about to be taken away; empty when it is not."""
+
+
+def aws_provider_id(zone: str, instance_id: str) -> str:
+    return f"aws:///{zone}/{instance_id}"
+
+
+def gce_provider_id(project: str, zone: str, name: str) -> str:
+    return f"gce://{project}/{zone}/{name}"
+
+
+def gce_placement(machine_type: str, zone: str) -> Placement:
+    return Placement(machine_type, zone.rpartition("-")[0], zone)
+
+
+def azure_provider_id(resource_id: str) -> str:
+    """Azure spells a resource group's name in any letter case."""
+    return "azure://" + re.sub(r"(?i)(?<=/resourceGroups/)[^/]+", lambda match: match[0].lower(), resource_id)
+
+
+def azure_placement(size: str, location: str, zone: str) -> Placement:
+    region = location.lower()
+    return Placement(size, region, f"{region}-{zone}" if zone else "0")
+
+
+class _Service:
+    def __init__(self, http: HttpClient, url: str) -> None:
+        self._http = http
+        self._url = url.rstrip("/")
+
+    async def _ask(self, path: str, headers: dict[str, str], method: str = "GET", *, optional: bool = False) -> str:
+        try:
+            response = await self._http.send(Request(method, self._url + path, headers), timeout_s=TIMEOUT_S)
+        except HttpError as error:
+            raise MetadataError(f"the cloud's metadata service cannot be asked: {error}") from None
+        if response.status == 404 and optional:
+            return ""
+        if response.status != 200:
+            raise self._strange(f"{path} has HTTP status {response.status}")
+        return response.body.decode(errors="replace").strip()
+
+    def _fields(self, text: str, *names: str) -> list[Any]:
+        """Of a JSON object; `a.b` is a field of a field."""
+        found = []
+        for name in names:
+            try:
+                value = json.loads(text)
+                for part in name.split("."):
+                    value = value[part]
+            except (ValueError, KeyError, TypeError):
+                raise self._strange(f"its answer has no {name}") from None
+            found.append(value)
+        return found
+
+    def _strange(self, what: str) -> MetadataError:
+        return MetadataError(f"the metadata service at {self._url}: {what}; is this machine in another cloud?")
+
+
+class _Aws(_Service):
+    async def identity(self) -> Identity:
+        text = await self._ask("/latest/dynamic/instance-identity/document", await self._session())
+        name, kind, region, zone = self._fields(text, "instanceId", "instanceType", "region", "availabilityZone")
+        return Identity(name, aws_provider_id(zone, name), Placement(kind, region, zone))
+
+    async def notice(self) -> str:
+        text = await self._ask("/latest/meta-data/spot/instance-action", await self._session(), optional=True)
+        return text and "spot interruption: {} at {}".format(*self._fields(text, "action", "time"))
+
+    async def _session(self) -> dict[str, str]:
+        token = await self._ask("/latest/api/token", {"X-aws-ec2-metadata-token-ttl-seconds": "60"}, "PUT")
+        return {"X-aws-ec2-metadata-token": token}
+
+
+class _Gce(_Service):
+    async def identity(self) -> Identity:
+        project = await self._value("project/project-id")
+        name, zone, kind = [
+            (await self._value(f"instance/{key}")).rpartition("/")[2] for key in ("name", "zone", "machine-type")
+        ]
+        return Identity(name, gce_provider_id(project, zone, name), gce_placement(kind, zone))
+
+    async def notice(self) -> str:
+        return "the instance is preempted" if await self._value("instance/preempted") == "TRUE" else ""
+
+    async def _value(self, key: str) -> str:
+        return await self._ask(f"/computeMetadata/v1/{key}", {"Metadata-Flavor": "Google"})
+
+
+class _Azure(_Service):
+    async def identity(self) -> Identity:
+        fields = ("osProfile.computerName", "resourceId", "vmSize", "location", "zone")
+        name, resource_id, size, location, zone = self._fields(await self._compute(), *fields)
+        return Identity(name.lower(), azure_provider_id(resource_id), azure_placement(size, location, zone))
+
+    async def notice(self) -> str:
+        text = await self._ask("/metadata/scheduledevents?api-version=2020-07-01", {"Metadata": "true"})
+        for event in self._fields(text, "Events")[0]:
+            if event.get("EventType") not in ("Preempt", "Terminate"):
+                continue
+            # Every machine of a scale set hears the events of all.
+            if self._fields(await self._compute(), "name")[0] in event.get("Resources", ()):
+                return f"scheduled event: {event['EventType']}"
+        return ""
+
+    async def _compute(self) -> str:
+        return await self._ask("/metadata/instance/compute?api-version=2021-02-01", {"Metadata": "true"})
+
+
+CLOUDS: Final[dict[str, type[_Aws | _Gce | _Azure]]] = {"aws": _Aws, "gce": _Gce, "azure": _Azure}
+"""By the names of the autoscaler's `--cloud-provider`."""
+
+
+def check(cloud: str, url: str) -> None:
+    """Raises ValueError."""
+    if cloud not in CLOUDS:
+        raise ValueError(f"there is no cloud {cloud!r}; there are: {', '.join(CLOUDS)}")
+    try:
+        parse_url(url)
+    except ValueError:
+        raise ValueError(f"--metadata-url {url}: a URL such as {URL} is wanted") from None
+
+
+def service(cloud: str, http: HttpClient, url: str) -> Metadata:
+    """Raises ValueError."""
+    check(cloud, url)
+    return CLOUDS[cloud](http, url)

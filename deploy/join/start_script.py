@@ -1,0 +1,61 @@
+"""The script by which a cloud's machine joins when it boots: EC2's user data, Compute Engine's startup script,
+Azure's custom data. Pure; `argosy token create --start-script` prints it."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Sequence
+from typing import Final
+
+from argosy.places import DEFAULT_NAME, STATE_ROOT
+
+TRIES: Final = 30
+PAUSE_S: Final = 10
+
+_HEAD: Final = """\
+#!/bin/sh
+# Makes this machine a node. Whoever reads this script can add nodes to the cluster.
+set -eu
+PATH=$PATH:/usr/local/bin
+export HOME="${HOME:-/root}"
+"""
+_INSTALL: Final = """\
+if ! command -v argosy >/dev/null; then
+    export DEBIAN_FRONTEND=noninteractive
+    apt-get update -q
+    apt-get -o DPkg::Lock::Timeout=300 install -qy git python3-venv
+    python3 -m venv /opt/argosy
+    /opt/argosy/bin/pip install {requirement}
+    /opt/argosy/bin/argosy setup --yes
+    ln -s /opt/argosy/bin/argosy /usr/local/bin/
+fi
+"""
+_EXPECT: Final = """\
+if ! command -v argosy >/dev/null; then
+    echo "This image has no Argosy: install it there, or make this script with --install-from." >&2
+    exit 1
+fi
+"""
+_JOIN: Final = """\
+# Some clouds run this at every boot.
+name=${{ARGOSY_CLUSTER:-{default}}}
+[ ! -e "/etc/systemd/system/argosy-$name.service" ] || exit 0
+tries={tries}
+until [ -e "{state}/$name/cluster.json" ] ||
+    argosy join {arguments}
+do
+    tries=$((tries - 1))
+    [ "$tries" -gt 0 ] || exit 1
+    sleep {pause_s}
+done
+if [ -d /run/systemd/system ]; then argosy service install; else argosy start; fi
+"""
+
+
+def text(join: Sequence[Sequence[str]], install_from: str = "") -> str:
+    """`join`: the arguments of `argosy join`, line by line. `install_from`: what pip takes after `argosy @`."""
+    requirement = shlex.quote(f"argosy[cluster] @ {install_from}")
+    installing = _INSTALL.format(requirement=requirement) if install_from else _EXPECT
+    arguments = " \\\n        ".join(map(shlex.join, join))
+    joining = _JOIN.format(tries=TRIES, pause_s=PAUSE_S, state=STATE_ROOT, default=DEFAULT_NAME, arguments=arguments)
+    return _HEAD + installing + joining

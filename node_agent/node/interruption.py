@@ -1,0 +1,89 @@
+"""A spot machine is told shortly before its cloud takes it back: the node cordons itself and evicts its pods.
+
+Their controllers then replace them, and the autoscaler asks for another machine, while this one still serves.
+Evictions respect disruption budgets, and are tried again for as long as the machine lives.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterable
+from typing import Final
+
+from argosy import logs
+from argosy.client import Client
+from argosy.instance_metadata import Metadata, MetadataError
+from argosy.objects import meta
+from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
+
+log = logs.get("node_agent.node.interruption")
+
+POLL_S: Final = 2.0
+"""The shortest notice is 30 s."""
+
+
+class Interruption:
+    def __init__(
+        self,
+        node: str,
+        metadata: Metadata,
+        client: Client,
+        pods: Callable[[], Iterable[JsonObject]],
+        warn: Callable[[str, str], None],
+    ) -> None:
+        """`pods` gives the node's; `warn` records an event about the node, by reason and message."""
+        self._node = node
+        self._metadata = metadata
+        self._client = client
+        self._pods = pods
+        self._warn = warn
+
+    async def run(self) -> None:
+        """Until cancelled."""
+        notice = await self._notice()
+        log.warning("the cloud takes this machine back", notice=notice)
+        self._warn("SpotInterruption", f"The node is drained: {notice}")
+        while True:
+            try:
+                await self._client.nodes.patch(self._node, {"spec": {"unschedulable": True}})
+            except ApiError as error:
+                log.warning("the node is not cordoned yet", error=error.message)
+            else:
+                break
+            await asyncio.sleep(POLL_S)
+        while True:
+            await asyncio.gather(*(self._evict(pod) for pod in self._pods() if _is_evicted(pod)))
+            await asyncio.sleep(POLL_S)
+
+    async def _notice(self) -> str:
+        told = ""
+        while True:
+            try:
+                if notice := await self._metadata.notice():
+                    return notice
+                told = ""
+            except MetadataError as error:
+                if str(error) != told:
+                    told = str(error)
+                    log.warning("spot notices are not heard", error=told)
+            await asyncio.sleep(POLL_S)
+
+    async def _evict(self, pod: JsonObject) -> None:
+        name, namespace = meta.name(pod), meta.namespace(pod)
+        eviction: JsonObject = {
+            "apiVersion": "policy/v1",
+            "kind": "Eviction",
+            "metadata": {"name": name, "namespace": namespace},
+            "deleteOptions": {"preconditions": {"uid": meta.uid(pod)}},
+        }
+        try:
+            await self._client.pods.create(eviction, namespace=namespace, name=name, subresource="eviction")
+        except ApiError as error:
+            log.info("a pod is not evicted yet", pod=meta.key(pod), error=error.message)
+
+
+def _is_evicted(pod: JsonObject) -> bool:
+    """A DaemonSet's pod would only come back."""
+    is_daemon = any(owner.get("kind") == "DaemonSet" for owner in meta.metadata(pod).get("ownerReferences") or ())
+    return not (is_daemon or meta.is_deleting(pod) or meta.status(pod).get("phase") in ("Succeeded", "Failed"))

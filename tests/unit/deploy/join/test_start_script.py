@@ -1,0 +1,79 @@
+"""The start script, run by a shell on a machine whose programs only say that they were called."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from argosy.deploy.join import start_script
+
+JOIN = [("192.0.2.10:6443", "--token", "a.b.c"), ("--metadata-url", "http://127.0.0.1:1/$(touch x) 'y'")]
+
+
+class Machine:
+    """Every absolute path of the script leads into a folder of the test."""
+
+    def __init__(self, root: Path) -> None:
+        self.root = root
+        for folder in ("bin", "usr/local/bin", "etc/systemd/system", "run/systemd", "opt/argosy/bin", "state/argosy"):
+            (root / folder).mkdir(parents=True)
+        (root / "bin/ln").symlink_to(shutil.which("ln") or "")
+        for name in ("bin/sleep", "bin/apt-get", "bin/python3", "opt/argosy/bin/pip", "opt/argosy/bin/argosy"):
+            self.program(name)
+
+    def program(self, path: str, then: str = "") -> None:
+        (self.root / path).write_text(f'#!/bin/sh\n(IFS="|"; echo "{os.path.basename(path)}|$*")\n{then}\n')
+        (self.root / path).chmod(0o755)
+
+    def boot(self, install_from: str = "") -> subprocess.CompletedProcess[str]:
+        text = start_script.text(JOIN, install_from).replace(start_script.STATE_ROOT, f"{self.root}/state")
+        for folder in ("/usr/local/", "/etc/systemd/", "/run/systemd/", "/opt/argosy"):
+            text = text.replace(folder, f"{self.root}{folder}")
+        own = {"PATH": f"{self.root}/bin"}
+        return subprocess.run(
+            ["/bin/sh", "-c", text], check=False, env=own, cwd=self.root, capture_output=True, text=True
+        )
+
+
+JOINED = "|".join(["argosy", "join", *JOIN[0], *JOIN[1]])
+
+
+@pytest.fixture
+def machine(tmp_path: Path) -> Machine:
+    return Machine(tmp_path)
+
+
+def test_a_machine_joins_once_and_systemd_keeps_it(machine: Machine) -> None:
+    machine.program("bin/argosy")
+    (machine.root / "run/systemd/system").mkdir()
+    assert machine.boot().stdout.splitlines() == [JOINED, "argosy|service|install"]
+    (machine.root / "etc/systemd/system/argosy-argosy.service").touch()
+    again = machine.boot()
+    assert (again.returncode, again.stdout) == (0, "")
+
+
+def test_without_systemd_a_later_boot_starts_the_node(machine: Machine) -> None:
+    machine.program("bin/argosy")
+    (machine.root / "state/argosy/cluster.json").touch()
+    assert machine.boot().stdout == "argosy|start\n"
+
+
+def test_a_control_plane_that_is_away_is_waited_for_but_not_for_ever(machine: Machine) -> None:
+    machine.program("bin/argosy", then="exit 1")
+    done = machine.boot()
+    assert (done.returncode, done.stdout.splitlines().count(JOINED)) == (1, start_script.TRIES)
+
+
+def test_argosy_is_installed_where_the_image_lacks_it(machine: Machine) -> None:
+    refused = machine.boot()
+    assert refused.returncode == 1 and "make this script with --install-from" in refused.stderr
+    calls = machine.boot("git+https://git.example/argosy@v1").stdout.splitlines()
+    assert calls[-4:-1] == [
+        "pip|install|argosy[cluster] @ git+https://git.example/argosy@v1",
+        "argosy|setup|--yes",
+        JOINED,
+    ]
