@@ -11,6 +11,12 @@ MODULES: Final = (
     *("pysyncobj", "hpack", "aiohttp", "isal", "kubernetes_validate", "jsonpatch", "jwt", "numpy"),
     *("prometheus_client", "dnslib", "cel_expr_python", "re2", "redis", "lark", "pymysql", "aiormq"),
 )
+CLOUDS: Final = {
+    "aws": ("boto3",),
+    "gcp": ("google.cloud.compute_v1",),
+    "azure": ("azure.identity", "azure.mgmt.compute"),
+}
+"""The modules of each cloud's extra."""
 
 
 def advice() -> str:
@@ -35,3 +41,14 @@ def check() -> None:
     """Raises ValueError with that advice."""
     if said := advice():
         raise ValueError(said)
+
+
+def check_cloud(name: str) -> None:
+    """Raises ValueError with the command that installs that extra, where it is not there. Loads no library."""
+    for module in CLOUDS[name]:
+        try:
+            is_there = importlib.util.find_spec(module) is not None
+        except ModuleNotFoundError:
+            is_there = False
+        if not is_there:
+            raise ValueError(f"this Argosy lacks that cloud's library ({module}): {install_command(name)}")

@@ -39,8 +39,12 @@ def start_cluster(kubectl: str) -> Cluster:
 
 
 class Run:
-    def __init__(self, cluster: Cluster, way: Way, rate: float, load_s: float, least_requests: int = 0) -> None:
-        """With `least_requests` the load ends as soon as all that follows it is there and so many are answered."""
+    def __init__(
+        self, cluster: Cluster, way: Way, rate: float, load_s: float, least_requests: int = 0, network: str = ""
+    ) -> None:
+        """With `least_requests` the load ends as soon as all that follows it is there and so many are answered.
+        It comes from the namespace at the path `network`, or else from node-1."""
+        self._network = network
         self._cluster, self._way = cluster, way
         self._rate, self._load_s = rate, load_s
         self._least_requests = least_requests
@@ -64,10 +68,10 @@ class Run:
 
     def _under_load(self) -> None:
         timeline, observer = self._observer.timeline, self._observer
-        node = self._cluster.processes()["node-1"].pid
+        network = self._network or f"/proc/{self._cluster.processes()['node-1'].pid}/ns/net"
         command = self._way.load(self._cluster, self._rate)
         process = subprocess.Popen(
-            ["nsenter", f"--net=/proc/{node}/ns/net", *command],
+            ["nsenter", f"--net={network}", *command],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             text=True,

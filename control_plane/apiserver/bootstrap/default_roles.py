@@ -161,7 +161,7 @@ CLUSTER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule("create", "admissionregistration.k8s.io", "mutatingwebhookconfigurations"),
         rule("get patch", "admissionregistration.k8s.io", "mutatingwebhookconfigurations", "vpa-webhook-config"),
         rule("get list", ("custom.metrics.k8s.io", "external.metrics.k8s.io"), "*"),
-        rule("get list watch update", "", "nodes"),
+        rule("get list watch update delete", "", "nodes"),
         rule(READ, "", "namespaces persistentvolumeclaims persistentvolumes limitranges"),
         rule(READ, "storage.k8s.io", "storageclasses"),
         rule("list watch", "apps", "daemonsets"),

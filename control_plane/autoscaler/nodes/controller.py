@@ -38,6 +38,7 @@ from argosy.control_plane.autoscaler.nodes.simulation import Simulation
 from argosy.control_plane.autoscaler.nodes.status import NAMESPACE, Report, StatusText, reference
 from argosy.control_plane.autoscaler.nodes.up import scale_up
 from argosy.control_plane.autoscaler.nodes.up.growth import Growth
+from argosy.control_plane.autoscaler.nodes.vanished import Vanished
 from argosy.control_plane.scheduler.framework.plugins import default_profile
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.volume_claims import VolumeClaims
@@ -102,6 +103,7 @@ class NodeAutoscaler(Controller[Config]):
         claims = VolumeClaims(context.informers, self._pods, context.client, lambda: None)
         self._profile = default_profile(claims=claims)
         self._status = StatusText()
+        self._vanished = Vanished(self._provider, self.writer(NODES), self.events)
         self._last_states: dict[str, GroupState] = {}
         """What is told of the groups while the provider is away."""
         self._growth = Growth(self, self._provider, self.registry)
@@ -147,6 +149,7 @@ class NodeAutoscaler(Controller[Config]):
             report.states = self._last_states
             await self._tell(report, now_s)
             return
+        await self._vanished.remove(offer, list(self._nodes.list()), now_s)
         self._shrinking.collect(offer, now_s)
         gpu_label = offer.gpu_label
         report.nodes = [as_counted(node, self.config, gpu_label) for node in self._nodes.list()]

@@ -11,6 +11,9 @@ from argosy.control_plane.autoscaler.nodes.provider import MAX_SIZE, NodeProvide
 from argosy.host import Host
 
 CLOUD_PROVIDERS: Final[dict[str, str]] = {
+    "aws": "argosy.control_plane.autoscaler.clouds.aws",
+    "azure": "argosy.control_plane.autoscaler.clouds.azure",
+    "gce": "argosy.control_plane.autoscaler.clouds.gce",
     "externalgrpc": "argosy.control_plane.autoscaler.nodes.externalgrpc.client",
 }
 """By the name in `--cloud-provider`, the module with its `open_provider(config, host) -> NodeProvider`. That asks

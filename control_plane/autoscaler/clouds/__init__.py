@@ -1,0 +1,1 @@
+"""Node groups of AWS, Google Cloud and Azure for the node autoscaler, each through its own library."""

@@ -1,0 +1,210 @@
+"""EC2 Auto Scaling groups, through boto3. Upstream: cluster-autoscaler/cloudprovider/aws."""
+
+from __future__ import annotations
+
+import functools
+import re
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+from argosy.control_plane.autoscaler.clouds import settings, template
+from argosy.control_plane.autoscaler.clouds.provider import TIMEOUT_S, CloudProvider, Failure, Found
+from argosy.control_plane.autoscaler.clouds.template import Hardware, Template
+from argosy.control_plane.autoscaler.config import Config
+from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, Instance, InstanceState, ProviderError
+from argosy.control_plane.autoscaler.nodes.provider_choice import NamedGroup, named_groups
+from argosy.host import Host
+from argosy.instance_metadata import Placement, aws_provider_id
+from argosy.objects.types import JsonObject
+
+NAMES_AT_ONCE: Final = 50
+_STATES: Final = {
+    "Pending": InstanceState.CREATING,
+    "InService": InstanceState.RUNNING,
+    "Quarantined": InstanceState.RUNNING,
+    "Terminating": InstanceState.DELETING,
+    "Terminated": InstanceState.DELETING,
+}
+"""By lifecycle state, up to its colon. Instances in the others, such as Standby, are not part of the target."""
+_BUSY: Final = ("Throttling", "RequestLimitExceeded", "ScalingActivityInProgress", "ResourceContention")
+
+
+def open_provider(config: Config, host: Host) -> CloudProvider:
+    """Raises ValueError."""
+    values = settings.load(config, "aws", ("region",))
+    if not values["region"]:
+        raise ValueError("--cloud-provider aws needs a --cloud-config with a line such as `region: eu-west-1`")
+    tags: dict[str, str] = {}
+    for spec in config.node_group_auto_discovery:
+        tags |= settings.pairs(spec, "asg:tag=", "asg:tag=KEY,KEY=VALUE")
+    cloud = AutoScalingGroups(values["region"], values["endpoint"], named_groups(config), tags)
+    return CloudProvider(cloud, host.clock, config.scan_interval)
+
+
+class AutoScalingGroups:
+    """A `Cloud`."""
+
+    gpu_label = "k8s.amazonaws.com/accelerator"
+
+    def __init__(self, region: str, endpoint: str, named: Sequence[NamedGroup], tags: Mapping[str, str]) -> None:
+        """A group is discovered by having all `tags`; an empty value stands for any."""
+        self._region = region
+        self._endpoint = endpoint
+        self._named = {group.name: group for group in named}
+        self._tags = tags
+        self._hardware: dict[str, Hardware] = {}
+        self._old_activity: dict[str, str] = {}
+        """By group, the last one before it was raised: a failure up to there says nothing about now."""
+
+    @functools.cached_property
+    def _scaling(self) -> Any:
+        return self._client("autoscaling")
+
+    @functools.cached_property
+    def _ec2(self) -> Any:
+        return self._client("ec2")
+
+    def _client(self, service: str) -> Any:
+        import boto3
+        import botocore.config
+
+        session = boto3.Session(region_name=self._region)
+        if session.get_credentials() is None:
+            # A client that is made without them would never look again.
+            raise ProviderError("no credentials for AWS: give this machine a role, or keys in --cloud-config")
+        limits = botocore.config.Config(connect_timeout=5, read_timeout=TIMEOUT_S, retries={"mode": "standard"})
+        return session.client(service, endpoint_url=self._endpoint or None, config=limits)
+
+    def find(self) -> list[Found]:
+        names = list(self._named)
+        queries: list[JsonObject] = [
+            {"AutoScalingGroupNames": names[at : at + NAMES_AT_ONCE]} for at in range(0, len(names), NAMES_AT_ONCE)
+        ]
+        if self._tags:
+            filters = [
+                {"Name": f"tag:{key}", "Values": [value]} if value else {"Name": "tag-key", "Values": [key]}
+                for key, value in self._tags.items()
+            ]
+            queries.append({"Filters": filters})
+        found = {name: Found.missing(name, f"region {self._region}") for name in names}
+        for query in queries:
+            for page in self._scaling.get_paginator("describe_auto_scaling_groups").paginate(**query):
+                found |= {raw["AutoScalingGroupName"]: self._found(raw) for raw in page["AutoScalingGroups"]}
+        return list(found.values())
+
+    def _found(self, raw: JsonObject) -> Found:
+        name, least, most, problem = raw["AutoScalingGroupName"], raw["MinSize"], raw["MaxSize"], ""
+        if named := self._named.get(name):
+            if named.min_size < least or named.max_size > most:
+                problem = f"--nodes allows it {named.min_size} to {named.max_size} machines, AWS {least} to {most}"
+            least, most = named.min_size, named.max_size
+        is_weighted = any(item.get("WeightedCapacity", "1") != "1" for item in _overrides(raw))
+        if is_weighted or raw.get("DesiredCapacityType", "units") != "units":
+            problem = "weighted capacity is not supported: its size must count instances"
+        if any(item["ProcessName"] == "Launch" for item in raw.get("SuspendedProcesses", ())):
+            problem = "its process Launch is suspended"
+        return Found(name, least, most, raw["DesiredCapacity"], raw, problem or raw.get("Status", ""))
+
+    def instances(self, group: Found) -> list[Instance]:
+        return [
+            Instance(item["InstanceId"], state, aws_provider_id(item["AvailabilityZone"], item["InstanceId"]))
+            for item in group.raw.get("Instances", ())
+            if (state := _STATES.get(item["LifecycleState"].partition(":")[0]))
+        ]
+
+    def failure(self, group: Found, missing: int) -> Failure | None:
+        last = self._last_activity(group) if missing > 0 else {}
+        if last.get("StatusCode") not in ("Failed", "Cancelled"):
+            return None
+        if last["ActivityId"] == self._old_activity.get(group.name):
+            return None
+        # An activity has words only, no code.
+        message = last.get("StatusMessage") or last.get("Description", "")
+        if re.search(r"(?i)limit ?exceeded|CountExceeded|count exceeded|vCPU limit|quota", message):
+            return Failure(ErrorClass.QUOTA_EXCEEDED, "QuotaExceeded", message)
+        if re.search(r"(?i)capacity|SpotMaxPriceTooLow", message):
+            return Failure(ErrorClass.OUT_OF_RESOURCES, "InsufficientCapacity", message)
+        return Failure(ErrorClass.OTHER, "LaunchFailed", message)
+
+    def _last_activity(self, group: Found) -> JsonObject:
+        answer = self._scaling.describe_scaling_activities(AutoScalingGroupName=group.name, MaxRecords=1)
+        return next(iter(answer["Activities"]), {})
+
+    def template(self, group: Found) -> Template:
+        launch = next(iter(_overrides(group.raw)), {})
+        if not launch.keys() & {"InstanceType", "InstanceRequirements"}:
+            launch = self._launch_data(group.raw, launch.get("LaunchTemplateSpecification"))
+        kind = launch.get("InstanceType", "")
+        if kind:
+            hardware = self._hardware_of(kind)
+        elif wanted := launch.get("InstanceRequirements"):
+            hardware = Hardware(wanted["VCpuCount"]["Min"], wanted["MemoryMiB"]["Min"] << 20)
+        else:
+            raise ValueError("its launch template has no instance type")
+        tags = {tag["Key"]: tag.get("Value", "") for tag in group.raw.get("Tags", ())}
+        placement = Placement(kind, self._region, group.raw["AvailabilityZones"][0])
+        return template.build(placement, hardware, template.hints_of_tags(tags))
+
+    def _launch_data(self, raw: JsonObject, override: JsonObject | None) -> JsonObject:
+        data: JsonObject
+        if name := raw.get("LaunchConfigurationName"):
+            answer = self._scaling.describe_launch_configurations(LaunchConfigurationNames=[name])
+            data = next(iter(answer["LaunchConfigurations"]), {})
+        else:
+            which = override or raw.get("LaunchTemplate") or _mixed(raw)["LaunchTemplateSpecification"]
+            key = "LaunchTemplateId" if which.get("LaunchTemplateId") else "LaunchTemplateName"
+            versions = [which.get("Version") or "$Default"]
+            answer = self._ec2.describe_launch_template_versions(**{key: which[key]}, Versions=versions)
+            data = answer["LaunchTemplateVersions"][0]["LaunchTemplateData"]
+        return data
+
+    def _hardware_of(self, kind: str) -> Hardware:
+        if kind not in self._hardware:
+            info = self._ec2.describe_instance_types(InstanceTypes=[kind])["InstanceTypes"][0]
+            gpus = info.get("GpuInfo", {}).get("Gpus", ())
+            self._hardware[kind] = Hardware(
+                info["VCpuInfo"]["DefaultVCpus"],
+                info["MemoryInfo"]["SizeInMiB"] << 20,
+                is_arm="arm64" in info["ProcessorInfo"]["SupportedArchitectures"],
+                gpus=sum(gpu["Count"] for gpu in gpus if gpu["Manufacturer"] == "NVIDIA"),
+            )
+        return self._hardware[kind]
+
+    def resize(self, group: Found, size: int) -> None:
+        if size > group.target_size:
+            self._old_activity[group.name] = self._last_activity(group).get("ActivityId", "")
+        self._scaling.set_desired_capacity(AutoScalingGroupName=group.name, DesiredCapacity=size, HonorCooldown=False)
+
+    def delete(self, group: Found, instances: Sequence[Instance]) -> None:
+        for instance in instances:
+            self._scaling.terminate_instance_in_auto_scaling_group(
+                InstanceId=instance.name, ShouldDecrementDesiredCapacity=True
+            )
+
+    def is_gone(self, provider_id: str) -> bool:
+        match = re.fullmatch(rf"aws:///{re.escape(self._region)}\D[^/]*/(i-\w+)", provider_id)
+        if match is None:
+            return False
+        pages = self._ec2.get_paginator("describe_instances").paginate(
+            Filters=[{"Name": "instance-id", "Values": [match[1]]}]
+        )
+        return all(state == "terminated" for state in pages.search("Reservations[].Instances[].State.Name"))
+
+    def explain(self, error: Exception) -> ProviderError:
+        from botocore import exceptions
+
+        if isinstance(error, exceptions.ClientError):
+            code = error.response.get("Error", {}).get("Code") or "cloudProviderError"
+            status = error.response.get("ResponseMetadata", {}).get("HTTPStatusCode", 0)
+            return ProviderError(str(error), code, busy=code.startswith(_BUSY) or status >= 500)
+        is_away = isinstance(error, exceptions.ConnectionError | exceptions.HTTPClientError)
+        return ProviderError(f"{type(error).__name__}: {error}", busy=is_away)
+
+
+def _mixed(raw: JsonObject) -> JsonObject:
+    found: JsonObject = raw.get("MixedInstancesPolicy", {}).get("LaunchTemplate", {})
+    return found
+
+
+def _overrides(raw: JsonObject) -> list[JsonObject]:
+    return list(_mixed(raw).get("Overrides", ()))

@@ -1,0 +1,213 @@
+"""Azure's virtual machine scale sets of one resource group, through azure-mgmt-compute.
+
+Azure ignores the letter case of names; here they are in lower case. Upstream: cluster-autoscaler/cloudprovider/azure.
+"""
+
+from __future__ import annotations
+
+import functools
+import logging
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any, Final
+
+from argosy.control_plane.autoscaler.clouds import settings, template
+from argosy.control_plane.autoscaler.clouds.provider import TIMEOUT_S, CloudProvider, Failure, Found
+from argosy.control_plane.autoscaler.clouds.template import Hardware, Template
+from argosy.control_plane.autoscaler.config import Config
+from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, Instance, InstanceState, ProviderError
+from argosy.control_plane.autoscaler.nodes.provider_choice import NamedGroup, named_groups
+from argosy.host import Host
+from argosy.instance_metadata import azure_placement, azure_provider_id
+from argosy.objects.types import JsonObject
+
+_LIMITS: Final = {"connection_timeout": 5, "read_timeout": TIMEOUT_S, "retry_total": 0}
+"""The library would sleep for as long as a throttled answer says, which can be many minutes; the next scan asks."""
+_STATES: Final = {"creating": InstanceState.CREATING, "deleting": InstanceState.DELETING}
+_EXAMPLE: Final = "label:KEY=VALUE,min=0,max=10"
+
+
+def open_provider(config: Config, host: Host) -> CloudProvider:
+    """Raises ValueError."""
+    values = settings.load(config, "azure", ("subscriptionId", "resourceGroup"))
+    if not values["subscriptionId"] or not values["resourceGroup"]:
+        raise ValueError("--cloud-provider azure needs a --cloud-config with subscriptionId and resourceGroup")
+    tags: dict[str, str] = {}
+    for spec in config.node_group_auto_discovery:
+        tags |= {key.lower(): value for key, value in settings.pairs(spec, "label:", _EXAMPLE).items()}
+    sizes: dict[str, str] = {key: tags.pop(key) for key in ("min", "max") if key in tags}
+    for key, text in sizes.items():
+        settings.size(text, f"--node-group-auto-discovery: {key}")
+    if config.node_group_auto_discovery and not (tags and all(tags.values())):
+        raise ValueError(f"--node-group-auto-discovery needs tags with values, such as {_EXAMPLE}")
+    return CloudProvider(ScaleSets(values, named_groups(config), tags, sizes), host.clock, config.scan_interval)
+
+
+class ScaleSets:
+    """A `Cloud`."""
+
+    gpu_label = "kubernetes.azure.com/accelerator"
+
+    def __init__(
+        self,
+        values: Mapping[str, str],
+        named: Sequence[NamedGroup],
+        tags: Mapping[str, str],
+        sizes: Mapping[str, str],
+    ) -> None:
+        """A set is discovered by having all `tags`; `sizes` are `min` and `max` of one that has no such tags."""
+        self._subscription = values["subscriptionId"]
+        self._resource_group = values["resourceGroup"]
+        self._endpoint = values["endpoint"].rstrip("/")
+        self._named = {group.name.lower(): group for group in named}
+        self._tags = tags
+        self._sizes = sizes
+        self._hardware = functools.cache(self._list_hardware)
+        self._growing: dict[str, Any] = {}
+        """By set, what follows its last growth, which takes until the machines are there."""
+
+    @functools.cached_property
+    def _client(self) -> Any:
+        from azure.identity import DefaultAzureCredential
+        from azure.mgmt.compute import ComputeManagementClient
+
+        logging.getLogger("azure").setLevel(logging.WARNING)
+        # Another cloud than the public one has its own audience, and the public one does not vouch for its authority.
+        other = {"base_url": self._endpoint, "credential_scopes": [f"{self._endpoint}/.default"]}
+        credential = DefaultAzureCredential(disable_instance_discovery=bool(self._endpoint), **_LIMITS)
+        return ComputeManagementClient(credential, self._subscription, **(other if self._endpoint else {}), **_LIMITS)
+
+    def find(self) -> list[Found]:
+        found = {name: Found.missing(name, f"resource group {self._resource_group}") for name in self._named}
+        for item in self._client.virtual_machine_scale_sets.list(self._resource_group):
+            raw = item.as_dict()
+            name, target = raw["name"].lower(), raw.get("sku", {}).get("capacity", 0)
+            tags = {key.lower(): value for key, value in (raw.get("tags") or {}).items()}
+            if named := self._named.get(name):
+                found[name] = Found(name, named.min_size, named.max_size, target, raw, _problem(raw))
+            elif self._tags and self._tags.items() <= tags.items():
+                given = {**self._sizes, **tags}
+                try:
+                    least, most = (settings.size(given.get(key, ""), f"its tag {key}") for key in ("min", "max"))
+                except ValueError as error:
+                    found[name] = Found(name, 0, 0, target, raw, str(error))
+                else:
+                    found[name] = Found(name, least, most, target, raw, _problem(raw))
+        return list(found.values())
+
+    def instances(self, group: Found) -> list[Instance]:
+        is_spot = group.raw["properties"].get("virtualMachineProfile", {}).get("priority") == "Spot"
+        listed = self._client.virtual_machine_scale_set_vms.list(
+            self._resource_group, group.name, expand="instanceView"
+        )
+        return [_instance(item.as_dict(), is_spot) for item in listed]
+
+    def failure(self, group: Found, missing: int) -> Failure | None:
+        from azure.core.exceptions import HttpResponseError
+
+        poller = self._growing.get(group.name)
+        if poller is None or not poller.done():
+            return None
+        del self._growing[group.name]
+        try:
+            poller.result()
+        except HttpResponseError as error:
+            told = self.explain(error)
+            return None if told.busy else _failure(told.code, told.message)
+        return None
+
+    def template(self, group: Found) -> Template:
+        raw, size = group.raw, group.raw["sku"]["name"]
+        hardware = self._hardware(raw["location"]).get(size.lower())
+        if hardware is None:
+            raise ValueError(f"its size {size} is not offered in {raw['location']}")
+        disk = raw["properties"].get("virtualMachineProfile", {}).get("storageProfile", {}).get("osDisk", {})
+        # A tag's name cannot have a slash.
+        tags = {key.replace("_", "/").replace("~2", "_"): value for key, value in (raw.get("tags") or {}).items()}
+        return template.build(
+            azure_placement(size, raw["location"], min(raw.get("zones") or [""])),
+            replace(hardware, disk_bytes=disk.get("diskSizeGB", 0) << 30),
+            template.hints_of_tags(tags),
+        )
+
+    def _list_hardware(self, location: str) -> dict[str, Hardware]:
+        found = {}
+        for sku in self._client.resource_skus.list(filter=f"location eq '{location}'"):
+            if sku.resource_type == "virtualMachines":
+                has = {item.name: item.value for item in sku.capabilities or ()}
+                found[sku.name.lower()] = Hardware(
+                    int(has.get("vCPUsAvailable") or has.get("vCPUs", 0)),
+                    int(float(has.get("MemoryGB", 0)) * 1024) << 20,
+                    is_arm=has.get("CpuArchitectureType") == "Arm64",
+                    gpus=int(float(has.get("GPUs", 0))),
+                )
+        return found
+
+    def resize(self, group: Found, size: int) -> None:
+        grows = size > group.target_size
+        poller = self._client.virtual_machine_scale_sets.begin_update(
+            self._resource_group, group.name, {"sku": {**group.raw["sku"], "capacity": size}}, polling=grows
+        )
+        if grows:
+            self._growing[group.name] = poller
+
+    def delete(self, group: Found, instances: Sequence[Instance]) -> None:
+        numbers = [item.provider_id.rpartition("/")[2] for item in instances]
+        self._client.virtual_machine_scale_sets.begin_delete_instances(
+            self._resource_group, group.name, {"instanceIds": numbers}, polling=False
+        )
+
+    def is_gone(self, provider_id: str) -> bool:
+        from azure.core.exceptions import ResourceNotFoundError
+
+        own = f"azure:///subscriptions/{self._subscription}/resourceGroups/{self._resource_group}/providers"
+        pattern = re.escape(own) + r"/Microsoft\.Compute/virtualMachineScaleSets/([\w.-]+)/virtualMachines/(\d+)"
+        match = re.fullmatch(pattern, provider_id, re.IGNORECASE)
+        try:
+            if match is not None:
+                self._client.virtual_machine_scale_set_vms.get(self._resource_group, match[1], match[2])
+        except ResourceNotFoundError:
+            return True
+        return False
+
+    def explain(self, error: Exception) -> ProviderError:
+        from azure.core.exceptions import HttpResponseError, ServiceRequestError, ServiceResponseError
+
+        if isinstance(error, HttpResponseError):
+            status, said = error.status_code or 0, error.error
+            code, message = (said.code, said.message) if said else ("cloudProviderError", error.message)
+            return ProviderError(message, code, busy=status == 429 or status >= 500 or code == "OperationPreempted")
+        is_away = isinstance(error, ServiceRequestError | ServiceResponseError)
+        return ProviderError(f"{type(error).__name__}: {error}", busy=is_away)
+
+
+def _problem(raw: JsonObject) -> str:
+    if raw["properties"].get("orchestrationMode") == "Flexible":
+        return "the orchestration mode Flexible is not supported: it must be Uniform"
+    if raw["properties"].get("overprovision"):
+        return "it overprovisions, so machines would join only to be deleted: set overprovision to false"
+    return ""
+
+
+def _instance(raw: JsonObject, is_spot: bool) -> Instance:
+    own = raw.get("properties", {})
+    name, provider_id = raw["name"].lower(), azure_provider_id(raw["id"])
+    statuses = {item.get("code", ""): item for item in own.get("instanceView", {}).get("statuses", ())}
+    provisioning = own.get("provisioningState", "").lower()
+    state = _STATES.get(provisioning, InstanceState.RUNNING)
+    # An update that fails leaves this state, too, on a machine that works.
+    if provisioning == "failed" and "PowerState/running" not in statuses:
+        code = next((code for code in statuses if code.startswith("ProvisioningState/failed/")), "ProvisioningFailed")
+        message = statuses.get(code, {}).get("message", "Azure failed to provision the machine")
+        return _failure(code.rpartition("/")[2], message).of(name, provider_id)
+    if is_spot and state is InstanceState.RUNNING and "PowerState/deallocated" in statuses:
+        return Failure(ErrorClass.OUT_OF_RESOURCES, "Evicted", "the spot machine was evicted").of(name, provider_id)
+    return Instance(name, state, provider_id)
+
+
+def _failure(code: str, message: str) -> Failure:
+    if "quota" in f"{code} {message}".lower():
+        return Failure(ErrorClass.QUOTA_EXCEEDED, code, message)
+    is_short = "Allocation" in code or code == "SkuNotAvailable"
+    return Failure(ErrorClass.OUT_OF_RESOURCES if is_short else ErrorClass.OTHER, code, message)

@@ -1,0 +1,240 @@
+"""Compute Engine's managed instance groups, through google-cloud-compute.
+
+A group is called `ZONE/NAME`. Upstream: cluster-autoscaler/cloudprovider/gce.
+"""
+
+from __future__ import annotations
+
+import functools
+import json
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import Any, Final
+
+import yaml
+
+from argosy.control_plane.autoscaler.clouds import settings, template
+from argosy.control_plane.autoscaler.clouds.provider import TIMEOUT_S, CloudProvider, Failure, Found
+from argosy.control_plane.autoscaler.clouds.template import Hardware, Hints, Template
+from argosy.control_plane.autoscaler.config import Config
+from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, Instance, InstanceState, ProviderError
+from argosy.control_plane.autoscaler.nodes.provider_choice import NamedGroup, named_groups
+from argosy.host import Host
+from argosy.instance_metadata import gce_placement, gce_provider_id
+from argosy.objects.types import JsonObject
+
+_LIMITS: Final = {"retry": None, "timeout": TIMEOUT_S}
+"""The library would try again for ten minutes; the next scan does."""
+_STATES: Final = {
+    **dict.fromkeys(("CREATING", "RECREATING", "CREATING_WITHOUT_RETRIES"), InstanceState.CREATING),
+    **dict.fromkeys(("DELETING", "ABANDONING"), InstanceState.DELETING),
+}
+_GROUP: Final = re.compile(
+    r"(?:(?:https://\S+/)?projects/([^/]+)/zones/)?([a-z0-9-]+)/(?:instanceGroup(?:Manager)?s/)?([a-z0-9-]+)"
+)
+_EXAMPLE: Final = "mig:namePrefix=workers,min=0,max=10"
+
+
+@dataclass(frozen=True)
+class Discovery:
+    prefix: re.Pattern[str]
+    min_size: int
+    max_size: int
+
+
+def open_provider(config: Config, host: Host) -> CloudProvider:
+    """Raises ValueError."""
+    values = settings.load(config, "gcp", ("project",))
+    project = values["project"]
+    if not project:
+        raise ValueError("--cloud-provider gce needs a --cloud-config with a line `project: ID`")
+    named = [_named(group, project) for group in named_groups(config)]
+    discoveries = [_discovery(spec) for spec in config.node_group_auto_discovery]
+    cloud = ManagedInstanceGroups(project, values["endpoint"], named, discoveries)
+    return CloudProvider(cloud, host.clock, config.scan_interval)
+
+
+def _named(group: NamedGroup, project: str) -> NamedGroup:
+    match = _GROUP.fullmatch(group.name)
+    if match is None or match[1] not in (None, project):
+        raise ValueError(f"--nodes {group.name}: ZONE/NAME or the URL of a zonal group of {project} is wanted")
+    return replace(group, name=f"{match[2]}/{match[3]}")
+
+
+def _discovery(spec: str) -> Discovery:
+    found, flag = settings.pairs(spec, "mig:", _EXAMPLE), f"--node-group-auto-discovery {spec}"
+    least, most = (settings.size(found.pop(key, "0"), f"{flag}: {key}") for key in ("min", "max"))
+    prefix = found.pop("namePrefix", "")
+    if found or not prefix or most < max(1, least):
+        raise ValueError(f"{flag}: something like {_EXAMPLE} is wanted")
+    try:
+        return Discovery(re.compile(f"{prefix}.+"), least, most)
+    except re.error as error:
+        raise ValueError(f"{flag}: namePrefix is no regular expression: {error}") from None
+
+
+class ManagedInstanceGroups:
+    """A `Cloud`."""
+
+    gpu_label = "cloud.google.com/gke-accelerator"
+
+    def __init__(
+        self, project: str, endpoint: str, named: Sequence[NamedGroup], discoveries: Sequence[Discovery]
+    ) -> None:
+        self._project = project
+        self._endpoint = endpoint
+        self._named = {group.name: group for group in named}
+        self._discoveries = discoveries
+        self._client = functools.cache(self._new_client)
+
+    def _new_client(self, kind: str) -> Any:
+        from google.cloud import compute_v1
+
+        options = {"api_endpoint": self._endpoint.rstrip("/")} if self._endpoint else None
+        return getattr(compute_v1, f"{kind}Client")(client_options=options)
+
+    def _get(self, kind: str, **request: str) -> JsonObject:
+        return _plain(self._client(kind).get({"project": self._project, **request}, **_LIMITS))
+
+    def _address(self, group: Found) -> dict[str, Any]:
+        zone, name = group.name.split("/")
+        return {"project": self._project, "zone": zone, "instance_group_manager": name}
+
+    def find(self) -> list[Found]:
+        found = {name: Found.missing(name, f"project {self._project}") for name in self._named}
+        request = {"project": self._project}
+        for scope, listed in self._client("InstanceGroupManagers").aggregated_list(request, **_LIMITS):
+            for item in listed.instance_group_managers:
+                name = f"{_last(scope)}/{item.name}"
+                discovered = next((one for one in self._discoveries if one.prefix.match(item.name)), None)
+                if sizes := self._named.get(name) or discovered:
+                    raw = _plain(item)
+                    found[name] = Found(name, sizes.min_size, sizes.max_size, item.target_size, raw, _problem(raw))
+        return list(found.values())
+
+    def instances(self, group: Found) -> list[Instance]:
+        address, found = self._address(group), []
+        for item in self._client("InstanceGroupManagers").list_managed_instances(address, **_LIMITS):
+            name = _last(item.instance) or item.name
+            provider_id = gce_provider_id(self._project, address["zone"], name)
+            state, errors = _STATES.get(item.current_action, InstanceState.RUNNING), item.last_attempt.errors.errors
+            if errors and state is InstanceState.CREATING and item.instance_status != "RUNNING":
+                found.append(_failure(errors[0].code, errors[0].message).of(name, provider_id))
+            else:
+                found.append(Instance(name, state, provider_id))
+        return found
+
+    def failure(self, group: Found, missing: int) -> Failure | None:
+        """Every launch has its instance in the list."""
+        return None
+
+    def template(self, group: Found) -> Template:
+        url, zone = group.raw.get("instanceTemplate", ""), self._address(group)["zone"]
+        match = re.search(r"projects/([^/]+)/(?:global|regions/([^/]+))/instanceTemplates/([^/]+)$", url)
+        if match is None:
+            raise ValueError("it has no instance template")
+        which = {"project": match[1], "instance_template": match[3], **({"region": match[2]} if match[2] else {})}
+        made = self._get("RegionInstanceTemplates" if match[2] else "InstanceTemplates", **which)["properties"]
+        kind = _last(made["machineType"])
+        machine = self._get("MachineTypes", zone=zone, machine_type=kind)
+        attached = sum(item["acceleratorCount"] for item in made.get("guestAccelerators", ()))
+        boot: JsonObject = next((disk for disk in made.get("disks", ()) if disk.get("boot")), {})
+        hardware = Hardware(
+            machine["guestCpus"],
+            machine["memoryMb"] << 20,
+            is_arm=machine.get("architecture") == "ARM64",
+            gpus=attached or sum(item["guestAcceleratorCount"] for item in machine.get("accelerators", ())),
+            disk_bytes=int(boot.get("initializeParams", {}).get("diskSizeGb", 0)) << 30,
+        )
+        metadata = {item["key"]: item.get("value", "") for item in made.get("metadata", {}).get("items", ())}
+        return template.build(gce_placement(kind, zone), hardware, _hints(metadata.get("kube-env", "")))
+
+    def resize(self, group: Found, size: int) -> None:
+        request = {**self._address(group), "size": size}
+        self._wait(group, self._client("InstanceGroupManagers").resize_unary(request, **_LIMITS))
+
+    def delete(self, group: Found, instances: Sequence[Instance]) -> None:
+        request = self._address(group)
+        paths = [f"zones/{request['zone']}/instances/{item.name}" for item in instances]
+        request["instance_group_managers_delete_instances_request_resource"] = {"instances": paths}
+        self._wait(group, self._client("InstanceGroupManagers").delete_instances_unary(request, **_LIMITS))
+
+    def _wait(self, group: Found, operation: Any) -> None:
+        """Until the group has its new target; the machines follow later."""
+        if operation.status.name != "DONE":
+            request = {"project": self._project, "zone": self._address(group)["zone"], "operation": operation.name}
+            operation = self._client("ZoneOperations").wait(request, **_LIMITS)
+        for error in operation.error.errors:
+            raise ProviderError(error.message, error.code, busy="RATE" in error.code)
+
+    def is_gone(self, provider_id: str) -> bool:
+        from google.api_core.exceptions import NotFound
+
+        match = re.fullmatch(rf"gce://{re.escape(self._project)}/([a-z0-9-]+)/([a-z0-9-]+)", provider_id)
+        try:
+            if match is not None:
+                self._get("Instances", zone=match[1], instance=match[2])
+        except NotFound:
+            return True
+        return False
+
+    def explain(self, error: Exception) -> ProviderError:
+        from google.api_core.exceptions import GoogleAPICallError
+        from google.auth.exceptions import TransportError
+
+        if isinstance(error, GoogleAPICallError):
+            reason = next((item.get("reason", "") for item in error.errors if isinstance(item, dict)), "")
+            busy = "ratelimit" in reason.lower() or error.code == 429 or (error.code or 0) >= 500
+            return ProviderError(error.message, reason or type(error).__name__, busy=busy)
+        return ProviderError(f"{type(error).__name__}: {error}", busy=isinstance(error, OSError | TransportError))
+
+
+def _plain(message: Any) -> JsonObject:
+    """As the REST reference has it."""
+    found: JsonObject = json.loads(type(message).to_json(message))
+    return found
+
+
+def _last(url: str) -> str:
+    return url.rpartition("/")[2]
+
+
+def _problem(raw: JsonObject) -> str:
+    if "region" in raw:
+        return "regional groups are not supported: make one for each zone"
+    if raw.get("status", {}).get("autoscaler"):
+        return "Compute Engine's own autoscaler scales it: delete that"
+    if raw.get("targetStoppedSize") or raw.get("targetSuspendedSize"):
+        return "a standby pool of stopped or suspended instances is not supported"
+    return ""
+
+
+def _failure(code: str, message: str) -> Failure:
+    if "QUOTA" in code:
+        return Failure(ErrorClass.QUOTA_EXCEEDED, code, message)
+    is_short = "RESOURCE_POOL_EXHAUSTED" in code or code == "INSUFFICIENT_CAPACITY"
+    return Failure(ErrorClass.OUT_OF_RESOURCES if is_short else ErrorClass.OTHER, code, message)
+
+
+def _hints(kube_env: str) -> Hints:
+    """Of the template's metadata `kube-env`. Raises ValueError."""
+    try:
+        variables = yaml.load(kube_env, yaml.BaseLoader) or {}  # noqa: S506  # makes no objects
+        own = _pairs(variables.get("AUTOSCALER_ENV_VARS", ""), ";")
+    except (yaml.YAMLError, AttributeError):
+        raise ValueError("its template's kube-env is not YAML with lines of NAME: VALUE") from None
+    return Hints(
+        _pairs(own.get("node_labels", variables.get("NODE_LABELS", ""))),
+        _pairs(own.get("node_taints", variables.get("NODE_TAINTS", ""))),
+        _pairs(own.get("extended_resources", "")),
+        _pairs(own.get("autoscaling_options", "")),
+    )
+
+
+def _pairs(text: str, between: str = ",") -> dict[str, str]:
+    items = [item.partition("=") for item in text.split(between) if item.strip()]
+    for key, equals, _ in items:
+        if not equals:
+            raise ValueError(f"its template's kube-env has {key.strip()!r} where KEY=VALUE is wanted")
+    return {key.strip(): value.strip(" \n\"'") for key, _, value in items}

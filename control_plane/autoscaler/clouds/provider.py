@@ -1,0 +1,242 @@
+"""A `NodeProvider` over a cloud's blocking library: what is the same in all clouds.
+
+Calls run in a thread, one at a time. Clouds throttle, so a look is kept for several scans while nothing comes or
+goes; a change is never based on what is kept.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Final, Protocol, TypeVar
+
+from argosy.control_plane.autoscaler.clouds.template import Template
+from argosy.control_plane.autoscaler.nodes.provider import (
+    MAX_SIZE,
+    ErrorClass,
+    Group,
+    GroupOptions,
+    Instance,
+    InstanceState,
+    ProviderError,
+)
+from argosy.host import Clock
+from argosy.objects.types import JsonObject
+
+T = TypeVar("T")
+KEPT_SCANS: Final = 6
+"""Upstream's minute, with its scan interval."""
+TIMEOUT_S: Final = 20.0
+"""Of one request to a cloud."""
+PLACEHOLDER: Final = "placeholder:"
+"""Begins the name of an instance that stands for a launch that failed without leaving one."""
+
+
+@dataclass(frozen=True)
+class Found:
+    """A group as its cloud lists it."""
+
+    name: str
+    min_size: int
+    max_size: int
+    target_size: int
+    raw: JsonObject
+    """The cloud's own description."""
+    problem: str = ""
+    """Why it cannot be scaled."""
+
+    @staticmethod
+    def missing(name: str, where: str) -> Found:
+        return Found(name, 0, 0, 0, {}, f"there is no such group in {where}")
+
+
+@dataclass(frozen=True)
+class Failure:
+    """Why a machine could not be made."""
+
+    error_class: ErrorClass
+    code: str
+    message: str
+
+    def of(self, name: str, provider_id: str) -> Instance:
+        return Instance(name, InstanceState.CREATING, provider_id, self.error_class, self.code, self.message)
+
+
+class Cloud(Protocol):
+    """Every method blocks, and raises what its library raises."""
+
+    gpu_label: str
+
+    def find(self) -> list[Found]:
+        """The groups that are named or discovered."""
+
+    def instances(self, group: Found) -> list[Instance]: ...
+
+    def failure(self, group: Found, missing: int) -> Failure | None:
+        """Of a launch that left no instance to tell of it. `missing`: by how much the target is above them."""
+
+    def template(self, group: Found) -> Template:
+        """Raises ValueError for what the group's owner must mend."""
+
+    def resize(self, group: Found, size: int) -> None: ...
+
+    def delete(self, group: Found, instances: Sequence[Instance]) -> None:
+        """Lowers the target, too."""
+
+    def is_gone(self, provider_id: str) -> bool:
+        """False also for what is not of this cloud, or not of the part of it that can be seen."""
+
+    def explain(self, error: Exception) -> ProviderError: ...
+
+
+@dataclass(frozen=True)
+class _Seen:
+    group: Group
+    instances: tuple[Instance, ...]
+
+    @property
+    def is_settled(self) -> bool:
+        running = [item for item in self.instances if item.state is InstanceState.RUNNING]
+        return len(running) == len(self.instances) == self.group.target_size
+
+
+class CloudProvider:
+    """Every method raises ProviderError."""
+
+    def __init__(self, cloud: Cloud, clock: Clock, scan_interval_s: float) -> None:
+        self._cloud = cloud
+        self._clock = clock
+        self._kept_s = KEPT_SCANS * scan_interval_s
+        self._turn = asyncio.Lock()
+        self._seen: dict[str, _Seen] = {}
+        self._good_until_s = float("-inf")
+        self._is_changed = True
+        """Since the last look, by this provider."""
+        self._templates: dict[str, tuple[float, Template]] = {}
+        """With until when each is kept."""
+
+    async def refresh(self) -> None:
+        if self._is_changed or self._clock.monotonic() >= self._good_until_s:
+            await self._call(self._look)
+
+    async def groups(self) -> Sequence[Group]:
+        return [seen.group for seen in (await self._current()).values()]
+
+    async def instances(self, group: str) -> Sequence[Instance]:
+        seen = (await self._current()).get(group)
+        if seen is None:
+            raise ProviderError(f"there is no node group {group}")
+        return seen.instances
+
+    async def increase(self, group: str, count: int) -> None:
+        await self._call(lambda: self._increase(self._to_change(group, count), count))
+
+    async def delete_nodes(self, group: str, names: Sequence[str]) -> None:
+        await self._call(lambda: self._delete(self._to_change(group, len(names)), names))
+
+    async def decrease_target(self, group: str, count: int) -> None:
+        await self._call(lambda: self._decrease(self._to_change(group, count), count))
+
+    async def is_gone(self, provider_id: str) -> bool:
+        return await self._call(lambda: self._cloud.is_gone(provider_id))
+
+    async def close(self) -> None:
+        """The libraries' connections end with their clients."""
+
+    async def _current(self) -> dict[str, _Seen]:
+        if self._is_changed:
+            await self._call(self._look)
+        return self._seen
+
+    async def _call(self, work: Callable[[], T]) -> T:
+        async with self._turn:
+            try:
+                return await asyncio.to_thread(work)
+            except Exception as error:  # each library has its own, and those of the libraries below it
+                raise self._explain(error) from None
+
+    def _explain(self, error: Exception) -> ProviderError:
+        return error if isinstance(error, ProviderError) else self._cloud.explain(error)
+
+    # ---- in the thread
+
+    def _look(self) -> None:
+        seen = {found.name: self._describe(found) for found in self._cloud.find()}
+        self._templates = {name: kept for name, kept in self._templates.items() if name in seen}
+        is_settled = all(item.is_settled or item.group.problem for item in seen.values())
+        self._good_until_s = self._clock.monotonic() + (self._kept_s if is_settled else 0.0)
+        self._seen, self._is_changed = seen, False
+
+    def _describe(self, found: Found) -> _Seen:
+        """What is wrong with one group does not hold up the others; throttling does."""
+        instances: list[Instance] = []
+        template, problem = None, found.problem
+        if not problem:
+            try:
+                instances = self._cloud.instances(found)
+                instances += self._placeholders(found, _missing(found, instances))
+                template = self._template(found)
+            except Exception as error:
+                told = ProviderError(str(error)) if type(error) is ValueError else self._explain(error)
+                if told.busy:
+                    raise told from None
+                problem = told.message
+        sizes = (found.min_size, found.max_size, found.target_size)
+        node, options = (template.node, template.options) if template else (None, GroupOptions())
+        return _Seen(Group(found.name, *sizes, node, options, self._cloud.gpu_label, problem), tuple(instances))
+
+    def _placeholders(self, found: Found, missing: int) -> list[Instance]:
+        failure = self._cloud.failure(found, missing)
+        if failure is None:
+            return []
+        names = [f"{PLACEHOLDER}{found.name}-{number}" for number in range(min(max(1, missing), MAX_SIZE))]
+        return [failure.of(name, name) for name in names]
+
+    def _template(self, found: Found) -> Template:
+        now_s, kept = self._clock.monotonic(), self._templates.get(found.name)
+        if kept is None or now_s >= kept[0]:
+            kept = self._templates[found.name] = (now_s + self._kept_s, self._cloud.template(found))
+        return kept[1]
+
+    def _to_change(self, name: str, count: int) -> Found:
+        """As it is now: somebody else may have changed its size."""
+        if count <= 0:
+            raise ProviderError(f"node group {name} cannot be changed by {count} nodes")
+        self._is_changed = True
+        found = next((item for item in self._cloud.find() if item.name == name), None)
+        if found is None or found.problem:
+            raise ProviderError(f"node group {name} is left alone: {found.problem if found else 'it is gone'}")
+        return found
+
+    def _increase(self, found: Found, count: int) -> None:
+        size = found.target_size + count
+        if size > found.max_size:
+            raise ProviderError(f"size increase too large - desired:{size} max:{found.max_size}")
+        self._cloud.resize(found, size)
+
+    def _decrease(self, found: Found, count: int) -> None:
+        """The cloud would pick machines to end if the target fell below their number."""
+        if count > _missing(found, self._cloud.instances(found)):
+            raise ProviderError(f"the target of {found.name} cannot fall by {count}: its machines have come")
+        self._cloud.resize(found, found.target_size - count)
+
+    def _delete(self, found: Found, names: Sequence[str]) -> None:
+        there = {item.name: item for item in self._cloud.instances(found)}
+        real = [name for name in dict.fromkeys(names) if not name.startswith(PLACEHOLDER)]
+        if strangers := [name for name in real if name not in there]:
+            raise ProviderError(f"not in node group {found.name}: {', '.join(strangers)}")
+        going = [there[name] for name in real if there[name].state is not InstanceState.DELETING]
+        working = sum(item.error_class is None for item in going)
+        if working and found.target_size - working < found.min_size:
+            raise ProviderError(f"min size of {found.name} reached, nodes will not be deleted")
+        placeholders = sum(name.startswith(PLACEHOLDER) for name in names)
+        spare = found.target_size - working - found.min_size
+        if (count := min(placeholders, _missing(found, list(there.values())), spare)) > 0:
+            self._cloud.resize(found, found.target_size - count)
+        if going:
+            self._cloud.delete(found, going)
+
+
+def _missing(found: Found, instances: Sequence[Instance]) -> int:
+    return found.target_size - sum(item.state is not InstanceState.DELETING for item in instances)

@@ -1,0 +1,75 @@
+"""What all clouds are told: the file of `--cloud-config`, and the pairs of `--node-group-auto-discovery`.
+
+Credentials are left to each library's own rules. A cluster's processes do not inherit the shell's variables, and
+would lose them at a reboot, so the file has those under `environment`.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from argosy import extra
+from argosy.control_plane.autoscaler.config import Config
+from argosy.control_plane.autoscaler.nodes.provider import MAX_SIZE
+from argosy.wire.http import parse_url
+
+
+def load(config: Config, extra_name: str, keys: Sequence[str]) -> dict[str, str]:
+    """The file's `keys` and its `endpoint`, empty where absent. Sets its `environment`. Raises ValueError."""
+    extra.check_cloud(extra_name)
+    if not config.nodes and not config.node_group_auto_discovery:
+        raise ValueError(f"--cloud-provider {config.cloud_provider} needs --nodes or --node-group-auto-discovery")
+    where, known = f"--cloud-config {config.cloud_config}", (*keys, "endpoint")
+    found = _read(config.cloud_config, where) if config.cloud_config else {}
+    environment = found.pop("environment", None) or {}
+    if not isinstance(environment, dict) or not all(isinstance(value, str) for value in environment.values()):
+        raise ValueError(f"{where}: environment has a line NAME: VALUE for each variable")
+    for key, value in found.items():
+        if key not in known:
+            raise ValueError(f"{where}: {key} is not supported; there are: {', '.join(known)}, environment")
+        if not isinstance(value, str):
+            raise ValueError(f"{where}: {key} must be text")
+    values = {key: found.get(key, "").strip() for key in known}
+    if values["endpoint"]:
+        try:
+            parse_url(values["endpoint"])
+        except ValueError as error:
+            raise ValueError(f"{where}: endpoint: {error}") from None
+    os.environ.update(environment)
+    return values
+
+
+def _read(path: str, where: str) -> dict[str, Any]:
+    try:
+        # Every value stays text as it is written: `true` and `0123` are what a variable is to hold.
+        found = yaml.load(Path(path).read_bytes(), yaml.BaseLoader)  # noqa: S506  # makes no objects
+    except OSError as error:
+        raise ValueError(f"{where}: {error.strerror}") from None
+    except yaml.YAMLError as error:
+        # Without the line's text, which may be a secret.
+        mark = getattr(error, "problem_mark", None)
+        raise ValueError(f"{where}: {f'line {mark.line + 1}' if mark else 'it'} is neither YAML nor JSON") from None
+    if found and not isinstance(found, dict):
+        raise ValueError(f"{where}: lines of KEY: VALUE are wanted, in YAML or JSON")
+    return found or {}
+
+
+def pairs(spec: str, prefix: str, example: str) -> dict[str, str]:
+    """Of `PREFIX` and `KEY=VALUE,KEY,…`. Raises ValueError."""
+    items = [item.partition("=") for item in spec.strip().removeprefix(prefix).split(",") if item.strip()]
+    found = {key.strip(): value.strip() for key, _, value in items}
+    if not spec.strip().startswith(prefix) or not found or "" in found:
+        raise ValueError(f"--node-group-auto-discovery {spec}: something like {example} is wanted")
+    return found
+
+
+def size(text: str, what: str) -> int:
+    """Raises ValueError."""
+    if not text.strip().isdecimal() or int(text) > MAX_SIZE:
+        raise ValueError(f"{what} must be a number of machines, not {text!r}")
+    return int(text)

@@ -1,0 +1,148 @@
+"""What a new node of a group will be like, known before the group has one: from its kind of machine, and from the
+labels, taints, resources and options that its owner wrote on the group. Pure.
+
+The names are upstream's (cluster-autoscaler/cloudprovider/*/README.md).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from argosy.control_plane.autoscaler.nodes.provider import GroupOptions
+from argosy.instance_metadata import Placement
+from argosy.objects import durations, quantity
+from argosy.objects.types import JsonObject
+
+TAG_PREFIX: Final = "k8s.io/cluster-autoscaler/node-template/"
+MAX_PODS: Final = 110
+EFFECTS: Final = ("NoSchedule", "PreferNoSchedule", "NoExecute")
+
+
+@dataclass(frozen=True)
+class Hardware:
+    cpus: int
+    memory_bytes: int
+    is_arm: bool = False
+    gpus: int = 0
+    """NVIDIA's."""
+    disk_bytes: int = 0
+    """0: not known."""
+
+
+@dataclass(frozen=True)
+class Hints:
+    """As they were written."""
+
+    labels: dict[str, str] = field(default_factory=dict)
+    taints: dict[str, str] = field(default_factory=dict)
+    """`VALUE:EFFECT` by key."""
+    resources: dict[str, str] = field(default_factory=dict)
+    options: dict[str, str] = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class Template:
+    node: JsonObject
+    options: GroupOptions
+
+
+def hints_of_tags(tags: Mapping[str, str]) -> Hints:
+    """Raises ValueError."""
+    hints = Hints()
+    kinds = {
+        "label": hints.labels,
+        "taint": hints.taints,
+        "resources": hints.resources,
+        "autoscaling-options": hints.options,
+    }
+    for key, value in tags.items():
+        if key.lower().startswith(TAG_PREFIX):
+            kind, _, name = key[len(TAG_PREFIX) :].partition("/")
+            if kind.lower() not in kinds or not name:
+                raise ValueError(f"its tag {key} names no {', '.join(kinds)}")
+            kinds[kind.lower()][name] = value.strip()
+    return hints
+
+
+def build(placement: Placement, hardware: Hardware, hints: Hints) -> Template:
+    """Raises ValueError for a hint that cannot be."""
+    arch = "arm64" if hardware.is_arm else "amd64"
+    labels = {
+        **{f"{domain}/os": "linux" for domain in ("kubernetes.io", "beta.kubernetes.io")},
+        **{f"{domain}/arch": arch for domain in ("kubernetes.io", "beta.kubernetes.io")},
+        **{key: value for key, value in placement.labels().items() if value},
+        **hints.labels,
+    }
+    capacity = {"cpu": str(hardware.cpus), "memory": quantity.of_bytes(hardware.memory_bytes), "pods": str(MAX_PODS)}
+    if hardware.gpus:
+        capacity["nvidia.com/gpu"] = str(hardware.gpus)
+    if hardware.disk_bytes:
+        capacity["ephemeral-storage"] = quantity.of_bytes(hardware.disk_bytes)
+    for name, amount in hints.resources.items():
+        try:
+            capacity[name] = quantity.canonical(amount)
+        except ValueError:
+            raise ValueError(f"its resource {name} is {amount!r}, and not a quantity such as 2 or 100Gi") from None
+    node = {
+        "apiVersion": "v1",
+        "kind": "Node",
+        "metadata": {"name": "template", "labels": labels},
+        "spec": {"taints": [_taint(key, text) for key, text in hints.taints.items()]},
+        "status": {"capacity": capacity, "allocatable": capacity},
+    }
+    return Template(node, _options(hints.options))
+
+
+def _taint(key: str, text: str) -> JsonObject:
+    value, _, effect = text.rpartition(":")
+    if effect not in EFFECTS:
+        raise ValueError(f"its taint {key} is {text!r}, and not VALUE:EFFECT with one of {', '.join(EFFECTS)}")
+    return {"key": key, **({"value": value} if value else {}), "effect": effect}
+
+
+def _share(text: str) -> float:
+    if not 0 <= float(text) <= 1:
+        raise ValueError(text)
+    return float(text)
+
+
+def _seconds(text: str) -> float:
+    if durations.parse_go(text) < 0:
+        raise ValueError(text)
+    return durations.parse_go(text)
+
+
+def _switch(text: str) -> bool:
+    return bool(("false", "true", "f", "t", "0", "1").index(text) % 2)
+
+
+_WANTED: Final[dict[Callable[[str], Any], str]] = {
+    _share: "a number between 0 and 1",
+    _seconds: "a duration such as 10m",
+    _switch: "true or false",
+}
+_OPTIONS: Final[dict[str, Callable[[str], Any]]] = {
+    "scale_down_utilization_threshold": _share,
+    "scale_down_gpu_utilization_threshold": _share,
+    "scale_down_unneeded_time": _seconds,
+    "scale_down_unready_time": _seconds,
+    "max_node_provision_time": _seconds,
+    "ignore_daemonsets_utilization": _switch,
+}
+
+
+def _options(given: Mapping[str, str]) -> GroupOptions:
+    """An option is called as its flag is, without the dashes."""
+    fields = {name.replace("_", ""): name for name in _OPTIONS}
+    found = {}
+    for key, text in given.items():
+        name = fields.get(key.lower())
+        if name is None:
+            raise ValueError(f"its option {key} is not supported; there are: {', '.join(fields)}")
+        try:
+            found[name] = _OPTIONS[name](text.lower())
+        except ValueError:
+            raise ValueError(f"its option {key} is {text!r}, and not {_WANTED[_OPTIONS[name]]}") from None
+    return GroupOptions(**found)

@@ -1,0 +1,79 @@
+"""Nodes whose machines are gone are deleted, so that their pods are replaced and they do not count as unready.
+
+Upstream leaves this to a cloud's controller manager (its node lifecycle controller). As there, a node that is Ready
+is never touched, nor one without a providerID.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final, Protocol, runtime_checkable
+
+from argosy import logs
+from argosy.client import Resource
+from argosy.control_plane.autoscaler.nodes.provider import NodeProvider, Offer, ProviderError
+from argosy.events import EventRecorder
+from argosy.objects import conditions, meta
+from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
+
+log = logs.get("autoscaler.nodes.vanished")
+
+ASK_AGAIN_S: Final = 30.0
+REMEMBER_S: Final = 900.0
+"""An agent that is still shutting down may register its deleted Node once more."""
+
+
+@runtime_checkable
+class KnowsMachines(Protocol):
+    """A provider that also knows of machines outside its groups. Raises ProviderError."""
+
+    async def is_gone(self, provider_id: str) -> bool: ...
+
+
+class Vanished:
+    """With any other provider, a machine is gone when it has left the group in which this process saw it."""
+
+    def __init__(self, provider: NodeProvider, nodes: Resource, recorder: EventRecorder) -> None:
+        self._provider = provider
+        self._nodes = nodes
+        self._recorder = recorder
+        self._seen: dict[str, tuple[str, float]] = {}
+        """By providerID, in which group a machine was seen last, and when."""
+        self._asked_s: dict[str, float] = {}
+
+    async def remove(self, offer: Offer, nodes: Sequence[JsonObject], now_s: float) -> None:
+        by_id = {found: node for node in nodes if (found := meta.spec(node).get("providerID"))}
+        listed = {item.provider_id: (name, item) for name, items in offer.instances.items() for item in items}
+        self._seen = {key: seen for key, seen in self._seen.items() if key in by_id or now_s - seen[1] < REMEMBER_S}
+        self._seen |= {key: (name, now_s) for key, (name, _) in listed.items()}
+        self._asked_s = {key: at_s for key, at_s in self._asked_s.items() if now_s - at_s < ASK_AGAIN_S}
+        for provider_id, node in by_id.items():
+            if conditions.is_true(node, "Ready") or meta.is_deleting(node):
+                continue
+            try:
+                if provider_id in listed:
+                    # A spot machine that was taken back, and cannot be made again, stays in its group.
+                    is_gone = listed[provider_id][1].error_class is not None
+                else:
+                    is_gone = await self._is_gone(provider_id, offer, now_s)
+                if is_gone:
+                    await self._delete(node)
+                    self._asked_s.pop(provider_id, None)
+            except (ApiError, ProviderError) as error:
+                log.warning("a node that may be gone stays", node=meta.name(node), error=error.message)
+
+    async def _is_gone(self, provider_id: str, offer: Offer, now_s: float) -> bool:
+        if not isinstance(self._provider, KnowsMachines):
+            group, _ = self._seen.get(provider_id, ("", 0.0))
+            return group in offer.groups and group not in offer.problems
+        if provider_id in self._asked_s:
+            return False
+        self._asked_s[provider_id] = now_s
+        return await self._provider.is_gone(provider_id)
+
+    async def _delete(self, node: JsonObject) -> None:
+        name = meta.name(node)
+        await self._nodes.delete(name, uid=meta.uid(node))
+        text = f"Deleting node {name} because it does not exist in the cloud provider"
+        self._recorder.event(node, "Normal", "DeletingNode", text)

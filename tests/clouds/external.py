@@ -1,0 +1,27 @@
+"""A program that serves AWS' groups by externalgrpc, as a cloud's own would: `python -m … FOLDER ADDRESS FLAGS…`.
+
+FOLDER has ca.crt, server.crt and server.key; FLAGS are the autoscaler's.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+
+from argosy.control_plane.autoscaler.config import Config
+from argosy.control_plane.autoscaler.nodes.externalgrpc import service
+from argosy.control_plane.autoscaler.nodes.provider_choice import open_provider
+from argosy.daemon import flags
+from argosy.host import real_host
+from argosy.wire.http2.network import Http2Network
+from argosy.wire.rpc import Tls
+
+
+async def serve(folder: str, address: str, *arguments: str) -> None:
+    config = flags.parse(Config, "external", "", ["--api-servers=", *arguments])
+    tls = Tls.load(f"{folder}/ca.crt", f"{folder}/server.crt", f"{folder}/server.key")
+    await service.serve(open_provider(config, real_host()), Http2Network(), address, tls)
+
+
+if __name__ == "__main__":
+    asyncio.run(serve(*sys.argv[1:]))

@@ -1,0 +1,53 @@
+"""Servers on loopback for the clouds' own libraries, and what keeps these from asking anybody else."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import ssl
+import threading
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import orjson
+from werkzeug import Request, Response
+from werkzeug.serving import make_server
+
+from argosy.deploy.linux import netns
+
+NO_LOOKUPS = {
+    "AWS_EC2_METADATA_DISABLED": "true",
+    "AWS_CONFIG_FILE": "/dev/null",
+    "AWS_SHARED_CREDENTIALS_FILE": "/dev/null",
+    "NO_GCE_CHECK": "true",
+    "AZURE_TOKEN_CREDENTIALS": "EnvironmentCredential",
+    "NO_PROXY": "127.0.0.1",
+}
+"""Without these the libraries look for credentials at metadata addresses and in the user's files."""
+Handler = Callable[[Request], Any]
+
+
+@contextlib.contextmanager
+def served(handler: Handler, namespace: str = "", tls: ssl.SSLContext | None = None, port: int = 0) -> Iterator[str]:
+    """Gives the URL. `namespace`: the path of the network on whose loopback it listens."""
+    logging.getLogger("werkzeug").setLevel(logging.ERROR)
+    with netns.within(namespace) if namespace else contextlib.nullcontext():
+        server = make_server("127.0.0.1", port, Request.application(handler), threaded=True, ssl_context=tls)
+    thread = threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True)
+    thread.start()
+    try:
+        yield f"{'https' if tls else 'http'}://127.0.0.1:{server.port}"
+    finally:
+        server.shutdown()
+        thread.join()
+
+
+def as_json(body: Any, status: int = 200, **headers: str) -> Response:
+    named = {key.replace("_", "-"): value for key, value in headers.items()}
+    return Response(orjson.dumps(body), status, named, content_type="application/json")
+
+
+def page(items: list[Any], token: str | None, size: int = 2) -> tuple[list[Any], str]:
+    """With the token of the next page, if there is one."""
+    at = int(token or 0)
+    return items[at : at + size], str(at + size) if at + size < len(items) else ""

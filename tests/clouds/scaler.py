@@ -1,0 +1,56 @@
+"""A cloud's provider as the autoscaler opens it, for tests that need no event loop of their own."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from argosy.control_plane.autoscaler.config import Config
+from argosy.control_plane.autoscaler.nodes.provider import Group, Instance, Offer, read
+from argosy.control_plane.autoscaler.nodes.provider_choice import open_provider
+from argosy.host import real_host
+from tests.clock import HandClock
+from tests.clouds import aws, azure, gce
+
+DISCOVERY = {"aws": aws.DISCOVERY, "gce": gce.DISCOVERY, "azure": azure.DISCOVERY}
+
+
+class Scaler:
+    """Groups are called as the test made them, without a zone."""
+
+    def __init__(self, cloud: Any, folder: Path, **flags: Any) -> None:
+        name = type(cloud).__name__.lower()
+        (folder / "cloud.json").write_text(json.dumps(cloud.config()))
+        flags = flags or {"node_group_auto_discovery": (DISCOVERY[name],)}
+        config = Config(api_servers=(), cloud_provider=name, cloud_config=f"{folder}/cloud.json", **flags)
+        self.clock = HandClock()
+        self.provider: Any = open_provider(config, replace(real_host(), clock=self.clock))
+        self.prefix = f"{gce.ZONE}/" if name == "gce" else ""
+
+    def look(self, after_s: float = 60.0) -> Offer:
+        self.clock.time_s += after_s
+        return asyncio.run(read(self.provider))
+
+    def group(self, name: str) -> Group:
+        return self.look().groups[self.prefix + name]
+
+    def problem(self, name: str) -> str:
+        return self.look().problems.get(self.prefix + name, "")
+
+    def instances(self, name: str) -> tuple[Instance, ...]:
+        return self.look().instances[self.prefix + name]
+
+    def increase(self, name: str, count: int) -> None:
+        asyncio.run(self.provider.increase(self.prefix + name, count))
+
+    def decrease(self, name: str, count: int) -> None:
+        asyncio.run(self.provider.decrease_target(self.prefix + name, count))
+
+    def delete(self, name: str, *instances: str) -> None:
+        asyncio.run(self.provider.delete_nodes(self.prefix + name, instances))
+
+    def is_gone(self, provider_id: str) -> bool:
+        return asyncio.run(self.provider.is_gone(provider_id))

@@ -1,0 +1,138 @@
+"""Nodes from a cloud, the whole way: AWS' API on loopback, and machines that really run the start script."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+import pytest
+
+from argosy import pki
+from argosy.host import real_host
+from argosy.testing import Cluster
+from tests.clouds.aws import ZONE
+from tests.e2e import cloud
+from tests.e2e.cloud import GROUP, Site
+from tests.e2e.machines import deployment
+from tests.root import ROOT
+from tests.spike.chain import Run
+from tests.spike.picture import text
+from tests.spike.ways import EXAMPLES, OnCpu
+
+QUICK = (
+    "metrics:--metric-resolution=2",
+    "autoscaler:--horizontal-pod-autoscaler-sync-period=2",
+    "autoscaler:--horizontal-pod-autoscaler-cpu-initialization-period=5",
+    "autoscaler:--scan-interval=1",
+    "autoscaler:--node-delete-delay-after-taint=1",
+    "autoscaler:--scale-down-unneeded-time=3",
+    "autoscaler:--scale-down-delay-after-add=3",
+)
+CHEAPER = {
+    "-lt 2500": "-lt 100",
+    "averageUtilization: 20": "averageUtilization: 3",
+    "maxReplicas: 6": "maxReplicas: 4",
+    "stabilizationWindowSeconds: 15": "stabilizationWindowSeconds: 6",
+}
+PODS_ON_BASE = 2
+
+
+@pytest.fixture
+def site(tmp_path: Path) -> Iterator[Site]:
+    with cloud.site(tmp_path, spare=2) as made:
+        yield made
+
+
+@pytest.fixture
+def external(site: Site) -> Iterator[Sequence[str]]:
+    """A program beside the control plane that serves AWS' groups; gives the flags by which it is asked."""
+    folder, address = site.folder, "127.0.0.1:8086"
+    authority = pki.Authority.create("provider", real_host())
+    (folder / "ca.crt").write_bytes(authority.certificate)
+    authority.issue("server", hosts=["127.0.0.1"], server=True).write(f"{folder}/server")
+    authority.issue("client").write(f"{folder}/client")
+    files = {"cacert": f"{folder}/ca.crt", "cert": f"{folder}/client.crt", "key": f"{folder}/client.key"}
+    (folder / "grpc.json").write_text(json.dumps({"address": address, "grpc_timeout": "60s", **files}))
+    program = (sys.executable, "-m", "tests.clouds.external", str(folder), address, "--scan-interval=1")
+    with subprocess.Popen(["nsenter", f"--net={site.server.path}", *program, *site.aws_flags], cwd=ROOT) as process:
+        try:
+            yield "--cloud-provider=externalgrpc", f"--cloud-config={folder}/grpc.json"
+        finally:
+            process.kill()
+
+
+class Shop(OnCpu):
+    """The example's, with answers so cheap that a machine with much else to do gives them all in time."""
+
+    def __init__(self, site: Site) -> None:
+        self._site = site
+
+    def prepare(self, cluster: Cluster) -> None:
+        manifest = (EXAMPLES / "spike.yaml").read_text()
+        for old, new in CHEAPER.items():
+            assert old in manifest
+            manifest = manifest.replace(old, new)
+        (self._site.folder / "shop.yaml").write_text(manifest)
+        self._site.kubectl("apply", "-f", str(self._site.folder / "shop.yaml"))
+        cluster.wait("deployment/shop", "condition=Available")
+
+
+def start(site: Site, provider: Sequence[str]) -> None:
+    site.start([*QUICK, *(f"autoscaler:{flag}" for flag in provider)], base_cpus=0.1 + 0.2 * PODS_ON_BASE)
+
+
+def spike(site: Site) -> None:
+    run = Run(site.cluster, Shop(site), rate=12.0, load_s=240.0, least_requests=200, network=site.base.path)
+    timeline = run.go()
+    told = f"{text(timeline)}\n{site.errors}"
+    print(told)
+    assert not [step.what for step in timeline.steps() if step.at_s is None and not step.optional], told
+    assert site.launched and max(second.doing for second in timeline.seconds) > PODS_ON_BASE, told
+    assert timeline.outcome is not None and timeline.outcome.sent > 200 and timeline.outcome.failed == 0, told
+    site.cluster.eventually(lambda: not site.running, timeout_s=90, what="the machines are off")
+    site.cluster.eventually(lambda: list(site.nodes()) == ["base"], timeout_s=90, what="their Nodes are deleted")
+    assert (site.cloud.machines(), site.cloud.target(GROUP)) == ([], 0)
+
+
+@pytest.mark.timeout(600)
+def test_a_spike_launches_a_machine_on_aws_and_none_is_left(site: Site) -> None:
+    start(site, site.aws_flags)
+    spike(site)
+
+
+@pytest.mark.soak
+@pytest.mark.timeout(600)
+def test_a_spike_does_the_same_through_externalgrpc(site: Site, external: Sequence[str]) -> None:
+    start(site, external)
+    spike(site)
+
+
+@pytest.mark.soak
+@pytest.mark.timeout(600)
+def test_a_pod_leaves_a_spot_machine_before_that_vanishes(site: Site) -> None:
+    """The group is empty at first, and only its tags say that the pod can run there."""
+    start(site, [*site.aws_flags, "--scale-down-unneeded-time=600"])
+    workload = deployment("web", replicas=1)[0]
+    workload["spec"]["template"]["spec"]["nodeSelector"] = {"pool": GROUP, "topology.kubernetes.io/zone": ZONE}
+    (site.folder / "web.json").write_text(json.dumps(workload))
+    site.kubectl("apply", "-f", str(site.folder / "web.json"))
+    site.cluster.wait("deployment/web", "condition=Available", timeout_s=180)
+    [first] = site.launched
+    spec = site.nodes()[first]["spec"]
+    assert spec["providerID"] == f"aws:///{ZONE}/{first}"
+    assert {"key": "spot", "value": "true", "effect": "PreferNoSchedule"} in spec["taints"]
+
+    def hosts() -> list[str]:
+        pods = site.cluster.get("pods", "-l", "app=web")["items"]
+        return [pod["spec"]["nodeName"] for pod in pods if pod["status"]["phase"] == "Running"]
+
+    site.cloud.noticed.add(first)
+    site.cluster.eventually(lambda: hosts() == site.launched[1:] != [], timeout_s=180, what="the pod has moved")
+    assert "SpotInterruption" in site.kubectl("get", "events", "--field-selector", f"involvedObject.name={first}")
+    site.running[first][0].plug("down")
+    site.cloud.lose(first)
+    site.cluster.eventually(lambda: first not in site.nodes(), timeout_s=180, what="its Node is deleted")
+    assert sorted(site.nodes()) == ["base", *site.launched[1:]]

@@ -1,0 +1,109 @@
+"""A cluster of `argosy server` whose nodes come from AWS' API on loopback.
+
+Each instance that the API launches becomes a machine of the segment, which runs the launch template's user data and
+has a metadata service on its own loopback. The segment has no way out.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import shlex
+import threading
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+from argosy.testing import Cluster
+from tests.clouds import aws
+from tests.clouds.loopback import served
+from tests.e2e import clients
+from tests.e2e.machines import ARGOSY, Machine, segment
+
+GROUP = "burst"
+METADATA_PORT = 8169
+"""On each machine's own loopback."""
+TAGS = {**aws.OURS, f"{aws.HINT}label/pool": GROUP, f"{aws.HINT}taint/spot": "true:PreferNoSchedule"}
+NODE = ("--node-label", f"pool={GROUP}", "--node-taint", "spot=true:PreferNoSchedule")
+
+
+class Site:
+    """The first machine is the control plane, the second a node that stays; the others wait to be launched."""
+
+    def __init__(self, cloud: aws.Aws, machines: dict[int, Machine], folder: Path, url: str) -> None:
+        self.cloud, self.folder = cloud, folder
+        self.server, self.base, *self._spare = machines.values()
+        self.cluster = Cluster(self.server.name, self.server.kubeconfig, clients.newest())
+        self.running: dict[str, tuple[Machine, contextlib.ExitStack]] = {}
+        self.launched: list[str] = []
+        self.errors: list[Exception] = []
+        (folder / "aws.json").write_text(json.dumps(cloud.config(url)))
+        self.aws_flags = (
+            *("--cloud-provider=aws", f"--cloud-config={folder}/aws.json"),
+            f"--node-group-auto-discovery={aws.DISCOVERY}",
+        )
+        # The machines share this one's systemd, which must not get their units.
+        program = folder / "argosy"
+        program.write_text(f'#!/bin/sh\n[ "$1" = service ] || exec {shlex.join(ARGOSY)} "$@"\n')
+        program.chmod(0o755)
+
+    def start(self, flags: Sequence[str], base_cpus: float) -> None:
+        printed = self.server.argosy("server", *(word for flag in flags for word in ("--flag", flag)))
+        join = next(line.split()[1:] for line in printed.splitlines() if "argosy join" in line)
+        self.base.argosy(*join, "--node-name", "base", "--node-cpus", str(base_cpus))
+        metadata = ("--metadata-url", f"http://127.0.0.1:{METADATA_PORT}")
+        script = self.server.argosy("token", "create", "--start-script", "aws", *metadata, *NODE)
+        self.cloud.add(GROUP, tags=TAGS, user_data=script, MaxSize=len(self._spare))
+
+    def kubectl(self, *arguments: str) -> str:
+        return self.server.run(clients.newest(), *arguments).stdout
+
+    def nodes(self) -> dict[str, dict]:
+        return {node["metadata"]["name"]: node for node in self.cluster.get("nodes")["items"]}
+
+    def boot(self, machine: Machine) -> None:
+        script = self.folder / f"user-data-{machine.number}"
+        script.write_bytes(self.cloud.user_data(GROUP))
+        script.chmod(0o700)
+        path = f"PATH={self.folder}:{os.environ['PATH']}"
+        machine.run("env", path, f"ARGOSY_CLUSTER={machine.name}", str(script))
+
+    def follow(self, ending: threading.Event) -> None:
+        """The cloud's part: machines come and go as the API's instances do."""
+        try:
+            while not ending.wait(0.5):
+                wanted = self.cloud.machines()
+                for instance in [name for name in self.running if name not in wanted]:
+                    machine, metadata = self.running[instance]
+                    with metadata:
+                        machine.argosy("stop")  # as systemd does when the cloud presses the power button
+                        machine.argosy("down")
+                    self._spare.append(self.running.pop(instance)[0])
+                for instance in [name for name in wanted if name not in self.running]:
+                    machine, metadata = self.running[instance] = self._spare.pop(0), contextlib.ExitStack()
+                    metadata.enter_context(served(self.cloud.metadata(instance), machine.path, port=METADATA_PORT))
+                    self.launched.append(instance)
+                    self.boot(machine)
+        except Exception as error:
+            self.errors.append(error)
+        finally:
+            for _, metadata in self.running.values():
+                metadata.close()
+
+
+@contextlib.contextmanager
+def site(folder: Path, spare: int) -> Iterator[Site]:
+    with (
+        segment("cl", 2 + spare, folder) as machines,
+        aws.running() as cloud,
+        served(cloud.answer, machines[1].path) as url,
+    ):
+        made, ending = Site(cloud, machines, folder, url), threading.Event()
+        thread = threading.Thread(target=made.follow, args=(ending,))
+        thread.start()
+        try:
+            yield made
+        finally:
+            ending.set()
+            thread.join()
+        assert not made.errors

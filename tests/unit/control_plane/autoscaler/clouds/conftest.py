@@ -1,0 +1,57 @@
+"""The clouds' servers on loopback."""
+
+from __future__ import annotations
+
+import os
+import socket
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+from unittest import mock
+
+import pytest
+
+from tests.clouds import aws, azure, gce
+from tests.clouds.loopback import NO_LOOKUPS
+
+
+@pytest.fixture(autouse=True)
+def only_loopback(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """Whatever a library or a later version of it wants elsewhere is refused before a name is looked up. The
+    variables that a cloud's configuration sets end with the test."""
+    real, others = socket.getaddrinfo, []
+
+    def guarded(host: str, *more: Any, **named: Any) -> Any:
+        if host != "127.0.0.1":
+            others.append(host)
+            raise socket.gaierror(socket.EAI_NONAME, f"{host} is not for tests")
+        return real(host, *more, **named)
+
+    monkeypatch.setattr(socket, "getaddrinfo", guarded)
+    kept = {key: value for key, value in os.environ.items() if not key.startswith(("AWS_", "AZURE_", "GOOGLE_"))}
+    with mock.patch.dict(os.environ, {**kept, **NO_LOOKUPS}, clear=True):
+        yield
+    assert not others
+
+
+@pytest.fixture
+def amazon() -> Iterator[aws.Aws]:
+    with aws.running() as running:
+        yield running
+
+
+@pytest.fixture
+def google(tmp_path: Path) -> Iterator[gce.Gce]:
+    with gce.running(tmp_path) as running:
+        yield running
+
+
+@pytest.fixture
+def microsoft(tmp_path: Path) -> Iterator[azure.Azure]:
+    with azure.running(tmp_path) as running:
+        yield running
+
+
+@pytest.fixture(params=["amazon", "google", "microsoft"])
+def cloud(request: pytest.FixtureRequest) -> Any:
+    return request.getfixturevalue(request.param)

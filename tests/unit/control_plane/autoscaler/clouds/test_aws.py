@@ -1,0 +1,119 @@
+"""Auto Scaling groups, on moto."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, GroupOptions, ProviderError
+from tests.clouds.aws import HINT, OURS, Aws
+from tests.clouds.scaler import Scaler
+
+
+@pytest.fixture
+def scaler(amazon: Aws, tmp_path: Path) -> Scaler:
+    return Scaler(amazon, tmp_path)
+
+
+def test_an_empty_group_is_known_by_its_instance_type_and_tags(amazon: Aws, scaler: Scaler) -> None:
+    hints = {
+        "label/example.com/team": "ml",
+        "taint/dedicated": "true:NoSchedule",
+        "resources/ephemeral-storage": "100G",
+        "autoscaling-options/scaledownunneededtime": "2m30s",
+    }
+    amazon.add("gpu", kind="g5g.xlarge", tags={**OURS, **{HINT + key: value for key, value in hints.items()}})
+    group = scaler.group("gpu")
+    amounts = {"cpu": "4", "memory": "8Gi", "pods": "110", "nvidia.com/gpu": "1", "ephemeral-storage": "100G"}
+    assert group.template["status"]["allocatable"] == amounts
+    assert group.template["spec"]["taints"] == [{"key": "dedicated", "value": "true", "effect": "NoSchedule"}]
+    labels = group.template["metadata"]["labels"]
+    assert (labels["example.com/team"], labels["kubernetes.io/arch"]) == ("ml", "arm64")
+    assert group.options == GroupOptions(scale_down_unneeded_time=150.0)
+
+
+def mixed(name: str, *overrides: dict) -> dict:
+    template = {"LaunchTemplateSpecification": {"LaunchTemplateName": name, "Version": "1"}, "Overrides": overrides}
+    return {"LaunchTemplate": template}
+
+
+def test_the_instance_type_is_found_wherever_it_is_written(amazon: Aws, scaler: Scaler) -> None:
+    amazon.scaling.create_launch_configuration(
+        LaunchConfigurationName="old", ImageId="ami-12345678", InstanceType="m5.xlarge"
+    )
+    amazon.add("old", LaunchConfigurationName="old")
+    amazon.add(
+        "mix", MixedInstancesPolicy=mixed("mix", {"InstanceType": "m5.2xlarge"}, {"InstanceType": "m4.2xlarge"})
+    )
+    amazon.add("plain", MixedInstancesPolicy=mixed("plain"))
+    wanted = {"VCpuCount": {"Min": 16}, "MemoryMiB": {"Min": 4096}}
+    amazon.add("any", MixedInstancesPolicy=mixed("any", {"InstanceRequirements": wanted}))
+    offer = scaler.look()
+    assert not offer.problems
+    cpus = {name: group.template["status"]["capacity"]["cpu"] for name, group in offer.groups.items()}
+    assert cpus == {"old": "4", "mix": "8", "plain": "2", "any": "16"}
+
+
+def test_a_group_that_cannot_be_scaled_is_told_and_holds_up_no_other(amazon: Aws, tmp_path: Path) -> None:
+    amazon.add("heavy", MixedInstancesPolicy=mixed("heavy", {"InstanceType": "m5.large", "WeightedCapacity": "2"}))
+    amazon.add("typo", tags={**OURS, f"{HINT}taint/dedicated": "true"})
+    amazon.add("held")
+    amazon.scaling.suspend_processes(AutoScalingGroupName="held", ScalingProcesses=["Launch"])
+    amazon.add("narrow", tags={})
+    amazon.add("good")
+    scaler = Scaler(amazon, tmp_path, nodes=("0:9:narrow",), node_group_auto_discovery=("asg:tag=cluster",))
+    offer = scaler.look()
+    assert "good" in offer.groups and offer.problems == {
+        "heavy": "weighted capacity is not supported: its size must count instances",
+        "typo": "its taint dedicated is 'true', and not VALUE:EFFECT with one of NoSchedule, PreferNoSchedule, "
+        "NoExecute",
+        "held": "its process Launch is suspended",
+        "narrow": "--nodes allows it 0 to 9 machines, AWS 0 to 5",
+    }
+    with pytest.raises(ProviderError, match="heavy is left alone"):
+        scaler.increase("heavy", 1)
+
+
+def test_an_old_failure_says_nothing_about_a_new_launch(amazon: Aws, scaler: Scaler) -> None:
+    amazon.add("pool")
+    amazon.launch_error = "The security group 'sg-1' does not exist."
+    scaler.increase("pool", 1)
+    [failed] = scaler.instances("pool")
+    assert (failed.error_class, failed.error_message) == (ErrorClass.OTHER, amazon.launch_error)
+    scaler.delete("pool", failed.name)
+    amazon.is_slow = True
+    scaler.increase("pool", 2)
+    assert (scaler.instances("pool"), amazon.target("pool")) == ((), 2)
+    scaler.decrease("pool", 2)
+    assert amazon.target("pool") == 0
+
+
+def test_a_failed_launch_that_came_after_all_is_not_taken_back(amazon: Aws, scaler: Scaler) -> None:
+    amazon.add("pool")
+    amazon.run_out("machines")
+    scaler.increase("pool", 1)
+    [failed] = scaler.instances("pool")
+    amazon.launch_error = ""
+    amazon.set_target("pool", 1)
+    scaler.delete("pool", failed.name)
+    assert amazon.target("pool") == len(amazon.machines()) == 1
+
+
+def test_an_instance_on_standby_is_neither_counted_nor_gone(amazon: Aws, scaler: Scaler) -> None:
+    amazon.add("pool", 2)
+    first, second = scaler.instances("pool")
+    amazon.scaling.enter_standby(
+        AutoScalingGroupName="pool", InstanceIds=[first.name], ShouldDecrementDesiredCapacity=True
+    )
+    assert scaler.instances("pool") == (second,) and not scaler.is_gone(first.provider_id)
+
+
+def test_missing_credentials_are_looked_for_again(
+    amazon: Aws, scaler: Scaler, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with monkeypatch.context() as without:
+        without.delenv("AWS_ACCESS_KEY_ID")
+        with pytest.raises(ProviderError, match="no credentials for AWS: give this machine a role"):
+            scaler.look()
+    assert scaler.look().groups == {}

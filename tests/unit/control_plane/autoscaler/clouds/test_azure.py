@@ -1,0 +1,89 @@
+"""Scale sets."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, GroupOptions
+from argosy.deploy.linux.polling import wait_until
+from tests.clouds.azure import HINT, OURS, Azure
+from tests.clouds.scaler import Scaler
+
+
+@pytest.fixture
+def scaler(microsoft: Azure, tmp_path: Path) -> Scaler:
+    return Scaler(microsoft, tmp_path)
+
+
+def test_an_empty_set_is_known_by_its_size_and_tags(microsoft: Azure, scaler: Scaler) -> None:
+    hints = {
+        "label_example.com_cost~2centre": "ml",
+        "taint_example.com_dedicated": ":NoExecute",
+        "resources_cpu": "3800m",
+        "autoscaling-options_scaleDownUnreadyTime": "5m",
+    }
+    tags = {"Cluster": "shop", "Min": "0", "Max": "7", **{HINT + key: value for key, value in hints.items()}}
+    microsoft.add("Pool", kind="standard_d4ps_v5", tags=tags)
+    group = scaler.group("pool")
+    amounts = {"cpu": "3800m", "memory": "16Gi", "pods": "110", "ephemeral-storage": "50Gi"}
+    assert (group.template["status"]["allocatable"], group.max_size) == (amounts, 7)
+    assert group.template["spec"]["taints"] == [{"key": "example.com/dedicated", "effect": "NoExecute"}]
+    labels = group.template["metadata"]["labels"]
+    assert (labels["example.com/cost_centre"], labels["kubernetes.io/arch"]) == ("ml", "arm64")
+    assert labels["topology.kubernetes.io/zone"] == "westeurope-2"
+    assert group.options == GroupOptions(scale_down_unready_time=300.0)
+
+
+def test_sizes_of_the_flag_hold_where_a_set_has_no_such_tags(microsoft: Azure, tmp_path: Path) -> None:
+    microsoft.add("tagged", tags=OURS)
+    microsoft.add("bare", 1, tags={"cluster": "shop"})
+    offer = Scaler(microsoft, tmp_path, node_group_auto_discovery=("label:cluster=shop,min=1,max=9",)).look()
+    sizes = {name: (group.min_size, group.max_size) for name, group in offer.groups.items()}
+    assert sizes == {"tagged": (0, 5), "bare": (1, 9)}
+
+
+def test_a_set_that_cannot_be_scaled_is_told(microsoft: Azure, scaler: Scaler) -> None:
+    microsoft.add("flexible", orchestrationMode="Flexible")
+    microsoft.add("eager", overprovision=True)
+    microsoft.add("bare", tags={"cluster": "shop"})
+    microsoft.add("odd", kind="Standard_Z1")
+    assert scaler.look().problems == {
+        "flexible": "the orchestration mode Flexible is not supported: it must be Uniform",
+        "eager": "it overprovisions, so machines would join only to be deleted: set overprovision to false",
+        "bare": "its tag min must be a number of machines, not ''",
+        "odd": "its size Standard_Z1 is not offered in westeurope",
+    }
+
+
+def test_growth_that_fails_without_a_machine_is_told_once(microsoft: Azure, scaler: Scaler) -> None:
+    microsoft.add("pool", 1)
+    microsoft.operation_error = "ZonalAllocationFailed"
+    scaler.increase("pool", 1)
+    failed = []
+
+    def is_told() -> bool:
+        failed.extend(item for item in scaler.instances("pool") if item.error_class)
+        return bool(failed)
+
+    assert wait_until(is_told, 60.0)
+    assert [(item.error_class, item.error_code) for item in failed] == [
+        (ErrorClass.OUT_OF_RESOURCES, "ZonalAllocationFailed")
+    ]
+    scaler.delete("pool", failed[0].name)
+    assert [item.name for item in scaler.instances("pool")] == microsoft.machines() == ["pool_0"]
+
+
+def test_only_a_spot_machine_that_is_deallocated_is_given_up(microsoft: Azure, scaler: Scaler) -> None:
+    microsoft.add("spot", 1, priority="Spot")
+    microsoft.add("parked", 1)
+    for name in microsoft.machines():
+        microsoft.deallocate(name)
+    assert [item.error_code for name in ("spot", "parked") for item in scaler.instances(name)] == ["Evicted", ""]
+
+
+def test_a_running_machine_whose_update_failed_stays(microsoft: Azure, scaler: Scaler) -> None:
+    microsoft.add("pool", 1)
+    microsoft.members["pool"]["pool_0"]["properties"]["provisioningState"] = "Failed"
+    assert [item.error_class for item in scaler.instances("pool")] == [None]

@@ -1,0 +1,80 @@
+"""Managed instance groups."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from argosy.control_plane.autoscaler.nodes.provider import GroupOptions, ProviderError
+from tests.clouds.gce import BASE, ZONE, Gce
+from tests.clouds.scaler import Scaler
+
+KUBE_ENV = """\
+NODE_LABELS: overruled=yes
+NODE_TAINTS: dedicated=ml:NoSchedule
+AUTOSCALER_ENV_VARS: os=linux;node_labels=team=ml,example.com/disk=ssd;extended_resources=example.com/foo=2;
+  autoscaling_options=scaledownutilizationthreshold=0.25
+"""
+
+
+@pytest.fixture
+def scaler(google: Gce, tmp_path: Path) -> Scaler:
+    return Scaler(google, tmp_path)
+
+
+def test_an_empty_group_is_known_by_its_template(google: Gce, scaler: Scaler) -> None:
+    regional = f"{BASE}/regions/europe-west1/instanceTemplates/pool"
+    google.add("pool", kube_env=KUBE_ENV, kind="t2a-standard-4", instanceTemplate=regional)
+    google.templates["pool"]["guestAccelerators"] = [{"acceleratorType": "nvidia-l4", "acceleratorCount": 2}]
+    group = scaler.group("pool")
+    assert group.template["status"]["allocatable"] == {
+        "cpu": "4",
+        "memory": "16Gi",
+        "pods": "110",
+        "ephemeral-storage": "50Gi",
+        "nvidia.com/gpu": "2",
+        "example.com/foo": "2",
+    }
+    assert group.template["spec"]["taints"] == [{"key": "dedicated", "value": "ml", "effect": "NoSchedule"}]
+    labels = group.template["metadata"]["labels"]
+    assert (labels["team"], labels["example.com/disk"], labels["kubernetes.io/arch"]) == ("ml", "ssd", "arm64")
+    assert "overruled" not in labels and labels["topology.kubernetes.io/region"] == "europe-west1"
+    assert group.options == GroupOptions(scale_down_utilization_threshold=0.25)
+
+
+def test_a_group_is_named_by_upstreams_url(google: Gce, tmp_path: Path) -> None:
+    google.add("pool")
+    assert (
+        Scaler(google, tmp_path, nodes=(f"0:3:{BASE}/zones/{ZONE}/instanceGroups/pool",)).group("pool").max_size == 3
+    )
+
+
+def test_a_group_that_cannot_be_scaled_is_told(google: Gce, scaler: Scaler) -> None:
+    google.add("pool-wide", region="europe-west1")
+    google.add("pool-taken", status={"autoscaler": f"{BASE}/zones/{ZONE}/autoscalers/own"})
+    google.add("pool-typo", kube_env="NODE_LABELS: team")
+    google.add("pool-bare")
+    del google.templates["pool-bare"]
+    problems = scaler.look().problems
+    assert "instanceTemplates/pool-bare' was not found" in problems.pop(f"{ZONE}/pool-bare")
+    assert problems == {
+        "europe-west1/pool-wide": "regional groups are not supported: make one for each zone",
+        f"{ZONE}/pool-taken": "Compute Engine's own autoscaler scales it: delete that",
+        f"{ZONE}/pool-typo": "its template's kube-env has 'team' where KEY=VALUE is wanted",
+    }
+
+
+def test_an_operation_that_fails_later_is_an_error(google: Gce, scaler: Scaler) -> None:
+    google.add("pool")
+    google.operation_error = "CONDITION_NOT_MET"
+    with pytest.raises(ProviderError, match="It did not work") as caught:
+        scaler.increase("pool", 1)
+    assert caught.value.code == "CONDITION_NOT_MET"
+
+
+def test_a_machine_that_is_being_deleted_is_not_deleted_twice(google: Gce, scaler: Scaler) -> None:
+    google.add("pool", 2)
+    for _ in range(2):
+        scaler.delete("pool", "pool-0001")
+    assert sum(path.endswith("deleteInstances") for path in google.requests) == 1

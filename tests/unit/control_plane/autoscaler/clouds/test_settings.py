@@ -1,0 +1,98 @@
+"""Flags and files that cannot work are told at the start, without a library and without a call."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from argosy.control_plane.autoscaler.clouds import settings
+from argosy.control_plane.autoscaler.config import Config
+from argosy.control_plane.autoscaler.nodes.provider_choice import open_provider
+from argosy.host import real_host
+
+GOOD = {"aws": "region: eu-west-1", "gce": "project: shop-1", "azure": "subscriptionId: 01\nresourceGroup: shop"}
+
+
+def config(folder: Path, cloud: str, content: bytes, **flags: Any) -> Config:
+    (folder / "cloud.yaml").write_bytes(content)
+    flags = flags or {"nodes": ("0:1:zone-a/pool",)}
+    return Config(api_servers=(), cloud_provider=cloud, cloud_config=f"{folder}/cloud.yaml", **flags)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_values_stay_as_they_are_written(tmp_path: Path, encoding: str) -> None:
+    text = "region: eu-west-1\r\nenvironment:\r\n  AWS_A: true\r\n  AWS_B: 0123\r\n"
+    found = settings.load(config(tmp_path, "aws", text.encode(encoding)), "aws", ("region",))
+    assert (found["region"], os.environ["AWS_A"], os.environ["AWS_B"]) == ("eu-west-1", "true", "0123")
+
+
+@pytest.mark.parametrize(
+    ("cloud", "content", "told"),
+    [
+        ("aws", "", "needs a --cloud-config with a line such as `region: eu-west-1`"),
+        ("aws", "Region: x", "Region is not supported; there are: region, endpoint, environment"),
+        ("aws", "region: [a]", "region must be text"),
+        ("aws", "region: x\nendpoint: localhost:5000", "endpoint: only http:// and https:// URLs"),
+        ("aws", "region: x\nenvironment: [A=b]", "environment has a line NAME: VALUE for each variable"),
+        ("aws", 'region: x\nenvironment: {A: "s3cret', "line 2 is neither YAML nor JSON$"),
+        ("gce", "[global]\nproject-id = shop", "line 2 is neither YAML nor JSON"),
+        ("gce", "endpoint:", "needs a --cloud-config with a line `project: ID`"),
+        ("azure", '{"subscriptionId": "1"}', "needs a --cloud-config with subscriptionId and resourceGroup"),
+    ],
+)
+def test_a_wrong_file_is_told(tmp_path: Path, cloud: str, content: str, told: str) -> None:
+    with pytest.raises(ValueError, match=told):
+        open_provider(config(tmp_path, cloud, content.encode()), real_host())
+
+
+@pytest.mark.parametrize(
+    ("cloud", "spec", "told"),
+    [
+        ("aws", "asg:tag=", "something like asg:tag=KEY,KEY=VALUE"),
+        ("aws", "label:a=b", "something like asg:tag="),
+        ("gce", "mig:namePrefix=a", "something like mig:namePrefix=workers,min=0,max=10"),
+        ("gce", "mig:namePrefix=a,max=3,zone=b", "something like mig:"),
+        ("gce", "mig:namePrefix=a,max=many", "max must be a number of machines, not 'many'"),
+        ("gce", "mig:namePrefix=(,max=3", "namePrefix is no regular expression"),
+        ("azure", "label:min=0,max=3", "needs tags with values"),
+        ("azure", "label:a=b,min=-1", "min must be a number of machines"),
+    ],
+)
+def test_a_wrong_discovery_is_told(tmp_path: Path, cloud: str, spec: str, told: str) -> None:
+    with pytest.raises(ValueError, match=told):
+        open_provider(config(tmp_path, cloud, GOOD[cloud].encode(), node_group_auto_discovery=(spec,)), real_host())
+
+
+def test_groups_must_be_asked_for(tmp_path: Path) -> None:
+    with pytest.raises(ValueError, match="needs --nodes or --node-group-auto-discovery"):
+        open_provider(config(tmp_path, "aws", b"region: x", nodes=()), real_host())
+    with pytest.raises(ValueError, match="ZONE/NAME or the URL of a zonal group of shop-1"):
+        open_provider(config(tmp_path, "gce", GOOD["gce"].encode(), nodes=("0:1:pool",)), real_host())
+
+
+@pytest.mark.parametrize(
+    ("cloud", "module", "extra"),
+    [("aws", "boto3", "aws"), ("gce", "google.cloud.compute_v1", "gcp"), ("azure", "azure.identity", "azure")],
+)
+def test_a_missing_extra_gives_the_command(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, cloud: str, module: str, extra: str
+) -> None:
+    monkeypatch.setitem(sys.modules, module, None)
+    with pytest.raises(ValueError, match=rf"pip install .*'argosy\[{extra}\]'$"):
+        open_provider(config(tmp_path, cloud, GOOD[cloud].encode()), real_host())
+
+
+def test_no_library_is_loaded_with_its_module() -> None:
+    """That takes seconds, and belongs in the thread that calls it."""
+    program = (
+        "import sys; from argosy.control_plane.autoscaler.clouds import aws, azure, gce;"
+        "print(sorted({'botocore', 'google.api_core', 'azure.core'} & set(sys.modules)))"
+    )
+    assert (
+        subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout == "[]\n"
+    )

@@ -1,0 +1,52 @@
+"""What a group's owner writes on it."""
+
+from __future__ import annotations
+
+import pytest
+
+from argosy.control_plane.autoscaler.clouds.template import TAG_PREFIX, Hardware, Template, build, hints_of_tags
+from argosy.control_plane.autoscaler.nodes.provider import GroupOptions
+from argosy.instance_metadata import Placement
+
+
+def of(tags: dict[str, str]) -> Template:
+    hints = hints_of_tags({TAG_PREFIX + key: value for key, value in tags.items()})
+    return build(Placement("small", "north", "north-1"), Hardware(2, 1 << 30), hints)
+
+
+def test_every_option_is_read() -> None:
+    given = {
+        "scaledownutilizationthreshold": "0.3",
+        "scaledowngpuutilizationthreshold": " 1 ",
+        "scaledownunneededtime": "10m0s",
+        "scaledownunreadytime": "1h",
+        "maxnodeprovisiontime": "90s",
+        "ignoredaemonsetsutilization": "True",
+    }
+    assert of({f"autoscaling-options/{key}": value for key, value in given.items()}).options == GroupOptions(
+        scale_down_utilization_threshold=0.3,
+        scale_down_gpu_utilization_threshold=1.0,
+        scale_down_unneeded_time=600.0,
+        scale_down_unready_time=3600.0,
+        max_node_provision_time=90.0,
+        ignore_daemonsets_utilization=True,
+    )
+    assert of({"autoscaling-options/ignoredaemonsetsutilization": "0"}).options.ignore_daemonsets_utilization is False
+
+
+@pytest.mark.parametrize(
+    ("key", "value", "told"),
+    [
+        ("labels/team", "ml", "names no label, taint, resources, autoscaling-options"),
+        ("label/", "ml", "names no label"),
+        ("resources/memory", "8 GB", "its resource memory is '8 GB', and not a quantity"),
+        ("autoscaling-options/scaledownunneededtime", "10", "is '10', and not a duration such as 10m"),
+        ("autoscaling-options/scaledownutilizationthreshold", "50", "not a number between 0 and 1"),
+        ("autoscaling-options/scaledownutilizationthreshold", "nan", "not a number between 0 and 1"),
+        ("autoscaling-options/ignoredaemonsetsutilization", "yes", "not true or false"),
+        ("autoscaling-options/other", "1", "its option other is not supported; there are: scaledown"),
+    ],
+)
+def test_a_hint_that_cannot_be_is_told(key: str, value: str, told: str) -> None:
+    with pytest.raises(ValueError, match=told):
+        of({key: value})
