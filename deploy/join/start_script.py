@@ -48,7 +48,11 @@ do
     [ "$tries" -gt 0 ] || exit 1
     sleep {pause_s}
 done
-if [ -d /run/systemd/system ]; then argosy service install; else argosy start; fi
+if [ -d /run/systemd/system ]; then
+    argosy service install --name "$name"
+else
+    argosy start --name "$name"
+fi
 """
 
 

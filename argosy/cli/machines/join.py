@@ -39,9 +39,7 @@ def join(
     node_memory: Annotated[str, typer.Option(help="Memory of the node, such as 4Gi; empty: the machine's.")] = "",
     node_label: node_options.Labels = None,
     node_taint: node_options.Taints = None,
-    cloud: Annotated[
-        str, typer.Option(help="aws, gce or azure: name, providerID, zone and spot notices come from that cloud.")
-    ] = "",
+    cloud: node_options.Cloud = "",
     metadata_url: node_options.MetadataUrl = "",
     proxy_mode: Annotated[str, typer.Option(help="How services are routed: iptables or nftables.")] = "iptables",
     registry: Annotated[list[str] | None, typer.Option(help="HOST=URL: where images of HOST come from.")] = None,
@@ -68,10 +66,7 @@ def join(
     cpus, memory_bytes = flag_values.node_size(node_cpus, node_memory, 1)
     labels, taints = node_options.checked(node_label, node_taint)
     own = NodeConfig(node_name, 1, cpus, memory_bytes, labels=labels, taints=taints)
-    if metadata_url and not cloud:
-        raise ValueError("--metadata-url needs --cloud")
-    own = _in_cloud(own, cloud, metadata_url) if cloud else replace(own, name=_node_name(node_name))
-    node = own.name
+    own = _in_cloud(own, cloud, metadata_url) if cloud or metadata_url else replace(own, name=_node_name(node_name))
     alone = ClusterConfig(
         name,
         stores=0,
@@ -89,16 +84,20 @@ def join(
         preflight.check_file_system(alone)
         ip = machine_network.check_address(node_ip or machine_network.own_address(towards=address[0]), "--node-ip")
         preflight.check_node_network(ip)
-        with progress.step(f"{server} admits node {node}"):
-            identity = _request_identity(address, parsed, node, ip)
+        with progress.step(f"{server} admits node {own.name}"):
+            identity = _request_identity(address, parsed, own.name, ip)
         config = _member_config(alone, ip, identity.info)
         try:
-            bootstrap.write(layout, node, identity)
+            bootstrap.write(layout, own.name, identity)
             processes.start(layout, config, progress)
         except BaseException:
             cleanup.remove(layout)
             raise
         processes.wait(layout, config, progress)
+    _say_joined(name, own.name, progress)
+
+
+def _say_joined(name: str, node: str, progress: Progress) -> None:
     which = places.which(name)
     print(f"This machine is node {node!r} after {progress.total_s():.1f} s.")
     print(f"    {own_name()} status{which}    # its processes")
@@ -126,6 +125,8 @@ def _in_cloud(node: NodeConfig, cloud: str, url: str) -> NodeConfig:
     from argosy.deploy.spec.cluster import check_node_name
     from argosy.wire.http import StreamHttp
 
+    if not cloud:
+        raise ValueError("--metadata-url needs --cloud")
     url = url or instance_metadata.URL
     identity = asyncio.run(instance_metadata.service(cloud, StreamHttp(), url).identity())
     return replace(

@@ -10,6 +10,9 @@ Labels = Annotated[list[str] | None, typer.Option("--node-label", help="KEY=VALU
 Taints = Annotated[
     list[str] | None, typer.Option("--node-taint", help="KEY=VALUE:EFFECT of the Node; more than once.")
 ]
+Cloud = Annotated[
+    str, typer.Option("--cloud", help="aws, gce or azure: name, providerID, zone and spot notices come from there.")
+]
 MetadataUrl = Annotated[
     str, typer.Option("--metadata-url", help="The cloud's metadata service. [default: http://169.254.169.254]")
 ]

@@ -50,7 +50,7 @@ def machine(tmp_path: Path) -> Machine:
 def test_a_machine_joins_once_and_systemd_keeps_it(machine: Machine) -> None:
     machine.program("bin/argosy")
     (machine.root / "run/systemd/system").mkdir()
-    assert machine.boot().stdout.splitlines() == [JOINED, "argosy|service|install"]
+    assert machine.boot().stdout.splitlines() == [JOINED, "argosy|service|install|--name|argosy"]
     (machine.root / "etc/systemd/system/argosy-argosy.service").touch()
     again = machine.boot()
     assert (again.returncode, again.stdout) == (0, "")
@@ -59,7 +59,7 @@ def test_a_machine_joins_once_and_systemd_keeps_it(machine: Machine) -> None:
 def test_without_systemd_a_later_boot_starts_the_node(machine: Machine) -> None:
     machine.program("bin/argosy")
     (machine.root / "state/argosy/cluster.json").touch()
-    assert machine.boot().stdout == "argosy|start\n"
+    assert machine.boot().stdout == "argosy|start|--name|argosy\n"
 
 
 def test_a_control_plane_that_is_away_is_waited_for_but_not_for_ever(machine: Machine) -> None:
