@@ -89,8 +89,9 @@ def frame(family: Family, node: NodeFacts) -> list[str]:
         "guard": [f"ct state new {target} vmap @firewall"],
     }
     hooked: dict[str, tuple[str, list[str]]] = {
-        "nat-prerouting": ("type nat hook prerouting priority dstnat", ["jump find"]),
-        "nat-output": ("type nat hook output priority -100", ["jump find"]),
+        # Before host ports (-100), which would take a load balancer's address on the node that holds it.
+        "nat-prerouting": ("type nat hook prerouting priority -105", ["jump find"]),
+        "nat-output": ("type nat hook output priority -105", ["jump find"]),
         "nat-postrouting": (
             "type nat hook postrouting priority srcnat",
             [

@@ -387,3 +387,14 @@ def test_invalid_packets_are_dropped_unless_the_kernel_is_liberal(lan: Any) -> N
     for drops in (True, False):
         asyncio.run(Iptables(prefix=lan.enter).sync_all({}, replace(NODE, drops_invalid=drops)))
         assert ("--ctstate INVALID -j DROP" in lan.run("iptables-nft-save")) == drops
+
+
+def test_a_load_balancer_goes_before_a_host_port_of_its_node(lan: Any, kernel: Kernel, pods: dict[str, str]) -> None:
+    """The node holds the address as its own, and the CNI's portmap takes the port of all its own addresses."""
+    lan.run("ip", "addr", "add", "192.0.2.9/32", "dev", "lo")
+    kernel.all(ports(PODS[:1], status={"loadBalancer": {"ingress": [{"ip": "192.0.2.9"}]}}))
+    host_port = f"-m addrtype --dst-type LOCAL -p tcp --dport 80 -j DNAT --to-destination {PODS[1]}:8080"
+    for chain in ("PREROUTING", "OUTPUT"):
+        lan.run("iptables-nft", "-t", "nat", "-A", chain, *host_port.split())
+    for namespace in (lan.client, lan.node):
+        assert [lan.ask(namespace, address, 80)[0] for address in ("192.0.2.9", NODE_IP)] == list(PODS[:2])
