@@ -212,3 +212,16 @@ async def test_when_all_nodes_fall_silent_at_once_nothing_is_evicted(world: Worl
     await world.settle(120)
     assert [taints(world, name) for name in "bc"] == [[], []]
     assert ("unreachable", "NoExecute") in taints(world, "a")
+
+
+@scene(run)
+async def test_a_node_whose_conditions_were_taken_away_is_still_watched(world: World) -> None:
+    fleet = Fleet(world, "a", "b", "c")
+    world.controllers(*NAMES)
+    await world.settle(20)
+    world.api.change("nodes", "c", {"status": {"conditions": None}})
+    await world.settle(20)
+    fleet.silent.add("c")
+    await world.settle(120)
+    ready = conditions.get(one(world, "c"), "Ready")
+    assert ready is not None and ready["status"] == "Unknown"
