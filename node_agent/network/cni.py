@@ -1,7 +1,7 @@
-"""The node's CNI configuration: pods on a bridge, addresses from the node's pod range, host ports.
+"""The node's CNI configuration: pods on a bridge, addresses from the node's pod range, host ports, bandwidth.
 
-The runtime's CNI plugins do the work (bridge, host-local, portmap); this file only says how, once the node's range
-is known. Service routing is the proxy's, addresses leave the node unmasked.
+The runtime's CNI plugins do the work (bridge, host-local, portmap, bandwidth); this file only says how, once the
+node's range is known. Service routing is the proxy's, addresses leave the node unmasked.
 """
 
 from __future__ import annotations
@@ -41,7 +41,8 @@ def conflist(pod_cidrs: Sequence[str], data_dir: str, mtu: int) -> JsonObject:
     if mtu:
         bridge["mtu"] = mtu
     portmap = {"type": "portmap", "capabilities": {"portMappings": True}, "snat": True}
-    return {"cniVersion": "0.4.0", "name": NETWORK_NAME, "plugins": [bridge, portmap]}
+    bandwidth = {"type": "bandwidth", "capabilities": {"bandwidth": True}}
+    return {"cniVersion": "0.4.0", "name": NETWORK_NAME, "plugins": [bridge, portmap, bandwidth]}
 
 
 def write(conf_dir: str, content: JsonObject) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterable, Sequence
 
 from argosy import logs
@@ -22,6 +23,8 @@ class CniNetwork:
             content = cni.conflist(pod_cidrs, self._config.cni_data_dir, mtu)
         except ValueError as error:
             raise OSError(f"pod CIDR: {error}") from None
+        os.makedirs(self._config.cni_data_dir, exist_ok=True)
+        os.chmod(self._config.cni_data_dir, 0o700)  # any user who can open host-local's lock can hold it
         cni.write(self._config.cni_conf_dir, content)
 
     def held(self) -> dict[str, str]:

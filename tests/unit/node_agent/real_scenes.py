@@ -4,8 +4,10 @@ import asyncio
 import base64
 import contextlib
 import ctypes
+import json
 import os
 import signal
+import subprocess
 
 from argosy.deploy.nodes import containerd
 from argosy.node_agent import agent
@@ -160,6 +162,22 @@ async def node_crash(world: RealWorld) -> None:
     assert [name for name in os.listdir("/run/cni/networks/argosy") if name[0].isdigit()] == [
         world.status("default/web")["podIP"]
     ]
+
+
+async def bandwidth(world: RealWorld) -> None:
+    """A pod's annotations become queues on the node, which go with the pod."""
+
+    def rates() -> list[int]:
+        queues = json.loads(subprocess.run(["tc", "-json", "qdisc"], capture_output=True, check=True).stdout)
+        return sorted(queue["options"]["rate"] * 8 for queue in queues if queue["kind"] == "tbf")
+
+    pod = make_pod(containers=[SLEEPER], terminationGracePeriodSeconds=0)
+    pod["metadata"]["annotations"] = {"kubernetes.io/ingress-bandwidth": "8M", "kubernetes.io/egress-bandwidth": "4M"}
+    world.api.put("pods", pod)
+    await world.running("default/web")
+    assert rates() == [4_000_000, 8_000_000]
+    await world.delete("web")
+    await world.until(lambda: not rates())
 
 
 async def limits(world: RealWorld) -> None:

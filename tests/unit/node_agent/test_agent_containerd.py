@@ -10,6 +10,7 @@ SCENES = (
     "whole_pod",
     "agent_restart",
     "node_crash",
+    "bandwidth",
     "limits",
     "pod_limits",
     "hanging_shim",

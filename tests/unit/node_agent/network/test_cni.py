@@ -11,7 +11,7 @@ from argosy.node_agent.network import cni
 
 def test_cni_configuration(tmp_path: Path) -> None:
     content = cni.conflist(["10.244.1.0/24"], "/run/x", 1400)
-    bridge, portmap = content["plugins"]
+    bridge, portmap, _ = content["plugins"]
     assert bridge["ipam"]["ranges"] == [[{"subnet": "10.244.1.0/24"}]] and bridge["mtu"] == 1400
     assert bridge["forceAddress"], "a node's range may change while its bridge is there"
     assert portmap["capabilities"] == {"portMappings": True}

@@ -13,10 +13,21 @@ from tests.unit.node_agent.proxy.conftest import NODE_IP, inside, lan
 __all__ = ["lan"]
 
 
+def config_in(folder):
+    return replace(hollow_config("n", "127.0.0.1"), cni_conf_dir=str(folder), cni_data_dir=str(folder / "leases"))
+
+
+def test_other_users_cannot_lock_the_leases(tmp_path) -> None:
+    """Older plug-ins make their lock file readable by all, and whoever holds it keeps every pod from starting."""
+    (tmp_path / "leases").mkdir(0o755)
+    CniNetwork(config_in(tmp_path)).configure(["10.244.1.0/24"])
+    assert (tmp_path / "leases").stat().st_mode & 0o777 == 0o700
+
+
 @pytest.mark.root
 def test_pods_get_the_mtu_of_the_nodes_link_unless_a_flag_says_another(lan, tmp_path) -> None:
     def mtu(address: str, flag: int = 0) -> int | None:
-        config = replace(hollow_config("n", address), cni_conf_dir=str(tmp_path), pod_mtu=flag)
+        config = replace(config_in(tmp_path), node_ip=address, pod_mtu=flag)
         inside(lan.node, lambda: CniNetwork(config).configure(["10.244.1.0/24"]))
         return json.loads((tmp_path / cni.FILE_NAME).read_text())["plugins"][0].get("mtu")
 
