@@ -88,6 +88,7 @@ async def main(config: Config) -> None:
     async with client_of(config, "kube-proxy", calls) as client:
         addresses = LanAddresses(config.node_ip)
         proxy = Proxy(config, host, client, BothFamilies(used), addresses=addresses, liberal=is_liberal())
+        proxy.metrics.rule_counts = [mode.rule_counts for mode in used if isinstance(mode, Iptables)]
         enforcer = Enforcer(config.node_name, host, client, PolicyTable())
         routes = NodeRoutes(config.node_name, host, client)
         status = ProxyStatus(config.proxy_mode, config.patience_s, host.clock, proxy.metrics, proxy.node, calls)

@@ -49,11 +49,13 @@ class Iptables:
         self._save = [*prefix, f"{name}{kind}-save"]
         self._list = [*prefix, f"{name}{kind}", "-w", "5"]
         self._applied: dict[str, iptables_rules.Fragment] = {}
+        self._frame: Mapping[iptables_rules.Chain, iptables_rules.Lines] = {}
 
     async def sync_all(self, services: Services, node: NodeFacts) -> None:
         wanted = {key: self._fragment(ports, node) for key, ports in services.items()}
         saved = await run(self._save)
         frame = iptables_rules.frame(self._family, node)
+        self._frame = frame.chains
         try:
             await run(self._restore, iptables_restore.full(frame, wanted.values(), saved))
         except CommandError:
@@ -71,6 +73,17 @@ class Iptables:
                 self._applied.pop(key, None)
             else:
                 self._applied[key] = piece
+
+    def rule_counts(self) -> dict[tuple[str, ...], float]:
+        """Of the rules in our chains, by family and table."""
+        counts: dict[tuple[str, ...], float] = {(self._family, table): 0 for table in iptables_restore.TABLES}
+        for shared in (self._frame, *(piece.lines for piece in self._applied.values())):
+            for (table, _), rules in shared.items():
+                counts[self._family, table] += len(rules)
+        counts[self._family, "nat"] += sum(
+            len(rules) for piece in self._applied.values() for rules in piece.chains.values()
+        )
+        return counts
 
     async def intact(self) -> bool:
         """The canary chain is there, and the way to our chains."""

@@ -6,7 +6,7 @@ Names, labels and buckets are upstream's (pkg/proxy/metrics, pkg/proxy/healthche
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Final
 
 from argosy.daemon.exposition import Lines, family, histogram
@@ -36,6 +36,8 @@ class ProxyMetrics:
         """Unix seconds; 0 before the first time."""
         self.waiting_since_s: float | None = None
         """Since when something is to be written and is not, on the monotonic clock."""
+        self.rule_counts: list[Callable[[], dict[tuple[str, ...], float]]] = []
+        """Of iptables' rules, by family and table; asked at each scrape."""
 
     def slice_changed(self, item: JsonObject) -> None:
         """What changed before the proxy started waited for the proxy, not for its rules."""
@@ -74,6 +76,13 @@ class ProxyMetrics:
         yield histogram("kubeproxy_sync_proxy_rules_duration_seconds", "SyncProxyRules latency", self._syncs)
         about = "In Cluster Network Programming Latency in seconds"
         yield histogram("kubeproxy_network_programming_duration_seconds", about, self._programming)
+        if self.rule_counts:
+            counts = {labels: count for counted in self.rule_counts for labels, count in counted().items()}
+            name, about = (
+                "kubeproxy_sync_proxy_rules_iptables_total",
+                "Total number of iptables rules owned by kube-proxy",
+            )
+            yield family("gauge", name, about, counts, (*FAMILY, "table"))
         if self.written_at:
             name = "kubeproxy_sync_proxy_rules_last_timestamp_seconds"
             values = {(each,): self.written_at for each in self._families}

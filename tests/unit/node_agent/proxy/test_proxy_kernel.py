@@ -14,11 +14,14 @@ from typing import Any
 
 import pytest
 
+from argosy.daemon.exposition import text
 from argosy.node_agent.proxy import service_ports
 from argosy.node_agent.proxy.conntrack import MAX_COMMANDS, Conntrack, deletions
 from argosy.node_agent.proxy.iptables import Iptables
 from argosy.node_agent.proxy.nftables import Nftables
+from argosy.node_agent.proxy.proxy_metrics import ProxyMetrics
 from argosy.node_agent.proxy.service_ports import NodeFacts, ServicePort
+from tests.clock import HandClock
 from tests.unit.node_agent.proxy.conftest import SOON_S, inside
 
 
@@ -398,3 +401,14 @@ def test_a_load_balancer_goes_before_a_host_port_of_its_node(lan: Any, kernel: K
         lan.run("iptables-nft", "-t", "nat", "-A", chain, *host_port.split())
     for namespace in (lan.client, lan.node):
         assert [lan.ask(namespace, address, 80)[0] for address in ("192.0.2.9", NODE_IP)] == list(PODS[:2])
+
+
+def test_the_metric_counts_all_rules_and_not_those_of_the_last_change(lan: Any) -> None:
+    applier, metrics = Iptables(prefix=lan.enter), ProxyMetrics(HandClock(), ("IPv4",))
+    metrics.rule_counts = [applier.rule_counts]
+    asyncio.run(applier.sync_all({"production/web": ports(PODS)}, NODE))
+    asyncio.run(applier.sync({"production/web": ports(PODS[1:])}, NODE))
+    for table in ("nat", "filter"):
+        count = lan.run("iptables-nft-save", "-t", table).count("\n-A KUBE-")
+        line = f'kubeproxy_sync_proxy_rules_iptables_total{{ip_family="IPv4",table="{table}"}} {count}\n'
+        assert line in text(metrics.families()).decode()
