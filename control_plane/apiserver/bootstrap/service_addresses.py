@@ -15,6 +15,7 @@ from argosy.control_plane.apiserver.state.storage.store import Changed
 from argosy.kinds.networking import service_cidr
 from argosy.kinds.networking.ip_address import GROUP
 from argosy.objects import meta
+from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
 log = logs.get("apiserver.bootstrap.service_addresses")
@@ -50,5 +51,27 @@ async def _default_range(parts: Parts) -> None:
     elif service_cidr.cidrs(present.obj) != wanted and not meta.is_deleting(present.obj):
         if service_cidr.validate_update(obj, present.obj):
             log.warning("the ServiceCIDR shows another range than the configured one", name=name, configured=wanted)
+            await own_writes.ensure(parts.pipeline, [_inconsistent(parts, present.obj, wanted)])
         else:
             await own_writes.update(parts.pipeline, {**present.obj, "spec": {"cidrs": wanted}})
+
+
+def _inconsistent(parts: Parts, present: JsonObject, wanted: list[str]) -> JsonObject:
+    """The event; one, however many API servers find it."""
+    now = rfc3339(parts.pipeline.context.host.clock.now())
+    shown, configured = " ".join(service_cidr.cidrs(present)), " ".join(wanted)
+    text = f"The default ServiceCIDR [{shown}] does not match the controller flag configurations [{configured}]"
+    about = {"name": meta.name(present), "uid": meta.uid(present)}
+    return {
+        "apiVersion": "v1",
+        "kind": "Event",
+        "metadata": {"name": f"{meta.name(present)}.inconsistent", "namespace": "default"},
+        "involvedObject": {"apiVersion": f"{GROUP}/v1", "kind": "ServiceCIDR", **about},
+        "type": "Warning",
+        "reason": "KubernetesDefaultServiceCIDRInconsistent",
+        "message": text,
+        "source": {"component": "kubernetes-service-cidr-controller"},
+        "firstTimestamp": now,
+        "lastTimestamp": now,
+        "count": 1,
+    }

@@ -17,3 +17,17 @@ async def test_a_lost_address_object_is_made_again_at_start(api) -> None:
     await api.server.parts.feeder.consistent()
     await service_addresses.ensure(api.server.parts)
     assert (await api.client().ipaddresses.get(name))["spec"]["parentRef"]["name"] == "s"
+
+
+@scene("with_api")
+async def test_a_default_range_that_is_not_the_configured_one_gets_an_event(api) -> None:
+    parts, key = api.server.parts, "/registry/networking.k8s.io/servicecidrs/kubernetes"
+    ranges = api.client().servicecidrs
+    other = {**await ranges.get("kubernetes"), "spec": {"cidrs": ["10.97.0.0/24"]}}
+    await parts.store.remove(key, (await parts.store.read(key)).revision)
+    await ranges.create({**other, "metadata": {"name": "kubernetes"}})
+    await parts.feeder.consistent()
+    await service_addresses.ensure(parts)
+    (event,) = (await api.client().events.list(namespace="default")).items
+    assert event["reason"] == "KubernetesDefaultServiceCIDRInconsistent"
+    assert "[10.97.0.0/24] does not match" in event["message"]
