@@ -71,8 +71,9 @@ def _disable(service: str) -> None:
     """Raises InstallationError."""
     if shutil.which("systemctl") is None:
         # A container, say. The packages have written down all the same what systemd is to start.
-        for link in glob.glob(f"/etc/systemd/system/*.wants/{service}.service"):
-            os.unlink(link)
+        for unit in ("service", "socket"):
+            for link in glob.glob(f"/etc/systemd/system/*.wants/{service}.{unit}"):
+                os.unlink(link)
         return
     now = ["--now"] if os.path.isdir(BOOTED) else []
     _run(["systemctl", "disable", *now, service], f"{service} would start at each boot", quiet=True)

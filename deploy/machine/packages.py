@@ -51,7 +51,9 @@ NAMES: Final[dict[str, tuple[str, ...]]] = {
     "node": ("nodejs",),
     "pg_lsclusters": ("postgresql",),
     "mariadbd": ("mariadb-server-core",),
+    "my_print_defaults": ("mariadb-client-core",),
     "rabbitmq-server": ("rabbitmq-server",),
+    "epmd": ("erlang-base",),
 }
 """What is looked for, and its package by the order of FAMILIES; one name stands for all."""
 RUNTIMES: Final = ("crun", "runc")
@@ -67,7 +69,7 @@ OPTIONAL_ON_DEBIAN: Final = ("docker-registry",)
 """For `--local-registry`; other distributions call the program otherwise."""
 TESTS: Final = (
     *("runc", "docker-registry", "etcd", "etcdctl", "h2load", "node", "chromium"),
-    *("pg_lsclusters", "mariadbd", "rabbitmq-server"),
+    *("pg_lsclusters", "mariadbd", "my_print_defaults", "rabbitmq-server", "epmd"),
 )
 """For this project's own tests; Debian's names only."""
 SERVICES: Final = {
@@ -77,6 +79,7 @@ SERVICES: Final = {
     "etcd-server": "etcd",
     "postgresql": "postgresql",
     "rabbitmq-server": "rabbitmq-server",
+    "erlang-base": "epmd",
 }
 """What Debian's packages would start, now and at each boot; clusters start their own."""
 
