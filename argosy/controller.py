@@ -71,6 +71,11 @@ def by_controller(obj: JsonObject) -> Iterable[str]:
     return (owner["uid"],) if owner else ()
 
 
+def controlled_by(informer: Informer, owner: JsonObject) -> list[JsonObject]:
+    """Of an informer that has CONTROLLER_INDEX."""
+    return [obj for obj in informer.by_index(CONTROLLER_INDEX, meta.uid(owner)) if meta.is_controlled_by(obj, owner)]
+
+
 def by_orphanhood(obj: JsonObject) -> Iterable[str]:
     """The namespace of what nobody controls: what a controller may adopt."""
     return () if meta.controller_of(obj) else (meta.namespace(obj),)

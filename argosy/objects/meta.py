@@ -78,6 +78,13 @@ def controller_of(obj: JsonObject) -> JsonObject | None:
     return next((owner for owner in owner_references(obj) if owner.get("controller")), None)
 
 
+def is_controlled_by(obj: JsonObject, owner: JsonObject) -> bool:
+    """The uid alone does not say so: anybody can write it into a reference, in any namespace."""
+    reference = controller_of(obj) or {}
+    named = (reference.get("kind"), reference.get("name"), reference.get("uid"))
+    return named == (owner.get("kind"), name(owner), uid(owner)) and namespace(owner) in ("", namespace(obj))
+
+
 def is_deleting(obj: JsonObject) -> bool:
     return bool(metadata(obj).get("deletionTimestamp"))
 

@@ -45,7 +45,7 @@ async def claim(
         controller = meta.controller_of(obj)
         matches = selector.matches(meta.labels(obj))
         if controller is not None:
-            if controller.get("uid") != meta.uid(owner):
+            if not meta.is_controlled_by(obj, owner):
                 continue
             if matches:
                 claimed.append(obj)

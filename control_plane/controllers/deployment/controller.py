@@ -34,6 +34,7 @@ from argosy.control_plane.controllers.deployment import (
 )
 from argosy.control_plane.controllers.deployment import status as deployment_status
 from argosy.control_plane.controllers.deployment.replica_sets import Scale
+from argosy.controller import controlled_by
 from argosy.objects import conditions, generate, meta, selectors
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
@@ -197,11 +198,7 @@ class DeploymentController(Controller):
 
     def _old_pods_run(self, old: Sequence[JsonObject]) -> bool:
         """Pods that are being deleted still run."""
-        return any(
-            not pod_status.is_terminal(pod)
-            for each in old
-            for pod in self._pods.by_index(CONTROLLER_INDEX, meta.uid(each))
-        )
+        return any(not pod_status.is_terminal(pod) for each in old for pod in controlled_by(self._pods, each))
 
     # The new ReplicaSet. Each step gives the deployment as it is after its own writes.
 

@@ -15,6 +15,7 @@ from typing import Final
 from argosy.control_plane.controllers.base import CONTROLLER_INDEX, Context, Controller, by_controller
 from argosy.control_plane.controllers.common.equality import same
 from argosy.control_plane.controllers.job import pods as job_pods
+from argosy.controller import controlled_by
 from argosy.objects import conditions, cron, meta
 from argosy.objects.cron import CronError, Schedule
 from argosy.objects.errors import ApiError
@@ -84,7 +85,7 @@ class CronJobController(Controller):
         cron_job = self._cron_jobs.get(key)
         if cron_job is None or self.is_behind(key):
             return None
-        jobs = self._jobs.by_index(CONTROLLER_INDEX, meta.uid(cron_job))
+        jobs = controlled_by(self._jobs, cron_job)
         status: JsonObject = {**meta.status(cron_job), "active": list(meta.status(cron_job).get("active") or ())}
         try:
             await self._remove_old(cron_job, jobs, status)

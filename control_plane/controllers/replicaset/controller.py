@@ -128,6 +128,8 @@ class ReplicaSetController(Controller):
         return [pod for each in sets for pod in self._pods.by_index(CONTROLLER_INDEX, meta.uid(each))]
 
     async def _write_status(self, replica_set: JsonObject, status: JsonObject) -> None:
+        if self.resource != REPLICA_SETS:
+            del status["terminatingReplicas"]  # A ReplicationController has no such field.
         if without_zeros(status) != without_zeros(meta.status(replica_set)):
             written = await self.writer(self.resource).update_status({**replica_set, "status": status})
             self.wrote(meta.key(replica_set), self.resource, written)

@@ -21,7 +21,7 @@ from argosy.control_plane.autoscaler.event_driven.triggers.credentials import Cr
 from argosy.control_plane.autoscaler.event_driven.triggers.poller import Polled, TriggerPoller
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerError
 from argosy.control_plane.autoscaler.status_writer import write_status
-from argosy.controller import CONTROLLER_INDEX, Context, Controller, by_controller
+from argosy.controller import CONTROLLER_INDEX, Context, Controller, by_controller, controlled_by
 from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
@@ -67,7 +67,7 @@ class ScaledJobController(Controller[Config]):
 
     def _changed(self, old: JsonObject, new: JsonObject) -> None:
         # Each look may make Jobs: its own writes of status must not bring the next.
-        if any(part(old) != part(new) for part in (meta.spec, meta.annotations, meta.uid)):
+        if any(part(old) != part(new) for part in (meta.spec, meta.annotations)):
             self.enqueue(new)
 
     async def reconcile(self, key: str) -> float | None:
@@ -122,7 +122,7 @@ class ScaledJobController(Controller[Config]):
 
     async def _rolled_out(self, item: JsonObject, scaled: ScaledJob) -> list[JsonObject]:
         """Its Jobs, less those of an earlier spec that are deleted now. Raises ApiError."""
-        jobs = [job for job in self._jobs.by_index(CONTROLLER_INDEX, meta.uid(item)) if not meta.is_deleting(job)]
+        jobs = [job for job in controlled_by(self._jobs, item) if not meta.is_deleting(job)]
         if scaled.is_gradual:
             return jobs
         generation = str(meta.generation(item))
@@ -133,7 +133,7 @@ class ScaledJobController(Controller[Config]):
         return [job for job in jobs if meta.annotations(job).get(GENERATION) == generation]
 
     def _is_under_way(self, job: JsonObject, scaled: ScaledJob) -> bool:
-        pods = self._pods.by_index(CONTROLLER_INDEX, meta.uid(job))
+        pods = controlled_by(self._pods, job)
         if scaled.pending_conditions:
             return any(all(conditions.is_true(pod, each) for each in scaled.pending_conditions) for pod in pods)
         return any(meta.status(pod).get("phase") in ("Running", "Succeeded") for pod in pods)

@@ -296,3 +296,12 @@ async def test_a_deployment_that_selects_everything_is_observed_at_least(world: 
     await world.settle(2)
     assert world.events("SelectingAll")
     assert meta.status(world.api.all("deployments")[0])["observedGeneration"] == 1
+
+
+@scene(run)
+async def test_the_longest_name_leaves_room_for_the_hash(world: World) -> None:
+    world.controllers("deployment-controller")
+    world.api.put("deployments", deployment("a" * 253))
+    await world.settle()
+    [name] = world.names("replicasets")
+    assert len(name) == 253 and name.startswith("a" * 240)

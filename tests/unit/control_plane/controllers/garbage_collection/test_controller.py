@@ -2,7 +2,10 @@
 
 from typing import Any
 
-from argosy.objects import meta
+import pytest
+
+from argosy.client import Resource
+from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 from tests.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
@@ -159,3 +162,48 @@ async def test_an_owner_in_another_namespace_is_none_and_that_is_told(cluster: C
         f"ownerRef [v1/ConfigMap, namespace: default, name: owner, uid: {meta.uid(owner)}] "
         'does not exist in namespace "default"'
     ]
+
+
+@pytest.mark.parametrize("is_deleted", [False, True])
+@scene(run)
+async def test_what_changes_before_its_deletion_is_judged_anew(cluster: Cluster, *, is_deleted: bool) -> None:
+    manager = cluster.controllers(GC)
+    top, keeper = [await cluster.create("configmaps", config_map(name)) for name in ("top", "keeper")]
+    await cluster.create("configmaps", config_map("leaf", top))
+    await cluster.settle()
+    collector: Any = next(each for each in manager.controllers if each.name == GC)
+    delete = collector._delete
+
+    async def overtaken(*arguments: Any) -> None:
+        if is_deleted:
+            await cluster.delete("configmaps", "default/leaf")
+        else:
+            await cluster.patch("configmaps", "default/leaf", config_map("leaf", keeper))
+        await delete(*arguments)
+
+    collector._delete = overtaken
+    await cluster.delete("configmaps", "default/top")
+    await cluster.settle()
+    assert await names(cluster) == ["keeper", "leaf"][: 2 - is_deleted]
+    assert collector.queue.idle
+
+
+@scene(run)
+async def test_a_resource_that_cannot_be_listed_holds_nothing_up_for_long(
+    cluster: Cluster, *, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    listing = Resource.list
+
+    async def refusing(resource: Resource, *arguments: Any, **options: Any) -> Any:
+        if resource.plural == "secrets":
+            raise errors.forbidden("", "secrets", "", "not today")
+        return await listing(resource, *arguments, **options)
+
+    monkeypatch.setattr(Resource, "list", refusing)
+    await family(cluster)
+    await cluster.delete("configmaps", "default/top")
+    cluster.controllers(GC)
+    await cluster.settle(10)
+    assert await names(cluster) == ["leaf", "middle"]
+    await cluster.settle(30)
+    assert await names(cluster) == []

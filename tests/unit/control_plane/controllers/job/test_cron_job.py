@@ -253,3 +253,54 @@ def test_what_is_due() -> None:
     years = cron_job.find_due(cron.parse("* * * * *"), 0, zero + 30)
     assert years == cron_job.Due(zero, True), "and that takes no time"
     assert cron_job.find_due(cron.parse("@every 90s"), zero, zero + 400) == cron_job.Due(zero + 360, False)
+
+
+@pytest.mark.parametrize(
+    ("now", "due"),
+    [("2027-01-08T16:30:00Z", "2027-01-08T14:30:00Z"), ("2027-01-11T06:29:00Z", "2027-01-08T14:30:00Z")],
+)
+def test_the_last_time_of_an_uneven_schedule(now: str, due: str) -> None:
+    schedule = cron.parse("30 6-16/4 * * 1-5", "UTC")
+    last = cron_job.find_due(schedule, parse_rfc3339("2027-01-04T06:30:00Z"), parse_rfc3339(now))
+    assert last is not None and last.at_s == parse_rfc3339(due)
+
+
+@scene(run)
+async def test_old_jobs_go_and_successes_count_although_a_quota_refuses_the_next(cluster: Cluster) -> None:
+    cluster.controllers(*CONTROLLERS, "resourcequota-controller")
+    Kubelet(cluster)
+    metadata, hard = {"name": "jobs", "namespace": "default"}, {"count/jobs.batch": "1"}
+    await cluster.create("resourcequotas", {"metadata": metadata, "spec": {"hard": hard}})
+    await cluster.create(CRON_JOBS, cron_job_of())
+    await cluster.settle(2 * MINUTES + 10)
+    [first] = await times(cluster)
+    assert await cluster.events("FailedCreate") and (await found(cluster))["status"]["lastSuccessfulTime"]
+    await cluster.patch(CRON_JOBS, "default/report", {"spec": {"successfulJobsHistoryLimit": 0}})
+    await cluster.settle(2)
+    assert first not in await times(cluster)
+
+
+@scene(run)
+async def test_own_jobs_that_the_status_lacks_are_taken_up(cluster: Cluster) -> None:
+    made, due_s = await cluster.create(CRON_JOBS, cron_job_of()), (minute(cluster) + 1) * 60
+    for space in ("default", "kube-public"):
+        forgotten = cron_job.new_job(made, due_s)
+        await cluster.create(JOBS, {**forgotten, "metadata": {**forgotten["metadata"], "namespace": space}})
+    cluster.controllers("cronjob-controller")
+    await cluster.settle(70)
+    [active] = (await found(cluster))["status"]["active"]
+    assert (active["namespace"], active["name"]) == ("default", cron_job.job_name(made, due_s))
+    before = await cluster.resource("events").list()
+    await cluster.patch(CRON_JOBS, "default/report", {"spec": {"startingDeadlineSeconds": 30}})
+    await cluster.settle(2)
+    assert (await cluster.resource("events").list()).items == before.items, "that of another namespace is not its own"
+
+
+@scene(run)
+async def test_a_job_made_by_hand_counts_as_a_success(cluster: Cluster) -> None:
+    cluster.controllers(*CONTROLLERS)
+    Kubelet(cluster)
+    made = await cluster.create(CRON_JOBS, cron_job_of(suspend=True, successfulJobsHistoryLimit=0))
+    await cluster.create(JOBS, cron_job.new_job(made, 0))
+    await cluster.settle(10)
+    assert (await found(cluster))["status"]["lastSuccessfulTime"] and not await times(cluster)

@@ -1,8 +1,11 @@
 """ReplicaSet: as many pods as wanted, of its own, and never more for a cache that lags."""
 
+import pytest
+
 from argosy.control_plane.controllers.common import pod_status
 from argosy.objects import conditions, errors, meta
 from argosy.objects.times import rfc3339
+from argosy.objects.types import JsonObject
 from tests.scene import scene
 from tests.unit.control_plane.controllers.world import World, pod, ready_status, replica_set, run
 
@@ -168,3 +171,41 @@ async def test_a_pod_that_never_ends_holds_nothing_up(world: World) -> None:
     await world.settle(5)
     assert len([each for each in world.api.all("pods") if pod_status.is_active(each)]) == 2
     assert meta.status(world.api.all("replicasets")[0])["terminatingReplicas"] == 1
+
+
+@pytest.mark.parametrize(
+    ("namespace", "wrong"), [("other", {}), ("default", {"name": "a"}), ("default", {"kind": "A"})]
+)
+@scene(run)
+async def test_a_pod_that_has_only_its_uid_is_not_its_own(world: World, *, namespace: str, wrong: JsonObject) -> None:
+    owner = meta.owner_reference(world.api.put("replicasets", replica_set(replicas=1)))
+    world.api.put("pods", pod("stray", metadata={"namespace": namespace, "ownerReferences": [{**owner, **wrong}]}))
+    world.controllers("replicaset-controller")
+    await world.settle()
+    assert len(world.api.all("pods")) == 2
+
+
+@scene(run)
+async def test_each_pod_is_available_at_its_own_time(world: World) -> None:
+    world.controllers("replicaset-controller")
+    world.api.put("replicasets", replica_set(minReadySeconds=10))
+    await world.settle(1)
+    for each in world.api.all("pods"):
+        world.api.change("pods", meta.key(each), ready_status(world.host))
+        await world.settle(3)
+    seen = []
+    for _ in range(3):
+        await world.settle(1.5)
+        seen.append(meta.status(world.api.all("replicasets")[0]).get("availableReplicas"))
+        await world.settle(1.5)
+    assert seen == [1, 2, 3]
+
+
+@scene(run)
+async def test_a_replication_controller_does_not_count_terminating_pods(world: World) -> None:
+    world.controllers("replicationcontroller-controller")
+    made = {**replica_set(selector={"app": "web"}), "apiVersion": "v1", "kind": "ReplicationController"}
+    world.api.put("replicationcontrollers", made)
+    await world.settle()
+    status = meta.status(world.api.all("replicationcontrollers")[0])
+    assert status["replicas"] == 3 and "terminatingReplicas" not in status
