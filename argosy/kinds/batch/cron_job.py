@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from argosy.kinds import columns, warnings
-from argosy.kinds.batch.job import default_failure_policy
+from argosy.kinds.batch.job import default_failure_policy, warn_of_size
 from argosy.kinds.batch.job_validation import validate_spec
 from argosy.kinds.kind import AGE_COLUMN, Column, Kind, keep_status, status_subresource
 from argosy.kinds.pod.defaults import default_template
@@ -136,6 +136,7 @@ def _last_schedule(obj: JsonObject, now: float) -> str:
 def warn(obj: JsonObject) -> list[str]:
     job = meta.spec(obj).get("jobTemplate") or {}
     messages = warnings.host_name(meta.name(obj), "Pod names and hostnames")
+    messages += warn_of_size(meta.spec(job), "spec.jobTemplate.spec")
     return messages + of_template(meta.spec(job).get("template"), "spec.jobTemplate.spec.template.")
 
 

@@ -25,7 +25,7 @@ MAX_INT32 = (1 << 31) - 1
 IMMUTABLE = "field is immutable"
 MANY_INDEXES, MANY_PODS = 100_000, 10_000
 MANY = (
-    "spec: In Indexed Jobs with a number of completions higher than 10^5 and a parallelism higher than 10^4, "
+    "In Indexed Jobs with a number of completions higher than 10^5 and a parallelism higher than 10^4, "
     "Kubernetes might not be able to track completedIndexes when a big number of indexes fail"
 )
 FIXED = ("selector", "completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy")
@@ -180,10 +180,13 @@ def _duration(obj: JsonObject, now: float) -> str:
     return durations.human(end - parse_rfc3339(status["startTime"]))
 
 
-def warn(obj: JsonObject) -> list[str]:
-    spec = meta.spec(obj)
+def warn_of_size(spec: JsonObject, path: str) -> list[str]:
     many = int(spec.get("completions") or 0) > MANY_INDEXES and int(spec.get("parallelism") or 0) > MANY_PODS
-    return [MANY, *workload.warn(obj)] if many and spec.get("completionMode") == INDEXED else workload.warn(obj)
+    return [f"{path}: {MANY}"] if many and spec.get("completionMode") == INDEXED else []
+
+
+def warn(obj: JsonObject) -> list[str]:
+    return warn_of_size(meta.spec(obj), "spec") + workload.warn(obj)
 
 
 JOB = Kind(

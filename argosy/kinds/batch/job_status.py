@@ -17,28 +17,37 @@ TERMINAL = ("Failed", "Complete", "FailureTarget")
 
 def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     status, before = new.get("status") or {}, old.get("status") or {}
-    errors = _validate_counts(status)
-    errors += _validate_conditions(new, status) + _validate_finished(new, status)
-    errors += _validate_indexes(new.get("spec") or {}, status)
+    spec = new.get("spec") or {}
+    # What was wrong already may stay for now: a change of the spec, as of an elastic Job's size, makes it so.
+    known = {str(error) for error in _validate({**new, "status": before})}
+    errors = [error for error in _validate(new) if str(error) not in known]
     for kind in TERMINAL:
         if conditions.is_true(old, kind) and not conditions.is_true(new, kind):
             errors.append(_conditions(f"cannot disable the terminal {kind}=True condition"))
+    is_elastic = spec.get("completionMode") == INDEXED and spec.get("completions") == spec.get("parallelism")
     for field in ("failed", "succeeded"):
         # An elastic Job that shrinks loses completed indexes.
-        if field == "succeeded" and (new.get("spec") or {}).get("completionMode") == INDEXED:
+        if field == "succeeded" and is_elastic:
             continue
         if (status.get(field) or 0) < (before.get(field) or 0):
             detail = f"cannot decrease the {field} counter"
             errors.append(invalid_value(f"status.{field}", status.get(field) or 0, detail))
     ended, ended_before = status.get("completionTime"), before.get("completionTime")
     if ended and ended_before and ended != ended_before:
-        errors.append(invalid_value("status.completionTime", ended, "completionTime cannot be mutated"))
-    suspended = bool((new.get("spec") or {}).get("suspend"))
-    if before.get("startTime") and not status.get("startTime") and not suspended:
-        errors.append(required("status.startTime", "startTime cannot be removed for unsuspended job"))
+        errors.append(invalid_value("status.completionTime", ended, "field is immutable"))
+    began = status.get("startTime")
+    was, now = ((conditions.get(each, "Suspended") or {}).get("status") for each in (old, new))
+    if before.get("startTime") not in (None, began) and not spec.get("suspend") and (was, now) != ("True", "False"):
+        errors.append(invalid_value("status.startTime", began, "field is immutable for unsuspended job once set"))
     if conditions.is_true(old, "SuccessCriteriaMet") and not conditions.is_true(new, "SuccessCriteriaMet"):
         errors.append(_conditions("cannot disable the SuccessCriteriaMet=True condition"))
     return errors
+
+
+def _validate(job: JsonObject) -> list[FieldError]:
+    status = job.get("status") or {}
+    errors = _validate_counts(status) + _validate_conditions(job, status) + _validate_finished(job, status)
+    return errors + _validate_indexes(job.get("spec") or {}, status)
 
 
 def _conditions(detail: str) -> FieldError:

@@ -95,10 +95,14 @@ class JobController(Controller):
 
     # Changes become keys.
 
-    def _job_updated(self, _old: JsonObject, new: JsonObject) -> None:
+    def _job_updated(self, old: JsonObject, new: JsonObject) -> None:
         if job_pods.is_finished(new):
             self._forsake(new)
-        self.enqueue(new)
+        # Its own writes of status wait like changes of pods: else pods that end at once would each bring a write.
+        if any(part(old) != part(new) for part in (meta.spec, meta.is_deleting)):
+            self.enqueue(new)
+        else:
+            self._enqueue_soon(new)
 
     def _job_deleted(self, job: JsonObject) -> None:
         self._forget(meta.key(job))
@@ -226,10 +230,8 @@ class JobController(Controller):
             sum(pod_status.is_ready(pod) for pod in view.active),
             sum(pod_status.is_terminating(pod) for pod in pods),
         )
-        resumed = conditions.is_true(job, "Suspended")
-        if not job_pods.is_suspended(job) and (resumed or not view.status.get("startTime")):
-            # Anew after a pause: the deadline is of the time without one.
-            view.status["startTime"] = rfc3339(now)
+        if not job_pods.is_suspended(job):
+            self._begin(view, now)
         end, failure, again_s = view.end(now), None, None
         deadline_s = view.deadline_in(now) if end is None else None
         if end is not None and not satisfied:
@@ -242,9 +244,13 @@ class JobController(Controller):
         else:
             if satisfied and not meta.is_deleting(job):
                 again_s, failure = await self._manage(key, view, counts, backoff)
-                self._tell_suspension(view, now)
             if view.is_complete(counts.active):
                 end = COMPLETED
+            elif satisfied and not meta.is_deleting(job) and job_pods.is_suspended(job):
+                self._suspend(view, now)
+        if end is not None and view.completions != 0:
+            # A last pod may end while the Job is suspended, and a finished Job must have begun.
+            view.status.setdefault("startTime", rfc3339(now))
         view.status |= {"active": counts.active, "ready": counts.ready, "terminating": counts.terminating}
         await self._account(key, view, end, backoff)
         if failure is not None:
@@ -267,12 +273,17 @@ class JobController(Controller):
         found = self._pods.by_index(LABEL_INDEX, f"{space}/{key}={value}")
         return [pod for pod in found if meta.controller_of(pod) is None]
 
-    def _tell_suspension(self, view: JobSync, now: float) -> None:
-        if job_pods.is_suspended(view.job):
-            if view.set_condition("Suspended", True, "JobSuspended", "Job suspended", now):
-                self.events.event(view.job, "Normal", "Suspended", "Job suspended")
-        elif view.set_condition("Suspended", False, "JobResumed", "Job resumed", now):
+    def _begin(self, view: JobSync, now: float) -> None:
+        """Anew after a pause: the deadline is of the time without one."""
+        if view.set_condition("Suspended", False, "JobResumed", "Job resumed", now):
             self.events.event(view.job, "Normal", "Resumed", "Job resumed")
+        if conditions.is_true(view.job, "Suspended") or not view.status.get("startTime"):
+            view.status["startTime"] = rfc3339(now)
+
+    def _suspend(self, view: JobSync, now: float) -> None:
+        if view.set_condition("Suspended", True, "JobSuspended", "Job suspended", now):
+            self.events.event(view.job, "Normal", "Suspended", "Job suspended")
+            view.status.pop("startTime", None)
 
     # Making and removing pods
 

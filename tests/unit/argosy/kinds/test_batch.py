@@ -313,3 +313,37 @@ def test_generated_labels_are_the_templates(own: dict[str, str]) -> None:
     }
     assert obj["spec"]["template"]["metadata"]["labels"] == {"app": "a", **generated}
     assert obj["metadata"]["labels"] == (own or {"app": "a", **generated})
+
+
+def test_a_start_time_changes_only_around_a_suspension() -> None:
+    def said(old: JsonObject, new: JsonObject, *, suspend: bool = False) -> list[str]:
+        made = job(suspend=suspend)
+        return [str(error) for error in JOB.validate_status_update({**made, "status": new}, {**made, "status": old})]
+
+    later = {"startTime": "2027-01-02T00:00:00Z"}
+    held, resumed = ({"conditions": [{"type": "Suspended", "status": value}]} for value in ("True", "False"))
+    assert said(BEGAN, later) == [
+        'status.startTime: Invalid value: "2027-01-02T00:00:00Z": field is immutable for unsuspended job once set'
+    ]
+    assert said(BEGAN, {}) == [
+        "status.startTime: Invalid value: null: field is immutable for unsuspended job once set"
+    ]
+    assert said({}, later) == said(BEGAN, {}, suspend=True) == said(BEGAN | held, later | resumed) == []
+
+
+def test_a_status_is_judged_by_what_changes_in_it() -> None:
+    shrunk = job(completionMode="Indexed", completions=2, parallelism=2)
+    old = {**shrunk, "status": {"completedIndexes": "0-4", "succeeded": 5}}
+    assert JOB.validate_status_update({**old, "status": {**old["status"], "active": 1}}, old) == []
+    assert JOB.validate_status_update({**old, "status": {"completedIndexes": "0,1", "succeeded": 2}}, old) == []
+    fixed = {**job(completionMode="Indexed", completions=9), "status": old["status"]}
+    [error] = JOB.validate_status_update({**fixed, "status": {"succeeded": 2}}, fixed)
+    assert "cannot decrease the succeeded counter" in str(error)
+
+
+def test_very_many_indexes_are_warned_of_in_a_cron_job_too() -> None:
+    many = job(completionMode="Indexed", completions=100_001, parallelism=10_001)
+    scheduled = {"metadata": many["metadata"], "spec": {"jobTemplate": {"spec": many["spec"]}}}
+    assert [text.partition(": In Indexed Jobs")[0] for text in JOB.warnings(many) + CRON_JOB.warnings(scheduled)] == [
+        "spec", "spec.jobTemplate.spec",
+    ]  # fmt: skip

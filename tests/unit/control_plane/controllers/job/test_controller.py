@@ -1,10 +1,13 @@
 """Jobs on the real API server: completion, failure, limits, suspension, and that every pod counts once."""
 
+import asyncio
 import itertools
+from collections.abc import AsyncIterator
 from typing import Any
 
 import pytest
 
+from argosy.client import Resource
 from argosy.control_plane.controllers.job import pods as job_pods
 from argosy.objects import errors, meta
 from argosy.objects.times import parse_rfc3339
@@ -105,7 +108,7 @@ async def test_a_suspended_job_that_has_nothing_to_do_is_complete(cluster: Clust
     await cluster.create(JOBS, job(suspend=True, completions=0))
     await cluster.settle(3)
     done = await found(cluster)
-    assert done["status"].get("startTime") is None and "Complete" in said(done)
+    assert done["status"].get("startTime") is None and list(said(done)) == ["SuccessCriteriaMet", "Complete"]
 
 
 @scene(run)
@@ -305,3 +308,103 @@ async def test_writes_that_fail_are_made_up_for(cluster: Cluster) -> None:
     await cluster.settle(60)
     done = await found(cluster)
     assert counts(done) == (0, 5, 0) and "Complete" in said(done)
+
+
+@scene(run)
+async def test_a_job_has_no_start_time_while_it_is_suspended(cluster: Cluster) -> None:
+    cluster.controllers("job-controller")
+    Kubelet(cluster, runs_s=100)
+    await cluster.create(JOBS, job())
+    for suspend in (False, True, False):
+        await cluster.patch(JOBS, "default/work", {"spec": {"suspend": suspend}})
+        await cluster.settle(5)
+        now = await found(cluster)
+        assert ("startTime" in now["status"], counts(now)[0]) == (not suspend, int(not suspend))
+
+
+@scene(run)
+async def test_a_job_whose_last_pod_succeeds_as_it_is_suspended_is_complete(cluster: Cluster) -> None:
+    cluster.controllers("job-controller")
+    await cluster.create(JOBS, job(suspend=True))
+    await cluster.settle(3)
+    made = await cluster.create("pods", job_pods.new_pod(await found(cluster)))
+    await cluster.patch("pods", meta.key(made), {"status": {"phase": "Succeeded"}}, "status")
+    await cluster.settle(5)
+    assert "Complete" in said(await found(cluster))
+
+
+@scene(run)
+async def test_pods_that_end_at_once_are_counted_in_batches_of_a_second(cluster: Cluster) -> None:
+    cluster.controllers("job-controller")
+    Kubelet(cluster, runs_s=0)
+    await cluster.create(JOBS, job(completions=50))
+    await cluster.settle(0.5)
+    assert len(await cluster.list("pods")) == 1, "the first comes at once"
+    await cluster.settle(5)
+    assert 3 <= len(await cluster.list("pods")) <= 6
+
+
+@scene(run)
+async def test_pods_that_were_just_deleted_count_as_terminating_and_not_as_ready(cluster: Cluster) -> None:
+    cluster.controllers("job-controller")
+    Kubelet(cluster, runs_s=100).ends_after_s = 20
+    await cluster.create(JOBS, job(parallelism=3, podReplacementPolicy="Failed"))
+    await cluster.settle(5)
+    await cluster.patch(JOBS, "default/work", {"spec": {"parallelism": 1}})
+    await cluster.settle(0.5)
+    status = (await found(cluster))["status"]
+    assert (status["active"], status["ready"], status["terminating"]) == (1, 1, 2)
+    [last] = [each for each in await cluster.list("pods") if not meta.is_deleting(each)]
+    await cluster.delete("pods", meta.key(last))
+    await cluster.settle(5)
+    assert (await found(cluster))["status"]["terminating"] == len(await cluster.list("pods")) == 3
+    await cluster.settle(40)
+    assert (await found(cluster))["status"]["terminating"] == 0
+
+
+@scene(run)
+async def test_failures_that_the_policy_ignores_lengthen_the_pauses_too(cluster: Cluster) -> None:
+    cluster.controllers("job-controller")
+    Kubelet(cluster).exit_code = lambda _pod: 7
+    rule = {"action": "Ignore", "onExitCodes": {"operator": "In", "values": [7]}}
+    await cluster.create(JOBS, job(podFailurePolicy={"rules": [rule]}))
+    await cluster.settle(70)
+    assert len(await cluster.list("pods")) == 3 and counts(await found(cluster))[2] == 0
+    assert (await found(cluster))["spec"]["podFailurePolicy"]["rules"] == [rule]
+
+
+@scene(run)
+async def test_the_finalizer_goes_of_a_finished_jobs_pod_and_stays_on_another_kinds(cluster: Cluster) -> None:
+    cluster.controllers("job-controller")
+    Kubelet(cluster)
+    await cluster.create(JOBS, job())
+    await cluster.settle(8)
+    late = job_pods.new_pod(await found(cluster))
+    foreign = meta.copy_object(late)
+    foreign["metadata"]["ownerReferences"][0] |= {"apiVersion": "example.com/v1", "uid": "other"}
+    kept = [await cluster.create("pods", each) for each in (late, foreign)][1]
+    await cluster.settle(5)
+    assert [meta.uid(each) for each in await cluster.list("pods") if job_pods.is_tracked(each)] == [meta.uid(kept)]
+
+
+@scene(run)
+async def test_a_cache_that_does_not_show_the_end_yet_brings_no_further_pod(
+    cluster: Cluster, *, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    watch = Resource.watch
+
+    async def lagging(resource: Resource, **options: Any) -> AsyncIterator[Any]:
+        async for event in watch(resource, **options):
+            if resource.plural == "jobs" and meta.status(event.object).get("conditions"):
+                await asyncio.sleep(60)
+            yield event
+
+    monkeypatch.setattr(Resource, "watch", lagging)
+    cluster.controllers("job-controller")
+    Kubelet(cluster)
+    await cluster.create(JOBS, job())
+    await cluster.settle(5)
+    [done] = await cluster.list("pods")
+    await cluster.delete("pods", meta.key(done))
+    await cluster.settle(10)
+    assert "Complete" in said(await found(cluster)) and await cluster.list("pods") == []
