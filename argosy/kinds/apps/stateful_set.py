@@ -130,8 +130,15 @@ def validate(obj: JsonObject) -> list[FieldError]:
     start = (spec.get("ordinals") or {}).get("start")
     if isinstance(start, int) and start < 0:
         errors.append(invalid_value("spec.ordinals.start", start, workload.NOT_NEGATIVE))
+    template = spec.get("template") or {}
+    # The controller sets these two, whatever the template says.
+    pods = {key: value for key, value in meta.spec(template).items() if key not in ("hostname", "subdomain")}
     return errors + workload.validate_selector_and_template(
-        spec, "statefulset", "StatefulSet", volumes=claim_volumes(spec), broken=""
+        {**spec, "template": {**template, "spec": pods}},
+        "statefulset",
+        "StatefulSet",
+        volumes=claim_volumes(spec),
+        broken="",
     )
 
 

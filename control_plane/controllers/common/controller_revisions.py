@@ -12,6 +12,7 @@ from typing import Any, Final
 from argosy.client import Resource
 from argosy.control_plane.controllers.common.equality import same
 from argosy.control_plane.controllers.common.guarded_delete import delete
+from argosy.kinds.pod.defaults import default_template
 from argosy.objects import generate, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
@@ -75,6 +76,13 @@ def matches(owner: JsonObject, revision: JsonObject) -> bool:
     return same(template_of(revision), meta.spec(owner).get("template") or {})
 
 
+def _matches_with_defaults(owner: JsonObject, revision: JsonObject) -> bool:
+    """A revision is stored as it was written. A default that came since is no reason to replace every pod."""
+    holder = {"template": meta.copy_object(template_of(revision))}
+    default_template(holder)
+    return same(holder["template"], meta.spec(owner).get("template") or {})
+
+
 def new_revision(owner: JsonObject, hash_label: str, revision_number: int, collisions: int) -> JsonObject:
     """The revision of the owner's present template, to be created."""
     template = meta.spec(owner).get("template") or {}
@@ -120,6 +128,8 @@ class RevisionWriter:
         """
         ordered = in_order(revisions)
         equal = [each for each in ordered if matches(owner, each)]
+        if not equal and ordered and _matches_with_defaults(owner, ordered[-1]):
+            equal = [ordered[-1]]
         if not equal:
             created, collisions = await self._create(owner, next_number(ordered), collisions)
             return created, [*ordered, created], collisions

@@ -151,6 +151,8 @@ class StatefulSetController(Controller):
         self, set_: JsonObject, revisions: Revisions, ordered: Sequence[JsonObject], pods: Sequence[JsonObject]
     ) -> None:
         limit = int(meta.spec(set_).get("revisionHistoryLimit", 10))
+        if limit < 0:
+            return
         live = [meta.name(revisions.current), meta.name(revisions.update), *map(stateful_pods.revision_of, pods)]
         writer = RevisionWriter(self.writer(CONTROLLER_REVISIONS), HASH_LABEL)
         for each in beyond_limit(ordered, live, limit):
@@ -199,6 +201,8 @@ class StatefulSetController(Controller):
             raise
         self.wrote(key, PODS, created)
         self._tell_pod("create", set_, pod)
+        for name in stateful_pods.claim_names(set_, pod):
+            self._tell_of_other_controller(set_, created, self._claim(set_, name))
 
     async def _create_claims(self, set_: JsonObject, pod: JsonObject) -> None:
         """Raises ApiError, ClaimBusy."""
@@ -215,16 +219,17 @@ class StatefulSetController(Controller):
                 if error.reason == "AlreadyExists":
                     continue
                 if not error.namespace_terminating:
-                    message = f"create Claim {name} for Pod {meta.name(pod)} in StatefulSet {meta.name(set_)} "
+                    message = f"Create Claim {name} for Pod {meta.name(pod)} in StatefulSet {meta.name(set_)} "
                     self.events.event(set_, "Warning", "FailedCreate", f"{message}failed error: {error.message}")
                 raise
-            message = f"create Claim {name} Pod {meta.name(pod)} in StatefulSet {meta.name(set_)} success"
+            message = f"Create Claim {name} Pod {meta.name(pod)} in StatefulSet {meta.name(set_)} success"
             self.events.event(set_, "Normal", "SuccessfulCreate", message)
 
     async def _own_claims(self, set_: JsonObject, pod: JsonObject) -> None:
         """Owners of the pod's claims by the retention policy."""
         for name in stateful_pods.claim_names(set_, pod):
             found = self._claim(set_, name)
+            self._tell_of_other_controller(set_, pod, found)
             owners = None if found is None else stateful_pods.claim_owners(set_, pod, found)
             if found is None or owners is None:
                 continue
@@ -273,8 +278,16 @@ class StatefulSetController(Controller):
             raise
         self._tell_pod("delete", set_, pod)
 
+    def _tell_of_other_controller(self, set_: JsonObject, pod: JsonObject, found: JsonObject | None) -> None:
+        if found is not None and stateful_pods.has_other_controller(set_, pod, found):
+            message = (
+                f"PersistentVolumeClaim {meta.name(found)} has a conflicting OwnerReference that acts as a managing "
+                "controller, the retention policy is ignored for this claim"
+            )
+            self.events.event(set_, "Warning", "ConflictingController", message)
+
     def _tell_pod(self, verb: str, set_: JsonObject, pod: JsonObject, error: Exception | None = None) -> None:
-        done = f"{verb} Pod {meta.name(pod)} in StatefulSet {meta.name(set_)}"
+        done = f"{verb.title()} Pod {meta.name(pod)} in StatefulSet {meta.name(set_)}"
         if error is None:
             self.events.event(set_, "Normal", f"Successful{verb.title()}", f"{done} successful")
         else:

@@ -179,17 +179,25 @@ def max_unavailable(set_: JsonObject) -> int:
 def _to_update(
     set_: JsonObject, revisions: Revisions, replicas: Sequence[JsonObject], now: float
 ) -> list[JsonObject]:
-    """Highest ordinals first, as many as may be away; a pod that is away already costs nothing."""
+    """Highest ordinals first, as many as may be away; a pod that is away already costs nothing.
+
+    Without maxUnavailable as in Kubernetes 1.36, where that field is switched off: one pod, once those above it are
+    updated and available, whatever state those below it are in.
+    """
     rolling = (meta.spec(set_).get("updateStrategy") or {}).get("rollingUpdate") or {}
     partition = int(rolling.get("partition") or 0)
     away = [not stateful_pods.is_available(set_, pod, now) for pod in replicas]
-    room = max_unavailable(set_) - sum(away)
+    one_by_one, room = rolling.get("maxUnavailable") is None, max_unavailable(set_) - sum(away)
     chosen = []
     for index in range(len(replicas) - 1, partition - 1, -1):
         pod = replicas[index]
         old = stateful_pods.revision_of(pod) != meta.name(revisions.update)
         if not exists(pod) or not old or meta.is_deleting(pod) or pod_status.is_terminal(pod):
+            if one_by_one and away[index]:
+                break
             continue
+        if one_by_one:
+            return [pod]
         if away[index]:
             chosen.append(pod)
         elif room > 0:

@@ -137,6 +137,13 @@ def claim_owners(set_: JsonObject, pod: JsonObject, claim: JsonObject) -> list[J
     return [*others, *wanted]
 
 
+def has_other_controller(set_: JsonObject, pod: JsonObject, claim: JsonObject) -> bool:
+    """So that the retention policy, if it asks for anything, does not hold for this claim."""
+    holder = meta.controller_of(claim)
+    is_other = holder is not None and holder.get("uid") not in (meta.uid(set_), meta.uid(pod))
+    return is_other and "Delete" in retention(set_)
+
+
 def is_stale(set_: JsonObject, pod_name: str, claim: JsonObject) -> bool:
     """A claim that a former pod of that name takes along as it goes: the next pod must not get it."""
     if retention(set_)[1] == "Retain":

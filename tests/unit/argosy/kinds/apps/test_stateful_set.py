@@ -110,3 +110,12 @@ def test_of_a_stateful_set_only_some_fields_change() -> None:
     )
     for refused in ({"serviceName": "x"}, {"selector": {}}, {"podManagementPolicy": "Parallel"}):
         assert changes("StatefulSet", {"spec": {**old["spec"], **refused}}, old) == [message]
+
+
+def test_host_name_and_subdomain_of_the_template_are_the_controllers_to_set() -> None:
+    spec = workload_spec()
+    spec["template"]["spec"] |= {"hostname": "Not_A_Label", "subdomain": "Not_A_Label"}
+    assert failures("StatefulSet", {"spec": spec}) == []
+    spec["template"]["spec"]["containers"][0]["name"] = "Not_A_Label"
+    [error] = failures("StatefulSet", {"spec": spec})
+    assert error.startswith("spec.template.spec.containers[0].name")

@@ -61,7 +61,7 @@ def test_a_paused_rollout() -> None:
 )
 def test_a_refusal_counts_until_a_pod_is_created(message: str, reason: Reason, evidence: str) -> None:
     set_ = make("StatefulSet", "web", spec={"replicas": 1, **SELECTOR})
-    refused = event(set_, "FailedCreate", f"create Pod web-0 in StatefulSet web failed error: {message}", age_s=9)
+    refused = event(set_, "FailedCreate", f"Create Pod web-0 in StatefulSet web failed error: {message}", age_s=9)
     (finding,) = told(set_, refused).findings
     assert (finding.reason, finding.evidence) == (reason, (evidence,))
     assert told(set_, refused, event(set_, "SuccessfulCreate", "")).findings[0].reason is Reason.IN_PROGRESS

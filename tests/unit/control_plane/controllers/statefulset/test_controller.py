@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from argosy.control_plane.controllers.statefulset import pods as stateful_pods
+from argosy.kinds.pod.defaults import default_template
 from argosy.objects import errors, meta
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
@@ -64,10 +65,10 @@ async def test_pods_come_in_order_with_names_labels_and_volumes(world: World) ->
         "updatedReplicas": 2, "currentRevision": revision, "updateRevision": revision, "collisionCount": 0,
     }  # fmt: skip
     assert sorted(world.events("SuccessfulCreate")) == [
-        "create Claim data-db-0 Pod db-0 in StatefulSet db success",
-        "create Claim data-db-1 Pod db-1 in StatefulSet db success",
-        "create Pod db-0 in StatefulSet db successful",
-        "create Pod db-1 in StatefulSet db successful",
+        "Create Claim data-db-0 Pod db-0 in StatefulSet db success",
+        "Create Claim data-db-1 Pod db-1 in StatefulSet db success",
+        "Create Pod db-0 in StatefulSet db successful",
+        "Create Pod db-1 in StatefulSet db successful",
     ]
 
 
@@ -344,8 +345,8 @@ async def test_a_claim_that_cannot_be_made_is_told_and_tried_again(world: World)
     await world.settle(5)
     assert world.names("pods") == []
     told = world.events("FailedCreate")
-    assert "create Claim data-db-0 for Pod db-0 in StatefulSet db failed error: " + refused.message in told
-    assert "create Pod db-0 in StatefulSet db failed error: " + refused.message in told
+    assert "Create Claim data-db-0 for Pod db-0 in StatefulSet db failed error: " + refused.message in told
+    assert "Create Pod db-0 in StatefulSet db failed error: " + refused.message in told
     world.api.fail = lambda *_: None
     await world.settle(60)
     assert world.names("pods") == ["db-0"]
@@ -370,7 +371,7 @@ async def test_labels_that_make_a_member_are_put_back(world: World) -> None:
     await world.settle()
     found = world.api.one("pods", "default/db-0")
     assert found is not None and meta.labels(found)[stateful_pods.POD_NAME_LABEL] == "db-0"
-    assert world.events("SuccessfulUpdate") == ["update Pod db-0 in StatefulSet db successful"]
+    assert world.events("SuccessfulUpdate") == ["Update Pod db-0 in StatefulSet db successful"]
 
 
 @scene(run)
@@ -387,3 +388,59 @@ async def test_a_set_that_is_being_deleted_only_counts(world: World) -> None:
     await world.settle()
     assert world.names("pods") == ["db-0"]
     assert one(world)["status"]["replicas"] == 1
+
+
+@scene(run)
+async def test_a_negative_history_limit_keeps_every_revision(world: World) -> None:
+    start(world)
+    world.api.put("statefulsets", stateful_set(replicas=1, revisionHistoryLimit=-1))
+    for image in ("app:2", "app:3"):
+        await world.settle(10)
+        world.api.change("statefulsets", "default/db", {"spec": {"template": template(image, app="db")}})
+    await world.settle(10)
+    assert len(world.api.all("controllerrevisions")) == 3
+
+
+@scene(run)
+async def test_a_default_that_a_later_release_adds_starts_no_rollout(world: World) -> None:
+    start(world)
+    world.api.put("statefulsets", stateful_set())
+    await world.settle(10)
+    spec = meta.copy_object(one(world)["spec"])
+    default_template(spec)
+    world.api.change("statefulsets", "default/db", {"spec": spec})
+    await world.settle(10)
+    assert len(world.api.all("controllerrevisions")) == 1 and not order(world, "delete")
+
+
+@scene(run)
+async def test_a_claim_that_another_controls_is_left_to_it_and_that_is_told(world: World) -> None:
+    start(world)
+    labelled = {**CLAIM, "metadata": {"name": "data", "labels": {"tier": "fast"}}}
+    policy = {"whenDeleted": "Delete"}
+    made = stateful_set(
+        podManagementPolicy="Parallel", volumeClaimTemplates=[labelled], persistentVolumeClaimRetentionPolicy=policy
+    )
+    other = {"apiVersion": "example.com/v1", "kind": "Backup", "name": "b", "uid": "b", "controller": True}
+    metadata = {"name": "data-db-0", "namespace": "default", "ownerReferences": [other]}
+    world.api.put("persistentvolumeclaims", {**CLAIM, "metadata": metadata})
+    world.api.put("statefulsets", made)
+    await world.settle(10)
+    taken, *own = world.api.all("persistentvolumeclaims")
+    assert meta.owner_references(taken) == [other]
+    assert [meta.labels(each) for each in own] == [{"tier": "fast", "app": "db"}] * 2
+    [told] = world.events("ConflictingController")
+    assert "data-db-0 has a conflicting OwnerReference" in told
+
+
+@scene(run)
+async def test_a_parallel_update_waits_for_min_ready_seconds_and_no_longer(world: World) -> None:
+    start(world)
+    world.api.put("statefulsets", stateful_set(podManagementPolicy="Parallel", minReadySeconds=20))
+    await world.settle(22)
+    assert one(world)["status"]["availableReplicas"] == 3
+    world.api.change("statefulsets", "default/db", {"spec": {"template": template("app:2", app="db")}})
+    await world.settle(20)
+    assert order(world, "delete") == ["db-2"]
+    await world.settle(3)
+    assert order(world, "delete") == ["db-2", "db-1"]

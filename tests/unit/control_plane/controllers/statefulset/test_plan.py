@@ -63,3 +63,18 @@ def test_plans(states: str, replicas: int, policy: str, expected: list[str]) -> 
     steps: list[Any] = [step for phase in found.phases for step in phase]
     assert [f"{step.action.value} {meta.name(step.pod)}" for step in steps] == expected
     assert all(step.action is not Action.UPDATE for step in steps)
+
+
+@pytest.mark.parametrize(
+    ("states", "updated", "expected"),
+    [("rrr", 0, ["db-2"]), ("prr", 0, ["db-2"]), ("ppp", 0, ["db-2"]), ("prr", 1, ["db-1"]), ("rpp", 1, [])],
+)
+def test_without_max_unavailable_an_update_waits_for_updated_pods_only(
+    states: str, updated: int, expected: list[str]
+) -> None:
+    set_ = stateful_set(podManagementPolicy="Parallel")
+    set_["metadata"]["uid"] = "s"
+    old, new = ({"metadata": {"name": name}, "data": {"spec": set_["spec"]}} for name in ("r1", "r2"))
+    pods = made_pods(set_, "r1", states)[: 3 - updated] + made_pods(set_, "r2", states)[3 - updated :]
+    found = stateful_plan.plan(set_, Revisions(old, new), pods, lambda _name: None, 1767225600.0)
+    assert [meta.name(each) for each in found.updating] == expected
