@@ -117,12 +117,16 @@ def rolling_update(
     most_away, most_extra = unavailable(daemon_set, len(wanted)), surge(daemon_set, len(wanted))
     if wanted and not most_away and not most_extra:
         most_away = 1
+    # A pod stays where a taint came after it, but only until its template is replaced.
+    left = sorted({meta.name(node) for node in nodes if pods.get(meta.name(node))}.difference(wanted))
     if most_extra:
-        return _surging(daemon_set, wanted, pods, hash_, now, most_extra)
+        plan = _surging(daemon_set, wanted, pods, hash_, now, most_extra)
+        plan.delete += _left_behind(daemon_set, wanted, left, pods, hash_, now)
+        return plan
     plan = DaemonSetPlan()
     away = 0
     candidates = []
-    for name in wanted:
+    for name in (*wanted, *left):
         pair = _pair(pods.get(name, ()), hash_)
         if pair is None or (pair[0] is None) == (pair[1] is None):
             # None there, or too many: making and deleting pods puts it right, and until then it is away.
@@ -166,6 +170,24 @@ def _surging(
             extra += 1
     plan.create_on += candidates[: max(0, most - extra)]
     return plan
+
+
+def _left_behind(
+    daemon_set: JsonObject, wanted: Sequence[str], left: Sequence[str], pods: ByNode, hash_: str, now: float
+) -> list[JsonObject]:
+    """Old pods on the nodes `left`, which get no new one. Those that serve go as far as enough others do."""
+    serving = 0
+    doomed: list[JsonObject] = []
+    candidates: list[JsonObject] = []
+    for name in left:
+        new, old = _pair(pods[name], hash_) or (None, None)
+        if old is not None and new is None:
+            (candidates if daemon_pods.is_available(daemon_set, old, now) else doomed).append(old)
+    for name in (*wanted, *left) if candidates else ():
+        new, old = _pair(pods.get(name, ()), hash_) or (None, None)
+        pod = old or new
+        serving += pod is not None and daemon_pods.is_available(daemon_set, pod, now)
+    return doomed + candidates[: max(0, serving - len(wanted))]
 
 
 def _pair(pods: Sequence[JsonObject], hash_: str) -> tuple[JsonObject | None, JsonObject | None] | None:

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import itertools
 
+import pytest
+
 from argosy.control_plane.controllers.daemonset import pods as daemon_pods
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from tests.scene import scene
-from tests.unit.control_plane.controllers.world import World, daemon_set, node, run, template
+from tests.unit.control_plane.controllers.world import World, daemon_set, node, ready_status, run, template
 
 NAME = "daemonset-controller"
 
@@ -243,3 +245,70 @@ async def test_pods_meant_for_a_node_that_is_gone_go(world: World) -> None:
     world.api.remove("nodes", "node-1")
     await world.settle()
     assert world.names("pods") == []
+
+
+@pytest.mark.parametrize("steps", [{"maxUnavailable": 1, "maxSurge": 0}, {"maxUnavailable": 0, "maxSurge": 1}])
+@scene(run)
+async def test_an_update_takes_old_pods_from_nodes_that_it_no_longer_tolerates(
+    world: World, *, steps: JsonObject
+) -> None:
+    start(world)
+    world.api.put("nodes", node("node-3", taints=[{"key": "gpu", "effect": "NoSchedule"}]))
+    made = daemon_set(updateStrategy={"type": "RollingUpdate", "rollingUpdate": steps})
+    made["spec"]["template"]["spec"]["tolerations"] = [{"key": "gpu", "operator": "Exists"}]
+    world.api.put("daemonsets", made)
+    await world.settle()
+    assert len(places(world)) == 3
+    change = template("app:2", app="agent")
+    change["spec"]["tolerations"] = None
+    world.api.change("daemonsets", "default/agent", {"spec": {"template": change}})
+    await world.settle(30)
+    assert places(world) == {"node-1": "app:2", "node-2": "app:2"}
+
+
+@scene(run)
+async def test_a_surging_pod_that_moves_stays_until_the_new_one_is_available(world: World) -> None:
+    for name in "ab":
+        world.api.put("nodes", node(name, taints=[{"key": name, "effect": "NoSchedule"}]))
+    world.controllers(NAME)
+    world.kubelet()
+    world.ready_after_s = 10
+    for name, after in (("a", ["a"]), ("b", ["a", "b"])):
+        made = daemon_set(updateStrategy={"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1}})
+        made["spec"]["template"]["spec"]["tolerations"] = [{"key": name, "operator": "Exists"}]
+        world.api.put("daemonsets", made)
+        await world.settle(8)
+        assert list(places(world)) == after
+        await world.settle(8)
+        assert list(places(world)) == [name]
+
+
+@scene(run)
+async def test_old_pods_that_are_not_ready_count_as_unavailable(world: World) -> None:
+    start(world)
+    world.api.put("daemonsets", daemon_set())
+    await world.settle()
+    sick = world.api.all("pods")[-1]
+    world.api.change("pods", meta.key(sick), ready_status(world.host, ready=False))
+    await world.settle(1)
+    world.api.change("daemonsets", "default/agent", {"spec": {"template": template("app:2", app="agent")}})
+    await world.settle(0.5)
+    assert [meta.name(each) for each in world.api.all("pods") if meta.is_deleting(each)] == [meta.name(sick)]
+
+
+@scene(run)
+async def test_a_pod_that_succeeded_is_replaced_and_a_nodes_status_is_no_work(
+    world: World, *, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    start(world, "node-1")
+    world.api.put("daemonsets", daemon_set())
+    await world.settle()
+    [done] = world.names("pods")
+    world.api.change("pods", f"default/{done}", {"status": {"phase": "Succeeded"}})
+    await world.settle()
+    assert world.names("pods") not in ([], [done])
+    looked: list[object] = []
+    monkeypatch.setattr(daemon_pods, "fit", lambda *arguments: looked.append(arguments))
+    world.api.change("nodes", "node-1", {"status": {"conditions": [{"type": "Ready", "status": "True"}]}})
+    await world.settle()
+    assert not looked
