@@ -80,6 +80,16 @@ def _may_take_class(new: JsonObject, old: JsonObject) -> bool:
     return given is not None and before is None and (noted is None or noted == given)
 
 
+def _validate_attributes_class(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """It can be taken back only as long as no class was applied to the volume."""
+    after, before = (meta.spec(each).get("volumeAttributesClassName") for each in (new, old))
+    if after or after == before or meta.status(old).get("currentVolumeAttributesClassName") is None:
+        return []
+    value = "nil" if after is None else "empty string"
+    detail = f"update to {value} is forbidden when status.currentVolumeAttributesClassName is not nil"
+    return [forbidden_field("spec.volumeAttributesClassName", detail)]
+
+
 def _comparable(new: JsonObject, old: JsonObject) -> tuple[JsonObject, JsonObject]:
     """Both specs, with what may change of the new one taken from the old one."""
     after, before = meta.copy_object(meta.spec(new)), meta.copy_object(meta.spec(old))
@@ -121,7 +131,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     left, right = _comparable(new, old)
     if left != right:
         errors.append(forbidden_field("spec", IMMUTABLE))
-    errors += _validate_smaller(new, old)
+    errors += _validate_smaller(new, old) + _validate_attributes_class(new, old)
     mode = meta.spec(new).get("volumeMode")
     if mode != meta.spec(old).get("volumeMode"):
         errors.append(invalid_value("volumeMode", mode, "field is immutable"))

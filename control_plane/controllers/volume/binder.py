@@ -324,9 +324,12 @@ class VolumeBinder(Controller):
     async def _reclaim(self, volume: JsonObject) -> None:
         """Only provisioners can delete; this controller has no plug-in that could, and says so."""
         policy = meta.spec(volume).get("persistentVolumeReclaimPolicy")
+        has_deleter = meta.annotations(volume).get(storage.PROVISIONED_BY) or meta.spec(volume).get("csi")
+        if meta.annotations(volume).get(storage.MIGRATED_TO):
+            return
         if policy == "Recycle":
             await self._fail(volume, "VolumeFailedRecycle", "No recycler plugin found for the volume!")
-        elif policy == "Delete" and storage.PROVISIONED_BY not in meta.annotations(volume):
+        elif policy == "Delete" and not has_deleter:
             message = (
                 f'error getting deleter volume plugin for volume "{meta.name(volume)}": no deletable volume plugin '
                 "matched"

@@ -74,6 +74,8 @@ class ClaimProtection(_Protection):
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self.enqueue_changes(self.informer(PERSISTENT_VOLUME_CLAIMS))
+        self._unused: set[str] = set()
+        """Uids of claims being deleted that the last list of pods found free: many may go at once."""
         pods = self.informer(PODS)
         pods.add_index(CLAIM_INDEX, by_pod_claims)
         pods.add_handler(deleted=self._pod_gone)
@@ -86,8 +88,21 @@ class ClaimProtection(_Protection):
         """The cache may be behind, so that the API has the last word on that nobody uses it."""
         if any(uses(pod, obj) for pod in self.informer(PODS).by_index(CLAIM_INDEX, meta.key(obj))):
             return True
-        live = await self.reader(PODS).list(namespace=meta.namespace(obj))
-        return any(uses(pod, obj) for pod in live.items)
+        if meta.uid(obj) not in self._unused:
+            self._unused = await self._find_unused(meta.namespace(obj))
+        is_unused = meta.uid(obj) in self._unused
+        self._unused.discard(meta.uid(obj))
+        return not is_unused
+
+    async def _find_unused(self, namespace: str) -> set[str]:
+        """Of those that were being deleted before the pods are listed: no pod starts with such a one."""
+        claims = self.informer(PERSISTENT_VOLUME_CLAIMS).list(namespace)
+        ending = {meta.key(claim): claim for claim in claims if meta.is_deleting(claim)}
+        for pod in (await self.reader(PODS).list(namespace=namespace)).items:
+            for key in by_pod_claims(pod):
+                if key in ending and uses(pod, ending[key]):
+                    del ending[key]
+        return set(map(meta.uid, ending.values()))
 
 
 class VolumeProtection(_Protection):

@@ -115,3 +115,14 @@ def test_claim_columns() -> None:
     shown = cells("PersistentVolumeClaim", claim(status, volumeName="v"))
     assert (shown["Capacity"], shown["Access Modes"], shown["Volume"]) == ("2Gi", "RWO,RWX", "v")
     assert cells("PersistentVolumeClaim", claim(volumeAttributesClassName=""))["VolumeAttributesClass"] == ""
+
+
+@pytest.mark.parametrize("none", [{}, {"volumeAttributesClassName": ""}])
+def test_an_attributes_class_can_be_taken_back_until_it_is_applied(none: JsonObject) -> None:
+    def said(**status: str) -> list[str]:
+        old = {"spec": {"volumeAttributesClassName": "gold"}, "status": {"phase": "Bound", **status}}
+        return changes("PersistentVolumeClaim", {**old, "spec": none}, old)
+
+    assert said() == []
+    [error] = said(currentVolumeAttributesClassName="gold")
+    assert error.endswith("is forbidden when status.currentVolumeAttributesClassName is not nil")

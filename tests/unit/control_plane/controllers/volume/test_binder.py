@@ -256,3 +256,33 @@ async def test_claims_grow_only_where_their_class_allows(cluster: Cluster) -> No
     )
     grown = await cluster.patch(PVCS, "default/grows", bigger)
     assert meta.spec(grown)["resources"]["requests"] == {"storage": "2Gi"}
+
+
+@pytest.mark.parametrize(
+    ("spec", "notes"),
+    [
+        ({"hostPath": None, "csi": {"driver": "example.com", "volumeHandle": "1"}}, {}),
+        ({}, {"pv.kubernetes.io/migrated-to": "example.com"}),
+    ],
+)
+@scene(run)
+async def test_a_drivers_volume_is_released_for_the_driver_to_delete(
+    cluster: Cluster, *, spec: JsonObject, notes: dict[str, str]
+) -> None:
+    cluster.controllers(*NAMES)
+    made = volume("v", persistentVolumeReclaimPolicy="Delete", **spec)
+    await cluster.create(PVS, {**made, "metadata": {"name": "v", "annotations": notes}})
+    await cluster.create(PVCS, claim("c"))
+    await cluster.settle()
+    await cluster.delete(PVCS, "default/c")
+    await cluster.settle()
+    assert await phase(cluster, "v") == "Released"
+
+
+@scene(run)
+async def test_a_claim_of_the_empty_class_does_not_get_the_default_one(cluster: Cluster) -> None:
+    cluster.controllers(*NAMES)
+    await cluster.create(PVCS, claim("c"))
+    await cluster.create(CLASSES, storage_class("usual", default=True))
+    await cluster.settle()
+    assert meta.spec(await cluster.get(PVCS, "default/c") or {})["storageClassName"] == ""

@@ -12,7 +12,7 @@ from tests.unit.control_plane.controllers.volume.test_binder import (
     phase,
     volume,
 )
-from tests.unit.control_plane.controllers.world import node, pod
+from tests.unit.control_plane.controllers.world import World, node, pod, run
 
 
 @scene("with_tokens")
@@ -35,3 +35,17 @@ async def test_claims_and_volumes_in_use_stay(cluster: Cluster) -> None:
     await cluster.settle()
     assert await cluster.get(PVCS, "default/c") is None
     assert await phase(cluster, "v") == "gone"
+
+
+@scene(run)
+async def test_claims_that_go_together_share_one_list_of_pods(world: World) -> None:
+    ending = {"finalizers": [storage.PVC_PROTECTION], "deletionTimestamp": "2027-01-01T00:00:00Z"}
+    world.controllers("persistentvolumeclaim-protection-controller")
+    await world.settle()
+    before = world.api.lists
+    for number in range(50):
+        made = claim(f"c{number}")
+        world.api.put(PVCS, {**made, "metadata": {**made["metadata"], **ending}})
+    await world.settle()
+    assert not any(map(meta.finalizers, world.api.all(PVCS)))
+    assert 1 <= world.api.lists - before <= 3
