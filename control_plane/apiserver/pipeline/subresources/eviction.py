@@ -124,15 +124,27 @@ async def _spend(context: Context, request: Request, budget: Entry, pod: JsonObj
             detail = "pdb disruptions allowed is negative" if allowed < 0 else "DisruptedPods map too big"
             raise errors.forbidden("policy", "poddisruptionbudgets", name, detail)
         if allowed == 0:
-            needed, healthy = status.get("desiredHealthy", 0), status.get("currentHealthy", 0)
-            detail = f"The disruption budget {name} needs {needed} healthy pods and has {healthy} currently"
-            raise _too_many(detail, 0)
+            raise _too_many(_why_none_is_allowed(old.obj), 0)
         disrupted[meta.name(pod)] = rfc3339(context.host.clock.now())
         new = meta.copy_object(old.obj)
         new["status"] = {**status, "disruptionsAllowed": allowed - 1, "disruptedPods": disrupted}
         return new
 
     await guaranteed_update(context, spending, build)
+
+
+def _why_none_is_allowed(budget: JsonObject) -> str:
+    status, subject = meta.status(budget), f"The disruption budget {meta.name(budget)}"
+    needed, healthy = status.get("desiredHealthy", 0), status.get("currentHealthy", 0)
+    condition = conditions.get(budget, "DisruptionAllowed") or {}
+    said = condition.get("message") if condition.get("status") == "False" else ""
+    refusal = f"{subject} does not allow evicting pods currently"
+    # After a failed sync the counts are old ones.
+    if said and condition.get("reason") == "SyncFailed":
+        return f"{refusal} because it failed sync: {said}"
+    if healthy <= needed:
+        return f"{subject} needs {needed} healthy pods and has {healthy} currently"
+    return f"{refusal} ({condition.get('reason')}): {said}" if said else refusal
 
 
 def _too_many(detail: str, retry_after_s: int) -> errors.ApiError:

@@ -208,3 +208,36 @@ def test_what_a_budget_requires() -> None:
     assert disruption.requirement({"maxUnavailable": "50%"}, pods, {"u": 3, "v": 2}) == (5, 2)
     assert disruption.requirement({"maxUnavailable": 9}, pods, {"u": 5}) == (5, 0)
     assert disruption.requirement({"maxUnavailable": 1}, pods, {}) == (0, 0)
+
+
+@scene(run)
+async def test_an_empty_selector_guards_every_pod_and_others_conditions_stay(cluster: Cluster) -> None:
+    await cluster.create("serviceaccounts", {"metadata": {"name": "default", "namespace": "default"}})
+    await cluster.create("pods", pod("web", node="a"))
+    await cluster.patch("pods", "default/web", {"status": RUNNING}, "status")
+    await cluster.create(BUDGETS, budget(selector={}, minAvailable=1))
+    theirs = conditions.make("Reviewed", True, rfc3339(EPOCH_S), "ByHand", "yes")
+    await cluster.patch(BUDGETS, "default/web", {"status": {"conditions": [theirs]}}, "status")
+    cluster.controllers("disruption-controller")
+    await cluster.settle()
+    assert (await status(cluster))["currentHealthy"] == 1 and theirs in (await status(cluster))["conditions"]
+    with pytest.raises(ApiError, match="would violate"):
+        await evict(cluster, "web")
+
+
+@scene(run)
+async def test_an_eviction_that_a_failed_sync_stops_is_told_so(cluster: Cluster) -> None:
+    cluster.controllers("disruption-controller")
+    await cluster.create(BUDGETS, budget(maxUnavailable=1))
+    await cluster.settle()
+    owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "gone", "uid": "1", "controller": True}
+    await cluster.create("pods", pod("web", node="a", metadata={"ownerReferences": [owner]}))
+    await cluster.patch("pods", "default/web", {"status": RUNNING}, "status")
+    await cluster.settle()
+    with pytest.raises(ApiError) as refused:
+        await evict(cluster, "web")
+    [cause] = refused.value.status["details"]["causes"]
+    assert cause["message"] == (
+        "The disruption budget web does not allow evicting pods currently because it failed sync: "
+        'found no controllers for pod "web"'
+    )
