@@ -25,7 +25,7 @@ from argosy.control_plane.autoscaler.horizontal.replica_calculator import (
     by_value_per_pod,
 )
 from argosy.control_plane.autoscaler.horizontal.status import Status, current_metric
-from argosy.control_plane.autoscaler.status_writer import write_status
+from argosy.control_plane.autoscaler.status_writer import TRIES, write_status
 from argosy.control_plane.autoscaler.target_ref import UnknownKind, resource_of
 from argosy.controller import LABEL_INDEX, Context, Controller, by_labels
 from argosy.kinds.autoscaling.horizontal_pod_autoscaler import SOURCES
@@ -51,6 +51,19 @@ class Target:
     @property
     def replicas(self) -> int:
         return int(meta.spec(self.scale).get("replicas") or 0)
+
+    async def scale_to(self, replicas: int) -> None:
+        """Its controller writes its status all the time, and each write is a conflict. Raises ApiError."""
+        scale = self.scale
+        for left in reversed(range(TRIES)):
+            try:
+                new = {**scale, "spec": {**meta.spec(scale), "replicas": replicas}}
+                await self.resource.update(new, subresource="scale")
+                return
+            except ApiError as error:
+                if error.code != 409 or not left:
+                    raise
+            scale = await self.resource.get(meta.name(scale), namespace=meta.namespace(scale), subresource="scale")
 
 
 class HorizontalPodAutoscalerController(Controller[Config]):
@@ -281,9 +294,8 @@ class HorizontalPodAutoscalerController(Controller[Config]):
     async def _rescale(
         self, autoscaler: JsonObject, target: Target, wanted: int, reason: str, status: Status, history: History
     ) -> None:
-        scale = {**target.scale, "spec": {**meta.spec(target.scale), "replicas": wanted}}
         try:
-            await target.resource.update(scale, subresource="scale")
+            await target.scale_to(wanted)
         except ApiError as error:
             message = f"New size: {wanted}; reason: {reason}; error: {error.message}"
             self.events.event(autoscaler, "Warning", "FailedRescale", message)

@@ -256,5 +256,5 @@ def _request(pod: JsonObject, resource: str, container: str) -> int:
             )
         total += quantity.milli(asked)
     if container and not found:
-        raise CalculationError(f"container {container} not present in Pod {meta.name(pod)}")
+        raise CalculationError(f"container {container} not found in Pod {meta.name(pod)}")
     return total

@@ -42,7 +42,8 @@ def current_metric(metric: JsonObject, field: str, proposal: Proposal) -> JsonOb
     """The status entry of one metric of the spec; `field` is its source's, such as `containerResource`."""
     source = metric[field]
     target = source.get("target") or {}
-    text = format_milli(proposal.milli, str(target.get("averageValue") or target.get("value") or ""))
+    like = str(target.get("averageValue") or target.get("value") or "")
+    text = format_milli(proposal.milli, is_bytes=source.get("name") == "memory" or like.endswith("i"))
     current: JsonObject
     if proposal.percent is not None:
         current = {"averageUtilization": proposal.percent, "averageValue": text}
@@ -54,6 +55,6 @@ def current_metric(metric: JsonObject, field: str, proposal: Proposal) -> JsonOb
     return {"type": metric["type"], field: {**kept, "current": current}}
 
 
-def format_milli(milli: int, like: str) -> str:
-    """Thousandths as a quantity: in bytes where the target is, else in thousandths or whole numbers."""
-    return quantity.of_bytes(milli // 1000) if like.endswith("i") and milli % 1000 == 0 else quantity.of_milli(milli)
+def format_milli(milli: int, *, is_bytes: bool) -> str:
+    """Thousandths as a quantity: with binary suffixes for bytes, else in thousandths or whole numbers."""
+    return quantity.of_bytes(milli // 1000) if is_bytes and milli % 1000 == 0 else quantity.of_milli(milli)

@@ -10,7 +10,7 @@ from argosy.control_plane.autoscaler.horizontal.controller import HorizontalPodA
 from argosy.control_plane.autoscaler.horizontal.metrics_client import ApiMetrics
 from argosy.control_plane.autoscaler.horizontal.replica_calculator import CalculationError, PodMetric
 from argosy.controller import Context, run_controllers
-from argosy.objects import conditions, meta
+from argosy.objects import conditions, errors, meta
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 from tests.scene import scene
@@ -295,3 +295,27 @@ async def test_a_source_that_hangs_delays_those_who_ask_it_only(world: World) ->
     assert replicas(world) == 4
     await world.settle(15)
     assert condition(world, "ScalingActive", "a-39") == ("False", "FailedGetExternalMetric")
+
+
+@pytest.mark.parametrize(("conflicts", "count", "reason"), [(2, 4, "SuccessfulRescale"), (99, 2, "FailedRescale")])
+@scene(run)
+async def test_a_conflict_is_tried_again(world: World, *, conflicts: int, count: int, reason: str) -> None:
+    await started(world)
+    left = [errors.conflict("apps", "deployments", "web", "changed")] * conflicts
+    world.api.fail = lambda _verb, resource, _obj: left.pop() if resource == "deployments" and left else None
+    SetMetrics.usage_milli = 900
+    world.api.put("horizontalpodautoscalers", autoscaler())
+    await world.settle(3)
+    assert replicas(world) == count
+    assert [each for each in ("SuccessfulRescale", "FailedRescale") if world.events(each)] == [reason]
+
+
+@scene(run)
+async def test_memory_is_shown_in_binary_units_and_a_huge_ratio_asks_for_the_most(world: World) -> None:
+    await started(world)
+    SetMetrics.usage_milli = (5 << 30) * 1000
+    memory = {"name": "memory", "target": {"type": "AverageValue", "averageValue": "1m"}}
+    world.api.put("horizontalpodautoscalers", autoscaler("web", 1, 3, {"type": "Resource", "resource": memory}))
+    await world.settle(3)
+    assert replicas(world) == 3
+    assert status(world)["status"]["currentMetrics"][0]["resource"]["current"] == {"averageValue": "5Gi"}

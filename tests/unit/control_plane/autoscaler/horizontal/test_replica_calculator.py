@@ -115,7 +115,7 @@ def test_what_cannot_be_told_is_an_error() -> None:
         utilization(1, 50, [pod(0)], {})
     with pytest.raises(CalculationError, match="no pods returned by selector"):
         utilization(1, 50, [], used(100))
-    with pytest.raises(CalculationError, match="container x not present in Pod p0"):
+    with pytest.raises(CalculationError, match="container x not found in Pod p0"):
         by_utilization(1, 50, "cpu", "x", [pod(0)], used(100), TOLERANCES, READINESS, NOW)
 
 
