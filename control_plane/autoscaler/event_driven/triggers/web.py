@@ -92,8 +92,10 @@ def authorization(given: Parameters, url: SplitResult, served: Sequence[str] = M
         raise given.wrong("authModes", "must contain only one of basic and bearer")
     if "tls" in modes and not given.tls().certificate:
         raise given.wrong("authModes", "tls needs cert and key of an authenticationRef")
-    if "tls" in modes and url.scheme != "https":
+    if given.tls().is_given and url.scheme != "https":
         raise given.unused_tls("the address must begin with https://")
+    if not modes and given.found.auth.keys() & {"username", "bearerToken", "token", "apiKey", "customAuthValue"}:
+        given.notes.append(f"{given.where}.authenticationRef has credentials that are not sent without authModes")
     headers = {}
     if "bearer" in modes:
         headers["Authorization"] = f"Bearer {given.secret('bearerToken', 'token')}"

@@ -81,6 +81,7 @@ def test_host_and_port_are_an_address_too() -> None:
     [
         ({"authModes": "oauth"}, {}, "authModes 'oauth' is not supported"),
         ({"authModes": "bearer"}, {}, "authenticationRef: the parameter bearerToken is required"),
+        ({}, {"ca": "x"}, "asks for TLS, which would not be used"),
         ({"awsRegion": "x"}, {}, "awsRegion is not supported"),
         ({"threshold": "0"}, {}, "threshold must be more than 0"),
         ({"serverAddress": "file:///etc/passwd"}, {}, "serverAddress must begin with http"),
@@ -99,3 +100,9 @@ def test_names_that_keda_does_not_know_are_told() -> None:
     (found,) = parse([trigger], is_keda=True, notes=notes)
     assert isinstance(found, PrometheusTrigger) and found.goal.amount == 100.5
     assert notes == ["spec.triggers[0].metadata.treshold is unknown and has no effect"]
+
+
+def test_credentials_that_are_not_sent_are_told() -> None:
+    notes: list[str] = []
+    parse([PROMETHEUS], [Found(auth={"bearerToken": "hush"})], is_keda=True, notes=notes)
+    assert notes == ["spec.triggers[0].authenticationRef has credentials that are not sent without authModes"]
