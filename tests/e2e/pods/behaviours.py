@@ -124,7 +124,7 @@ EXITS = (
          {**mounted("/v"), **ruled("RestartAllContainers"), "env": [{"name": "A", "valueFrom": {
              "fileKeyRef": {"volumeName": "v", "path": "env", "key": "A"}}}]},
          "echo $A; test -e /v/seen && exec sleep 1000; touch /v/seen; exit 42", status=RUNNING,
-         state={"ready": True, "restartCount": 1, "lastState": {"terminated": {"exitCode": 42}}},
+         state={"ready": True, "restartCount": 1, "lastState": {"terminated": {"reason": "RestartingAllContainers"}}},
          init={"restartCount": 1}, log=["from a file"]),
     Case("out-of-memory", NEVER, {"resources": {"limits": {"memory": "32Mi"}}}, "x=a; while :; do x=$x$x; done",
          status=FAILED, state=ended("OOMKilled", 137)),
