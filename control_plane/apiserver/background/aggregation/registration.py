@@ -41,9 +41,13 @@ async def register(pipeline: Pipeline, *, starting: bool) -> None:
         if served.cache.get(f"{version}.{group}") is not None or not (custom or starting):
             continue
         await own_writes.ensure(pipeline, [local(group, version, custom=custom)])
-    if starting:
-        # Custom resources may not all be known yet.
-        return
+    # Definitions are taken up one by one: at a start, not all of theirs are served yet.
+    here |= {
+        (meta.spec(entry.obj)["group"], version["name"])
+        for entry in resources.require("apiextensions.k8s.io", "customresourcedefinitions").cache.entries()
+        for version in meta.spec(entry.obj)["versions"]
+        if version.get("served")
+    }
     for entry in list(served.cache.entries()):
         spec = meta.spec(entry.obj)
         if meta.labels(entry.obj).get(AUTOMANAGED) != ALWAYS or spec.get("service") is not None:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from argosy.control_plane.apiserver.background.aggregation import registration
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.aggregation_cases import api_services, until
+from tests.unit.control_plane.apiserver.crd_cases import definition, established
 
 
 @scene("with_api")
@@ -19,3 +21,16 @@ async def test_what_is_served_here_is_local_and_available(api) -> None:
     (condition,) = core["status"]["conditions"]
     assert (condition["status"], condition["reason"]) == ("True", "Local")
     assert "v1.apiregistration.k8s.io" not in found
+
+
+@scene("with_api")
+async def test_a_definition_that_is_not_taken_up_yet_keeps_its_api_service(api) -> None:
+    await established(api, definition())
+    parts, pipeline = api.server.parts, api.server.pipeline
+    await registration.register(pipeline, starting=False)
+    await parts.feeder.consistent()
+    services = api.client().resource("apiregistration.k8s.io", "v1", "apiservices")
+    before = await services.get("v1.stable.example.com")
+    parts.resources.remove("stable.example.com", "crontabs")  # as at a start
+    await registration.register(pipeline, starting=False)
+    assert (await services.get("v1.stable.example.com"))["metadata"]["uid"] == before["metadata"]["uid"]
