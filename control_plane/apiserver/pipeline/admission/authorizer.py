@@ -17,6 +17,8 @@ from argosy.objects import names
 
 Json = Any
 Decide = Callable[[Action], Decision]
+MOST_CHECKS: Final = 2
+"""Of one expression: upstream counts a check as 350,000 of the million that it may cost."""
 ACCOUNTS: Final = "system:serviceaccounts"
 AUTHORIZER: Final = ABSTRACT + "Authorizer"
 RESOURCE_CHECK: Final = ABSTRACT + "ResourceCheck"

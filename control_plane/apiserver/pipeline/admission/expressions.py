@@ -13,6 +13,7 @@ from collections.abc import Mapping, Sequence
 from functools import cache
 from typing import Any, Final
 
+from argosy.control_plane.apiserver.access.auth.attributes import Action, Decision
 from argosy.control_plane.apiserver.pipeline.admission import authorizer
 from argosy.control_plane.apiserver.types.cel import patch_types
 from argosy.control_plane.apiserver.types.cel.environment import CelError, Data, Environment, Expression
@@ -205,6 +206,8 @@ class Expressions:
 
     def __init__(self, decide: authorizer.Decide) -> None:
         self._decide = decide
+        self.checks = 0
+        """How often `authorizer` was asked."""
         self._environment: Environment | None = None
         self._compiled: OrderedDict[tuple[str, bool], Expression] = OrderedDict()
 
@@ -246,7 +249,11 @@ class Expressions:
         )
 
     def _declarations(self, cel: Any) -> list[Any]:
-        return authorizer.declarations(cel, self._decide)
+        return authorizer.declarations(cel, self._check)
+
+    def _check(self, action: Action) -> Decision:
+        self.checks += 1
+        return self._decide(action)
 
 
 def variables_in(text: str, variables: Variables) -> list[str]:

@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from argosy.control_plane.apiserver.pipeline.admission.authorizer import MOST_CHECKS
 from argosy.control_plane.apiserver.pipeline.admission.expressions import Expressions, variables_in
 from argosy.control_plane.apiserver.pipeline.admission.match_conditions import conditions_hold, evaluation_failed
 from argosy.control_plane.apiserver.pipeline.admission.policies.policy_source import AdmissionPolicy
@@ -70,10 +71,15 @@ class Evaluation:
             expression = self._expressions.compile(text, variables, makes=values is not None)
         except CelError as error:
             raise CelError(f"compilation error: compilation failed: {error}") from None
+        before = self._expressions.checks
         try:
-            return expression.evaluate(self._data if values is None else values)
+            result = expression.evaluate(self._data if values is None else values)
         except CelError as error:
             raise evaluation_failed(text, self._explain(text, error)) from None
+        # Variables are evaluated within the expression here, and each has a limit of its own.
+        if self._expressions.checks - before > MOST_CHECKS * (1 + len(variables)):
+            raise evaluation_failed(text, CelError(error_messages.TOO_MANY_STEPS))
+        return result
 
     def _explain(self, text: str, error: CelError) -> CelError:
         """An error that comes from a variable names it."""

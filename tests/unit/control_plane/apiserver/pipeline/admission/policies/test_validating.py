@@ -332,3 +332,12 @@ async def test_custom_resources_are_parameters_and_judged(api):
     await crontabs.create(crontab("two", 2))
     error = await refused(crontabs.create(crontab("three", 3)))
     assert error.message.startswith(f'crontabs.{crd_cases.GROUP} "three" is forbidden: ')
+
+
+@scene("with_api")
+async def test_an_expression_asks_the_authorizer_twice_at_most(api) -> None:
+    check = "authorizer.requestResource.check('create').allowed()"
+    await enforce(api, policy(f"{check} && {check} && (object.metadata.name == 'two' || {check})"), binding())
+    await api.configmaps.create(config_map("two"))
+    error = await refused(api.configmaps.create(config_map("three")))
+    assert error.message.endswith("resulted in error: operation cancelled: actual cost limit exceeded")
