@@ -1,8 +1,9 @@
-"""Everything that is no resource: version, health, discovery, OpenAPI, token issuer documents, metrics."""
+"""Everything that is no resource: version, health, discovery, OpenAPI, token issuer documents, metrics, flags."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import asdict
 from typing import Final
 
 import orjson
@@ -12,6 +13,7 @@ from argosy.control_plane.apiserver.access.auth.tokens import Tokens
 from argosy.control_plane.apiserver.access.metrics import Metrics
 from argosy.control_plane.apiserver.background.aggregation.merged_discovery import MergedDiscovery
 from argosy.control_plane.apiserver.background.aggregation.merged_openapi import OpenApiDocuments
+from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.edges.rest import responses, yaml_text
 from argosy.control_plane.apiserver.edges.rest.health import Health
 from argosy.control_plane.apiserver.edges.rest.negotiate import YAML, AnswerForm, choose_media, negotiate
@@ -47,12 +49,14 @@ class NonResourceUrls:
         tokens: Tokens | None,
         metrics: Metrics,
         health: Health,
+        config: Config,
     ) -> None:
         self._discovery = discovery
         self._openapi = openapi
         self._tokens = tokens
         self._metrics = metrics
         self._health = health
+        self._config = config
 
     def is_public(self, path: str) -> bool:
         return path in PUBLIC
@@ -77,6 +81,8 @@ class NonResourceUrls:
             return responses.body(http, self._metrics.text(), 200, self._metrics.content_type)
         if path == health_metrics.PATH:
             return responses.body(http, self._health.metrics.text(), 200, self._metrics.content_type)
+        if path == "/flagz":
+            return responses.text(http, _flags(self._config), 200)
         if path == "/.well-known/openid-configuration" and self._tokens is not None:
             return responses.body(http, orjson.dumps(self._openid()))
         if path == "/openid/v1/jwks" and self._tokens is not None:
@@ -89,7 +95,15 @@ class NonResourceUrls:
         groups = [f"/apis/{group}" for group, _ in self._discovery.groups()]
         versions = [f"/apis/{group}/{item}" for group, found in self._discovery.groups() for item in found]
         fixed = ["/.well-known/openid-configuration", "/api", "/api/v1", "/apis", "/healthz", "/livez", "/metrics"]
-        fixed += [health_metrics.PATH, "/openapi/v2", "/openapi/v3", "/openid/v1/jwks", "/readyz", "/version"]
+        fixed += [
+            "/flagz",
+            health_metrics.PATH,
+            "/openapi/v2",
+            "/openapi/v3",
+            "/openid/v1/jwks",
+            "/readyz",
+            "/version",
+        ]
         return sorted([*fixed, *groups, *versions])
 
     def _discover(self, http: web.BaseRequest, parts: list[str]) -> web.StreamResponse:
@@ -181,3 +195,14 @@ def _with_etag(http: web.BaseRequest, body: bytes, media: str) -> web.StreamResp
     if http.headers.get("If-None-Match") == etag:
         return web.Response(status=304, headers={"ETag": etag})
     return responses.body(http, body, 200, media, {"ETag": etag, "Vary": "Accept"})
+
+
+def _flags(config: Config) -> str:
+    """What the server runs with, defaults included. Flags name the files of keys, never the keys."""
+    lines = ["kube-apiserver flagz"]
+    for name, value in sorted(asdict(config).items()):
+        shown = (
+            ",".join(value) if isinstance(value, tuple) else str(value).lower() if isinstance(value, bool) else value
+        )
+        lines.append(f"{name.replace('_', '-')}={shown}")
+    return "\n".join(lines) + "\n"

@@ -40,7 +40,7 @@ async def listen(parts: Parts, config: Config, host: Host) -> tuple[Rest, list[t
     )
     documents = ServedOpenApi(parts.kinds, parts.catalog, parts.resources, parts.custom.versions_served)
     openapi = MergedOpenApi(documents.get, aggregation.services, aggregation.documents)
-    endpoints = NonResourceUrls(discovery, lambda: openapi, parts.tokens, parts.metrics, health)
+    endpoints = NonResourceUrls(discovery, lambda: openapi, parts.tokens, parts.metrics, health, config)
     streams: Callable[[web.BaseRequest, ApiPath, User], Awaitable[web.StreamResponse]] = StreamingSubresources(
         parts, config
     ).handle
