@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Final
 
 from argosy.control_plane.apiserver.access.audit.counters import Counters
@@ -14,6 +14,7 @@ from argosy.wire.histogram import Histogram
 if TYPE_CHECKING:
     from argosy.control_plane.apiserver.access.flow.control import FlowControl
     from argosy.control_plane.apiserver.state.request import Request
+    from argosy.control_plane.apiserver.state.resources import Resources
     from argosy.daemon.exposition import Lines
 
 BUCKETS: Final = (0.005, 0.025, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 60.0)
@@ -23,6 +24,7 @@ SLI_BUCKETS: Final = (
     *(0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 1.25, 1.5, 2.0, 3.0),
     *(4.0, 5.0, 6.0, 8.0, 10.0, 15.0, 20.0, 30.0, 45.0, 60.0),
 )
+BODY_BUCKETS: Final = tuple(range(50_000, 3_100_000, 100_000))
 CERTIFICATE_BUCKETS: Final = (
     *(0, 1800, 3600, 7200, 21600, 43200, 86400, 172800, 345600, 604800),
     *(2592000, 7776000, 15552000, 31104000),
@@ -47,6 +49,8 @@ class ServedRequests:
         """By these labels and the answer's code."""
         self.seconds = Histogram(SLI_BUCKETS, self.labels)
         """Without the wait for a seat; watches have none."""
+        self.bodies = Histogram(BODY_BUCKETS, ("group", "resource", "verb"))
+        """Their sizes, in bytes."""
         self.refused: dict[tuple[str, ...], int] = {}
         """Of `codes` those that got no seat, and those for which no aggregated API was there."""
 
@@ -72,6 +76,8 @@ class ServedRequests:
         self.codes[key] = self.codes.get(key, 0) + 1
         if request.verb != "watch":
             self.seconds.observe(seconds, *row)
+        if request.body:
+            self.bodies.observe(len(request.body), request.served.group, request.served.plural, request.verb)
 
     def families(self, others: Mapping[tuple[str, int], int]) -> list[list[str]]:
         """`others` are requests for no resource, by verb and code. Some thousand lines, which the library would take
@@ -90,6 +96,7 @@ class ServedRequests:
                 labels,
             ),
             histogram(name, "Time to answer, without the wait for a seat", self.seconds),
+            histogram("apiserver_request_body_size_bytes", "Sizes of requests' bodies", self.bodies),
             family(
                 "counter",
                 "apiserver_request_terminations_total",
@@ -98,6 +105,18 @@ class ServedRequests:
                 labels,
             ),
         ]
+
+
+def stored_objects(resources: Resources) -> Iterator[Lines]:
+    """How many there are of each resource, under upstream's older name and its newer one."""
+    from argosy.daemon.exposition import family
+
+    stored = (served for served in resources.all() if served.convert is None and not served.kind.virtual)
+    counts = {(served.group, served.plural): len(served.cache) for served in stored}
+    about = "Stored objects by resource"
+    yield family("gauge", "apiserver_resource_objects", about, counts, ("group", "resource"))
+    by_name = {(f"{plural}.{group}" if group else plural,): count for (group, plural), count in counts.items()}
+    yield family("gauge", "apiserver_storage_objects", about, by_name, ("resource",))
 
 
 class Metrics:

@@ -7,6 +7,7 @@ from argosy.control_plane.apiserver.access.auth import x509
 from argosy.control_plane.apiserver.access.metrics import Metrics
 from argosy.host import real_host
 from argosy.pki import Authority
+from tests.scene import scene
 
 
 def test_durations_are_counted_up_to_each_bound():
@@ -52,3 +53,19 @@ def test_aggregated_apis_that_are_away():
     lines = Metrics(SimpleNamespace(levels={}, schemas=[]), apis=lambda: apis).text().decode().splitlines()
     assert 'aggregator_unavailable_apiservice{name="v1.here"} 0' in lines
     assert 'aggregator_unavailable_apiservice{name="v1.away"} 1' in lines
+
+
+@scene("with_rest")
+async def test_stored_objects_and_the_sizes_of_bodies_are_counted_by_resource(api, http):
+    body = b'{"metadata": {"name": "s"}}'
+    await http.call(
+        "POST", "/api/v1/namespaces/default/secrets", data=body, headers={"Content-Type": "application/json"}
+    )
+    await api.server.parts.feeder.consistent()
+    _, text = await http.call("GET", "/metrics", headers={"Accept-Encoding": "identity"})
+    values = dict(line.rsplit(" ", 1) for line in text.decode().splitlines())
+    assert float(values['apiserver_storage_objects{resource="secrets"}']) == 1
+    assert float(values['apiserver_resource_objects{group="apps",resource="deployments"}']) == 0
+    assert float(values['apiserver_request_body_size_bytes_sum{group="",resource="secrets",verb="create"}']) == len(
+        body
+    )

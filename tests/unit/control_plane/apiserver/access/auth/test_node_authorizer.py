@@ -143,3 +143,16 @@ async def test_a_node_reads_only_what_its_pods_refer_to(api) -> None:
     await refused(nodes.patch("n1", {"spec": {"taints": None}}))
     label = {"metadata": {"labels": {"node-restriction.kubernetes.io/x": "y"}}}
     await refused(nodes.patch("n1", label))
+
+
+@scene("with_api")
+async def test_a_node_reads_the_secret_of_a_debug_container_that_came_later(api) -> None:
+    await api.account()
+    await api.pods.create(pod(node="n1"), namespace="default")
+    secrets = api.client("system:node:n1", "system:nodes").resource("", "v1", "secrets")
+    await forbidden(secrets.get("s", namespace="default"))
+    debug = {"name": "d", "image": "a", "envFrom": [{"secretRef": {"name": "s"}}]}
+    change = {"spec": {"ephemeralContainers": [debug]}}
+    await api.pods.patch("p", change, namespace="default", subresource="ephemeralcontainers")
+    await api.server.parts.feeder.consistent()
+    await refused(secrets.get("s", namespace="default"), 404)
