@@ -148,7 +148,8 @@ def shortage(pod: JsonObject, others: Iterable[JsonObject], allocatable: Mapping
         return {"resource": "pods", "requested": 1, "used": len(running), "capacity": capacity}
     for resource in ("cpu", "memory", "ephemeral-storage", *resource_names([pod])):
         wanted = pod_amount(pod, resource)
-        if wanted <= 0:
+        # One that the node does not offer is the whole cluster's, and a scheduler's extender keeps count of it.
+        if wanted <= 0 or (resource not in allocatable and "/" in resource):
             continue
         unit = 10**6 if resource == "cpu" else 10**9
         limit = quantity.parse(allocatable.get(resource, "0")).nano

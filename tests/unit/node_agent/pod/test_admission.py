@@ -20,7 +20,7 @@ def test_admission() -> None:
     assert (admit(ported, [ported], full, None) or ("",))[0] == "NodePorts"
     assert (admit(make_pod(), [make_pod("a"), make_pod("b")], full, None) or ("",))[0] == "OutOfpods"
     gpu = make_pod(containers=[sized(limits={"example.com/gpu": "1"})])
-    assert (admit(gpu, [], full, None) or ("",))[0] == "OutOfexample.com/gpu"
+    assert admit(gpu, [gpu], full, None) is None, "a resource of the whole cluster"
     node = {"metadata": {"name": "n", "labels": {"disk": "hdd"}}, "status": {"allocatable": {"example.com/gpu": "1"}}}
     assert admit(gpu, [], full, node) is None, "somebody told the node of one"
     assert (admit(gpu, [gpu], full, node) or ("",))[0] == "OutOfexample.com/gpu"
