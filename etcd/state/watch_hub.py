@@ -159,11 +159,12 @@ class WatchHub:
 
     def reset(self) -> None:
         """The history was replaced by a snapshot: all watchers catch up from where they were."""
+        head = self.revision + 1
         self.revision = self.history.revision
         self._position = self.history.changes.end
         for group in list(self._groups.values()):
             for watcher in list(group.watchers):
-                watcher.stream.fall_behind(watcher, watcher.next_revision)
+                watcher.stream.fall_behind(watcher, max(watcher.next_revision, head))
 
     def progress_tick(self) -> None:
         """Tell watchers that asked for it how far they are, if they had nothing to read since the last tick."""
@@ -314,7 +315,7 @@ class WatchStream:
     def progress_tick(self) -> None:
         for watcher in self._watchers.values():
             if watcher.progress_notify:
-                if watcher.quiet and watcher.group is not None and not self._out:
+                if watcher.quiet and watcher.group is not None and not self._out and not self._is_ahead(watcher):
                     self._respond(pb.WatchResponse(watch_id=watcher.id))
                 watcher.quiet = True
 
@@ -341,7 +342,8 @@ class WatchStream:
                 continue
             if self._progress_wanted:
                 self._progress_wanted = False
-                self._respond(pb.WatchResponse(watch_id=PROGRESS_ID))
+                if not any(map(self._is_ahead, self._watchers.values())):
+                    self._respond(pb.WatchResponse(watch_id=PROGRESS_ID))
                 continue
             self._waiter = asyncio.get_running_loop().create_future()
             await self._waiter
@@ -367,6 +369,10 @@ class WatchStream:
     def caught_up(self, watcher: Watcher) -> None:
         self._behind.pop(watcher, None)
         self._hub.join(watcher)
+
+    def _is_ahead(self, watcher: Watcher) -> bool:
+        """It begins in this member's future: told of the present, its client would resume before its beginning."""
+        return watcher.next_revision > self._hub.revision + 1
 
     def _read_history(self) -> None:
         watcher = next(iter(self._behind))

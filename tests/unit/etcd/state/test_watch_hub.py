@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
+
 from argosy.etcd.local import LocalStore
 from argosy.etcd.state.machine import Kind
+from argosy.etcd.state.watch_hub import WatchStream
 from argosy.host import real_host
 from argosy.pb import etcd_pb2 as pb
-from tests.scene import real_time, scene
+from tests.scene import real_time, scene, virtual_time
 
 
 @scene(real_time)
@@ -98,4 +101,70 @@ async def test_fragments() -> None:
         parts.append(pb.WatchResponse.FromString(message))
     assert len(parts) >= 3
     assert [event.kv.key for part in parts for event in part.events] == [b"k%02d" % at for at in range(30)]
+    store.close()
+
+
+async def told(stream: WatchStream) -> list[pb.WatchResponse]:
+    """All that it has to say now."""
+    found = []
+    while True:
+        waiting = asyncio.ensure_future(stream.next())
+        await asyncio.wait([waiting], timeout=1)
+        if not waiting.done():
+            waiting.cancel()
+            break
+        found.append(pb.WatchResponse.FromString(waiting.result() or b""))
+    return found
+
+
+def write(store: LocalStore, key: bytes, times: int) -> None:
+    for _ in range(times):
+        store.apply(Kind.PUT, pb.PutRequest(key=key).SerializeToString())
+
+
+@scene(virtual_time)
+async def test_a_watch_from_a_future_revision_hears_of_nothing_before_it() -> None:
+    store = LocalStore(real_host())
+    stream = store.hub.stream()
+    stream.create(pb.WatchCreateRequest(key=b"k", start_revision=5, progress_notify=True))
+    assert (await told(stream))[0].created
+    write(store, b"k", 2)
+    store.hub.reset()
+    for _ in range(3):
+        store.hub.progress_tick()
+        stream.request_progress()
+        assert await told(stream) == []
+    write(store, b"k", 1)
+    stream.request_progress()
+    assert [(answer.header.revision, len(answer.events)) for answer in await told(stream)] == [(4, 0)]
+    write(store, b"k", 1)
+    assert [event.kv.mod_revision for answer in await told(stream) for event in answer.events] == [5]
+    store.close()
+
+
+@scene(virtual_time)
+async def test_a_quiet_watch_goes_on_after_a_snapshot_from_where_the_member_was() -> None:
+    store = LocalStore(real_host())
+    stream = store.hub.stream()
+    stream.create(pb.WatchCreateRequest(key=b"k"))
+    write(store, b"other", 5)
+    store.apply(Kind.COMPACT, pb.CompactionRequest(revision=5).SerializeToString())
+    store.hub.reset()
+    write(store, b"k", 1)
+    assert [(answer.canceled, len(answer.events)) for answer in await told(stream)] == [(False, 0), (False, 1)]
+    store.close()
+
+
+@scene(virtual_time)
+async def test_a_watch_that_is_cancelled_twice_and_closed_leaves_nothing() -> None:
+    store = LocalStore(real_host())
+    stream = store.hub.stream()
+    for _ in range(2):
+        stream.create(pb.WatchCreateRequest(key=b"k"))
+    for _ in range(2):
+        stream.cancel(0)
+    assert stream.watchers == 1 and [answer.canceled for answer in await told(stream)] == [False, False, True]
+    stream.close()
+    stream.cancel(1)
+    assert not stream.watchers and not store.hub.streams and not store.hub._groups
     store.close()
