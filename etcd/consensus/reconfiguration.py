@@ -163,7 +163,8 @@ class Reconfiguration:
         elif change.kind == ADD:
             if not change.is_learner and not (len(started) == len(voters) == 1):
                 _require(len(started), len(voters) + 1)
-            if self._healthy() < len(voters):
+            # The new one is not there yet: a majority of the larger group must be without it.
+            if len(voters) > 1 and self._healthy() < (len(voters) + 1) // 2 + 1:
                 raise errors.unhealthy()
         elif change.kind == REMOVE and not table.get(change.id).is_learner:
             _require(sum(row.id != change.id for row in started), len(voters) - 1)

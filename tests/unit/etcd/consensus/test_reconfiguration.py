@@ -48,7 +48,8 @@ async def test_etcd_s_strict_reconfiguration_check() -> None:
     operator = Operator(cluster, "operator")
     assert not await operator.ask("MemberAdd", added("m4"))
     assert not (await operator.members())["m4"].name
-    assert await refusal(cluster, leader, f"{CLUSTER}/MemberAdd", added("m5")) == unhealthy, "m4 is not there"
+    assert not await operator.ask("MemberAdd", added("m5")), "three of five are a majority"
+    assert await refusal(cluster, leader, f"{CLUSTER}/MemberAdd", added("m6", learner=True)) == unhealthy
     await cluster.close()
 
 
@@ -233,4 +234,40 @@ async def test_a_member_that_was_removed_while_it_was_away_is_told_and_ends() ->
     cluster.boot(victim)
     await asyncio.wait_for(operator.ended(victim), 10)
     await cluster.until_agreed(2)
+    await cluster.close()
+
+
+@scene(virtual_time)
+async def test_a_member_is_added_while_one_is_down_if_a_majority_stays() -> None:
+    names = ("m1", "m2", "m3", "m4", "m5")
+    cluster = Changing(1, names)
+    await cluster.until_agreed(5)
+    await cluster.kill(next(name for name in names if name != cluster.leader()))
+    await asyncio.sleep(6)
+    assert not await Operator(cluster, "operator").ask("MemberAdd", added("m6"))
+    await cluster.close()
+
+
+@scene(virtual_time)
+async def test_a_learner_stays_one_when_it_moves_and_a_voter_once_it_is_promoted() -> None:
+    cluster = Changing(1)
+    await cluster.until_agreed(1)
+    operator = Operator(cluster, "operator")
+    assert not await operator.ask("MemberAdd", added("m9", learner=True))
+    moved = pb.MemberUpdateRequest(ID=(await operator.members())["m9"].ID, peerURLs=["http://m2:2380"])
+    assert not await operator.ask("MemberUpdate", moved.SerializeToString())
+    assert (await operator.members())["m2"].isLearner
+    assert not await operator.ask("MemberRemove", pb.MemberRemoveRequest(ID=moved.ID).SerializeToString())
+    await operator.add("m3")
+    for name in ("m1", "m3"):
+        cluster.members[name].raft.compact()
+    await asyncio.sleep(1)
+    await cluster.kill("m1", "m3")
+    for name in ("m1", "m3"):
+        cluster.boot(name)
+    await cluster.until_agreed(2)
+    assert {name: member.isLearner for name, member in (await operator.members()).items()} == {
+        "m1": False,
+        "m3": False,
+    }
     await cluster.close()
