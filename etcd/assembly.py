@@ -8,7 +8,8 @@ calls.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Coroutine
+import asyncio
+from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import ExitStack
 from dataclasses import dataclass
 
@@ -50,8 +51,8 @@ class Callbacks:
     """The member must end."""
     is_stopped: Callable[[], bool]
     tick_soon: Callable[[], None]
-    spawn: Callable[[Coroutine[object, object, None]], None]
-    revoke: Callable[[int], None]
+    spawn: Callable[[Coroutine[object, object, None]], asyncio.Task[None]]
+    revoke: Callable[[int], Awaitable[object]]
     """A lease ran out."""
 
 
@@ -109,7 +110,9 @@ def assemble(given: Given, callbacks: Callbacks) -> Parts:
 
     peer_requests = PeerRequests(raft, peers.send)
     reads = Reads(raft, membership, peer_requests, peers.send)
-    leases = LeaseKeeper(given.host.clock, given.machine.leases, raft, reads, peer_requests, callbacks.revoke)
+    leases = LeaseKeeper(
+        given.host.clock, given.machine.leases, raft, reads, peer_requests, callbacks.revoke, callbacks.spawn
+    )
     admission = Admission(
         config.name,
         Folder(config.data_dir, identity, marks),

@@ -194,7 +194,7 @@ class Member:
             is_stopped=self._stop.is_set,
             tick_soon=self._tick_soon,
             spawn=self._spawn,
-            revoke=lambda lease_id: self._spawn(self._revoke(lease_id)),
+            revoke=self._revoke,
         )
         parts = assemble(given, callbacks)
         self.raft = parts.raft
@@ -280,6 +280,7 @@ class Member:
             if leads:
                 self._leases.promote()
             else:
+                self._leases.demote()
                 self._batcher.fail_in_flight()
             self._reads.rounds.again()
 
@@ -298,20 +299,18 @@ class Member:
         if self._wal.since_snapshot_bytes > limit or is_overdue:
             self.raft.compact()
 
-    def _spawn(self, work: object) -> None:
+    def _spawn(self, work: object) -> asyncio.Task[None]:
         task: asyncio.Task[None] = asyncio.get_running_loop().create_task(work)  # type: ignore[arg-type]
         self._background[task] = None
         task.add_done_callback(lambda done: self._background.pop(done, None))
+        return task
 
     def _when_idle(self, work: Callable[[], Coroutine[object, object, None]]) -> None:
         if not self._background:
             self._spawn(work())
 
     async def _revoke(self, lease_id: int) -> None:
-        try:
-            await self.propose(Kind.LEASE_REVOKE, pb.LeaseRevokeRequest(ID=lease_id).SerializeToString())
-        except StoreError as error:
-            log.debug("a lease is not revoked yet", lease=lease_id, error=error.message)
+        await self.propose(Kind.LEASE_REVOKE, pb.LeaseRevokeRequest(ID=lease_id).SerializeToString())
 
     # Commands
 

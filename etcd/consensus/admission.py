@@ -79,7 +79,7 @@ class AdmissionCallbacks:
     """Tells another member."""
     majority_answers: Callable[[], Awaitable[None]]
     """Returns once a leader has heard from a majority since the call; raises StoreError."""
-    spawn: Callable[[Coroutine[object, object, None]], None]
+    spawn: Callable[[Coroutine[object, object, None]], object]
     fail: Callable[[BaseException], None]
     """Ends this member."""
 

@@ -1,19 +1,25 @@
 """When leases run out: the leader alone knows, and the other members ask it.
 
 It knows by its own clock (`LeaseClock` in argosy.etcd.state.leases, which says why the log has no time), and has a
-lease that ran out revoked by the log, so that all members drop it at the same revision.
+lease that ran out revoked by the log, so that all members drop it at the same revision. From then on it
+cannot be kept alive. Only who still leads revokes: the next leader gives every lease its full time.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import asyncio
+from collections.abc import Awaitable, Callable, Coroutine
 from typing import Final
 
+from argosy import logs
 from argosy.etcd.consensus.peer_requests import PeerRequests
 from argosy.etcd.consensus.raft import Raft
 from argosy.etcd.consensus.reads import Reads
+from argosy.etcd.errors import StoreError
 from argosy.etcd.state.leases import LeaseClock, Leases
 from argosy.host import Clock
+
+log = logs.get("etcd.lease_keeper")
 
 KEEP_ALIVE: Final = "keep_alive"
 LEFT_MS: Final = "left_ms"
@@ -30,15 +36,19 @@ class LeaseKeeper:
         raft: Raft,
         reads: Reads,
         peer_requests: PeerRequests,
-        revoke: Callable[[int], None],
+        revoke: Callable[[int], Awaitable[object]],
+        spawn: Callable[[Coroutine[object, object, None]], asyncio.Task[None]],
     ) -> None:
-        """`revoke` proposes it in the background; a lease that is still there is revoked again after `RETRY_S`."""
+        """`revoke` proposes it; a lease that is still there is revoked again after `RETRY_S`."""
         self._clock = clock
         self._leases = leases
         self._raft = raft
         self._reads = reads
         self._peer_requests = peer_requests
         self._revoke = revoke
+        self._spawn = spawn
+        self._revoking: dict[int, asyncio.Task[None]] = {}
+        """By the leases that ran out and are still there."""
         self._times = LeaseClock(leases)
         peer_requests.answers |= {KEEP_ALIVE: self.keep_alive, LEFT_MS: self._left_ms}
 
@@ -46,24 +56,44 @@ class LeaseKeeper:
         """This member leads from now on: every lease gets its full time."""
         self._times.promote(self._clock.monotonic())
 
+    def demote(self) -> None:
+        """Revocations that wait for their turn must not go to the next leader."""
+        revoking, self._revoking = self._revoking, {}
+        for task in revoking.values():
+            task.cancel()
+
     def granted(self, lease_id: int) -> None:
         """As leader."""
+        if (former := self._revoking.pop(lease_id, None)) is not None:
+            former.cancel()
         self._times.touch(lease_id, self._clock.monotonic())
 
     def sweep(self) -> None:
         """To be called now and then, as leader."""
         now = self._clock.monotonic()
+        for lease_id in [each for each in self._revoking if self._leases.get(each) is None]:
+            del self._revoking[lease_id]
         for lease_id in self._times.take_expired(now):
             self._times.retry(lease_id, now + RETRY_S)
-            self._revoke(lease_id)
+            if lease_id not in self._revoking or self._revoking[lease_id].done():
+                self._revoking[lease_id] = self._spawn(self._end(lease_id))
+
+    async def _end(self, lease_id: int) -> None:
+        try:
+            # A leader that was paused finds every lease overdue before it hears of its successor.
+            await self._reads.barrier()
+            await self._revoke(lease_id)
+        except StoreError as error:
+            log.debug("a lease is not revoked yet", lease=lease_id, error=error.message)
 
     async def keep_alive(self, lease_id: int) -> int:
         """Give it its full time again: its seconds, 0 when it does not exist. Raises StoreError."""
+        if self._raft.is_leader:
+            await self._reads.barrier()
         if not self._raft.is_leader:
             return await self._peer_requests.ask(KEEP_ALIVE, lease_id)
-        await self._reads.barrier()
         lease = self._leases.get(lease_id)
-        if lease is None:
+        if lease is None or lease_id in self._revoking:
             return 0
         self._times.touch(lease_id, self._clock.monotonic())
         return lease.ttl_s

@@ -229,3 +229,32 @@ async def test_a_token_counts_at_every_member_at_once(api: Api) -> None:
                 assert not (await stream.create(pb.WatchCreateRequest(key=api.prefix + b"r"))).canceled
             api.token = await login(api, "ann", "pass")
             await api.call("Maintenance/Status", pb.StatusRequest(), pb.StatusResponse)
+
+
+@scene("store.run")
+async def test_no_way_leads_round_a_permission(api: Api, *, store: Backend) -> None:
+    if store.name == "etcd":
+        return  # Debian's has these ways, newer ones do not
+    async with users(api) as root:
+        api.token = root
+        await auth(api, "RoleGrantPermission", name="some", perm=permission("READ", api.prefix + b"one"))
+        for key, end in ((b"", b""), (b"b", b"a"), (b"a", b"a")):
+            assert (
+                await refused(auth(api, "RoleGrantPermission", name="some", perm=permission("READ", key, end)))
+                == MANAGEMENT
+            )
+        lease = (await api.call("Lease/LeaseGrant", pb.LeaseGrantRequest(TTL=100), pb.LeaseGrantResponse)).ID
+        await api.put(b"secret", lease=lease)
+        api.token = await login(api, "ann", "pass")
+        for more in ({"prev_kv": True}, {"lease": lease}):
+            inner = pb.TxnRequest(success=[pb.RequestOp(request_put={"key": api.prefix + b"w", **more})])
+            for request in (inner, pb.TxnRequest(success=[pb.RequestOp(request_txn=inner)])):
+                assert await refused(api.txn(request)) == DENIED
+        async with api.watch() as stream:
+            assert not (await stream.create(pb.WatchCreateRequest(key=api.prefix + b"one"))).canceled
+            assert (await stream.create(pb.WatchCreateRequest(key=api.prefix + b"one", range_end=b"\0"))).canceled
+            # The refusal has not ended the watch with the id 0.
+            api.token = root
+            await api.put(b"one")
+            assert len(await stream.events(1)) == 1
+        await api.call("Lease/LeaseRevoke", pb.LeaseRevokeRequest(ID=lease), pb.LeaseRevokeResponse)

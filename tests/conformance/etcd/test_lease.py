@@ -157,6 +157,12 @@ async def test_alarms(api: Api, *, store: Backend) -> None:
                 "RESOURCE_EXHAUSTED",
                 "etcdserver: mvcc: database space exceeded",
             )
+        reading = pb.TxnRequest(success=[pb.RequestOp(request_range={"key": api.prefix + b"k"})])
+        assert (await api.txn(reading)).succeeded
+        if store.name != "etcd":  # Debian's does not look into nested transactions, newer ones do
+            writing = pb.TxnRequest(success=[pb.RequestOp(request_put={"key": api.prefix + b"k"})])
+            nested = pb.TxnRequest(success=[pb.RequestOp(request_txn=writing)])
+            assert (await refused(api.txn(nested)))[0] == "RESOURCE_EXHAUSTED"
         assert (await api.delete(b"k")).deleted == 1
     finally:
         await alarm("DEACTIVATE")

@@ -6,7 +6,7 @@ import asyncio
 
 from argosy.pb import etcd_pb2 as pb
 from tests.scene import scene, virtual_time
-from tests.unit.etcd.sim_cluster import get, put, settled
+from tests.unit.etcd.sim_cluster import NAMES, Client, get, put, settled
 
 
 @scene(virtual_time)
@@ -25,4 +25,74 @@ async def test_leases_survive_their_leader_and_run_out() -> None:
     assert await get(client, 0, b"k") == [b"v"], "a new leader gives the full time again"
     await asyncio.sleep(6)
     assert await get(client, 0, b"k") == []
+    await cluster.close()
+
+
+async def grant(client: Client, ttl_s: int) -> int:
+    request = pb.LeaseGrantRequest(TTL=ttl_s).SerializeToString()
+    data = await client.channels[0].unary("/etcdserverpb.Lease/LeaseGrant", request, timeout_s=20)
+    return pb.LeaseGrantResponse.FromString(data).ID
+
+
+@scene(virtual_time)
+async def test_a_lease_that_is_being_revoked_is_not_kept_alive() -> None:
+    cluster, client = await settled()
+    leader = cluster.members[cluster.leader()]
+    for other in NAMES:
+        cluster.network.set_latency(cluster.leader(), other, 0.02)
+    lease = await grant(client, 2)
+    await asyncio.sleep(1.8)
+    logged = leader._wal.last_index
+    while leader._wal.last_index == logged and not leader._background:
+        await asyncio.sleep(0.001)
+    keeping = asyncio.ensure_future(leader.keep_alive(lease))
+    await asyncio.sleep(1)
+    assert leader.machine.leases.get(lease) is None and await keeping == 0
+    await cluster.close()
+
+
+@scene(virtual_time)
+async def test_a_former_leader_revokes_nothing_through_the_next() -> None:
+    cluster, client = await settled()
+    lease = await grant(client, 2)
+    former = cluster.leader()
+    old, new = cluster.members[former], cluster.members[next(name for name in NAMES if name != former)]
+    await asyncio.sleep(1.9)
+    # It takes no commands while it hands over, and the lease runs out meanwhile.
+    old.raft._guard.refuses_until_s = old.clock.monotonic() + 5
+    await asyncio.sleep(1)
+    await old.move_leader(new.machine.member_id)
+    assert await new.keep_alive(lease) == 2
+    await asyncio.sleep(1)
+    assert new.machine.leases.get(lease) is not None
+    await cluster.close()
+
+
+@scene(virtual_time)
+async def test_revocation_and_compaction_are_as_they_were_after_a_power_cut() -> None:
+    cluster, client = await settled()
+    lease = await grant(client, 100)
+    await put(client, 0, b"k", lease=lease)
+    await client.channels[0].unary(
+        "/etcdserverpb.Lease/LeaseRevoke", pb.LeaseRevokeRequest(ID=lease).SerializeToString(), timeout_s=20
+    )
+    await client.channels[0].unary(
+        "/etcdserverpb.KV/Compact", pb.CompactionRequest(revision=3).SerializeToString(), timeout_s=20
+    )
+    await client.channels[0].unary("/etcdserverpb.Maintenance/Alarm", b"", timeout_s=20)
+    for with_snapshot in (False, True):
+        for member in cluster.members.values() if with_snapshot else ():
+            member.raft.compact()
+        await asyncio.sleep(1)
+        await cluster.kill(*NAMES)
+        for name in NAMES:
+            cluster.boot(name)
+        await cluster.until_converged()
+        for member in cluster.members.values():
+            history = member.machine.history
+            assert (history.revision, history.compacted, list(member.machine.leases.all())) == (3, 3, [])
+            stream = member.hub.stream()
+            stream.create(pb.WatchCreateRequest(key=b"k", start_revision=3))
+            answers = [pb.WatchResponse.FromString(await stream.next() or b"") for _ in range(2)]
+            assert [event.type for event in answers[1].events] == [pb.Event.DELETE]
     await cluster.close()
