@@ -29,11 +29,23 @@ class Constraint:
     honour_taints: bool = False
     """Only nodes whose taints the pod tolerates are counted."""
     default: bool = False
-    """Not written in the pod: of the cluster's defaults."""
+    """Built in: it also ranks nodes that lack its label."""
 
 
 def _group(pod: JsonObject, selector: Selector) -> PodGroup:
     return PodGroup(selector, frozenset({meta.namespace(pod)}), selectors.NOTHING)
+
+
+def _constraint(written: JsonObject, group: PodGroup) -> Constraint:
+    return Constraint(
+        group=group,
+        topology_key=str(written.get("topologyKey", "")),
+        max_skew=int(written.get("maxSkew", 1)),
+        hard=written.get("whenUnsatisfiable") == HARD,
+        min_domains=int(written.get("minDomains") or 1),
+        honour_affinity=written.get("nodeAffinityPolicy", "Honor") == "Honor",
+        honour_taints=written.get("nodeTaintsPolicy", "Ignore") == "Honor",
+    )
 
 
 def constraints(pod: JsonObject) -> tuple[Constraint, ...]:
@@ -43,28 +55,22 @@ def constraints(pod: JsonObject) -> tuple[Constraint, ...]:
         selector = with_label_keys(
             selectors.from_object(item.get("labelSelector")), pod, item.get("matchLabelKeys") or [], []
         )
-        result.append(
-            Constraint(
-                group=_group(pod, selector),
-                topology_key=str(item.get("topologyKey", "")),
-                max_skew=int(item.get("maxSkew", 1)),
-                hard=item.get("whenUnsatisfiable") == HARD,
-                min_domains=int(item.get("minDomains") or 1),
-                honour_affinity=item.get("nodeAffinityPolicy", "Honor") == "Honor",
-                honour_taints=item.get("nodeTaintsPolicy", "Ignore") == "Honor",
-            )
-        )
+        result.append(_constraint(item, _group(pod, selector)))
     return tuple(result)
 
 
-def default_constraints(pod: JsonObject, selector: Selector) -> tuple[Constraint, ...]:
-    """What pods without constraints of their own get, as a wish: even over zones and nodes.
+def default_constraints(
+    pod: JsonObject, selector: Selector, listed: list[JsonObject] | None = None
+) -> tuple[Constraint, ...]:
+    """What pods without constraints of their own get: those `listed`, or the wish to lie evenly over zones and nodes.
 
     `selector` stands for the services and the controller that the pod belongs to.
     """
     if selector.nothing or selector.everything:
         return ()
     group = _group(pod, selector)
+    if listed is not None:
+        return tuple(_constraint(item, group) for item in listed)
     return (
         Constraint(group, HOSTNAME, max_skew=3, hard=False, default=True),
         Constraint(group, ZONE, max_skew=5, hard=False, default=True),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import sys
 
 import uvloop
 
@@ -13,25 +13,10 @@ from argosy.daemon import flags
 from argosy.daemon.api_calls import ApiCalls
 from argosy.daemon.component_server import ComponentServer
 from argosy.daemon.entry import client_of, together, until_signalled
-from argosy.daemon.exposition import Lines, family, histogram
+from argosy.errors import UserError
 from argosy.host import real_host
 
 log = logs.get("scheduler")
-
-
-def metrics(scheduler: Scheduler) -> Iterator[Lines]:
-    """Names, labels and buckets are upstream's (pkg/scheduler/metrics)."""
-    attempts = scheduler.attempted.counts()
-    labels = scheduler.attempted.labels
-    yield family("counter", "scheduler_schedule_attempts_total", "Attempts to schedule pods", attempts, labels)
-    for name, about, found in (
-        ("scheduling_attempt", "Scheduling attempt latency, with binding, in seconds", scheduler.attempted),
-        ("scheduling_algorithm", "Scheduling algorithm latency in seconds", scheduler.decided),
-        ("pod_scheduling_sli", "Seconds from a pod's coming to its binding", scheduler.scheduled),
-    ):
-        yield histogram(f"scheduler_{name}_duration_seconds", about, found)
-    waiting = {(place,): count for place, count in scheduler.queue.waiting.items()}
-    yield family("gauge", "scheduler_pending_pods", "Number of pending pods, by the queue type", waiting, ("queue",))
 
 
 async def serve(config: Config) -> None:
@@ -39,7 +24,7 @@ async def serve(config: Config) -> None:
     calls = ApiCalls(host.clock)
     async with client_of(config, "kube-scheduler", calls) as client:
         scheduler = Scheduler(config, host, client)
-        server = ComponentServer(config, host.clock, client, calls, lambda: list(metrics(scheduler)))
+        server = ComponentServer(config, host.clock, client, calls, lambda: list(scheduler.metrics.lines()))
         await until_signalled(together(scheduler, *([server] if config.listen else [])))
     log.info("stopped")
 
@@ -47,7 +32,11 @@ async def serve(config: Config) -> None:
 def main() -> None:
     config = flags.parse(Config, "scheduler", "Gives each pod a node.")
     logs.setup(config.log_level, config.log_file)
-    uvloop.run(serve(config))
+    try:
+        uvloop.run(serve(config))
+    except UserError as error:
+        log.error("not started", error=error)
+        sys.exit(2)
 
 
 if __name__ == "__main__":

@@ -12,6 +12,7 @@ class Config:
     api_servers: tuple[str, ...] = option(help="gRPC addresses of the API servers, host:port or unix:PATH")
     identity: str = option("", "name in the leader election, unique among the replicas (default: a random one)")
     scheduler_name: str = option("default-scheduler", "pods with this spec.schedulerName are placed")
+    config: str = option("", "file with a KubeSchedulerConfiguration: profiles, plug-ins, extenders")
     ca: str = option("", "PEM file of the authority that the API server's certificate comes from")
     certificate: str = option("", "PEM file of this process's certificate", needs=("ca", "key"))
     key: str = option("", "PEM file of its key", needs=("ca", "certificate"))

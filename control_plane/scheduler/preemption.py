@@ -23,9 +23,6 @@ from argosy.objects import conditions, meta, selectors
 from argosy.objects.selectors import SelectorError
 from argosy.objects.types import JsonObject
 
-MIN_CANDIDATES = 100
-CANDIDATE_SHARE = 0.1
-"""Nodes that are looked at closely: a tenth of them, but no fewer than 100 (upstream's DefaultPreemptionArgs)."""
 NO_START = "~"
 """Later than any time: a pod that has not started is the youngest."""
 PREEMPTED = "PreemptionByScheduler"
@@ -37,6 +34,22 @@ NOT_HELPFUL = "Preemption is not helpful for scheduling"
 
 Budgets = Callable[[str], Sequence[JsonObject]]
 """The PodDisruptionBudgets of a namespace."""
+
+
+@dataclass(frozen=True)
+class Search:
+    """How many candidates are enough: so many percent of the nodes, but no fewer than `least`."""
+
+    percent: int = 10
+    least: int = 100
+
+    @staticmethod
+    def of(arguments: JsonObject) -> Search:
+        """From DefaultPreemption's."""
+        return Search(
+            arguments.get("minCandidateNodesPercentage", Search.percent),
+            arguments.get("minCandidateNodesAbsolute", Search.least),
+        )
 
 
 @dataclass(frozen=True)
@@ -75,6 +88,11 @@ def _start_time(info: PodInfo) -> str:
     return str(meta.status(info.pod).get("startTime") or NO_START)
 
 
+def importance(info: PodInfo) -> tuple[int, str, str]:
+    """Sorts the most important first."""
+    return -info.priority, _start_time(info), info.key
+
+
 def not_eligible(info: PodInfo, nominated: str, snapshot: Snapshot) -> str:
     """Why the pod may not push others out now; empty when it may."""
     if info.spec.get("preemptionPolicy") == "Never":
@@ -99,6 +117,11 @@ def _helpful(misfit: Misfit, snapshot: Snapshot) -> Mask:
             if not reason.evictable:
                 mask[rows] = False
     return mask
+
+
+def could_help(node_name: str, misfit: Misfit, snapshot: Snapshot) -> bool:
+    row = snapshot.rows.get(node_name)
+    return row is not None and bool(_helpful(misfit, snapshot)[row])
 
 
 @contextmanager
@@ -141,7 +164,7 @@ def candidate(info: PodInfo, row: int, snapshot: Snapshot, profile: Profile, bud
     lower = [other for other in snapshot.pods_on(name) if other.priority < info.priority]
     if not lower:
         return None
-    lower.sort(key=lambda other: (-other.priority, _start_time(other), other.key))
+    lower.sort(key=importance)
     within = _budget_left(lower, budgets)
 
     def fits() -> bool:
@@ -158,33 +181,31 @@ def candidate(info: PodInfo, row: int, snapshot: Snapshot, profile: Profile, bud
             if not fits():
                 snapshot.remove_pod(other.uid)
                 victims.append(other)
-    victims.sort(key=lambda other: (-other.priority, _start_time(other), other.key))
+    victims.sort(key=importance)
     return Candidate(name, tuple(victims), sum(not within[victim.uid] for victim in victims)) if victims else None
 
 
-def find(
-    info: PodInfo, misfit: Misfit, snapshot: Snapshot, profile: Profile, budgets: Budgets
-) -> tuple[Candidate | None, str]:
-    """The best node to make room on, or none and what to say about it."""
+def candidates(
+    info: PodInfo, misfit: Misfit, snapshot: Snapshot, profile: Profile, budgets: Budgets, search: Search
+) -> tuple[list[Candidate], str]:
+    """Nodes to make room on, or none and what to say about it."""
     helpful = _helpful(misfit, snapshot)
     rows = np.flatnonzero(helpful)
-    most = max(MIN_CANDIDATES, int(len(rows) * CANDIDATE_SHARE))
+    most = max(search.least, len(rows) * search.percent // 100, 1)
     found: list[Candidate] = []
-    looked_at = 0
     for row in rows:
         if not any(other.priority < info.priority for other in snapshot.pods_on(snapshot.names[int(row)])):
             continue
         own = candidate(info, int(row), snapshot, profile, budgets)
         if own is not None:
             found.append(own)
-        looked_at += 1
-        if looked_at >= most:
+        if len(found) >= most and any(not item.violations for item in found):
             break
     if found:
-        return min(found, key=Candidate.rank), ""
+        return found, ""
     counts: Counter[str] = Counter()
     if len(rows):
         counts[NO_VICTIMS] = len(rows)
     if misfit.nodes - len(rows):
         counts[NOT_HELPFUL] = misfit.nodes - len(rows)
-    return None, cycle.available(misfit.nodes, counts)
+    return [], cycle.available(misfit.nodes, counts)

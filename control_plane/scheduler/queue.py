@@ -2,18 +2,27 @@
 
 Three places, as upstream (pkg/scheduler/internal/queue): `active` (a heap), `backoff` (a heap by the end of the
 pause) and `unschedulable` (until an event concerns a rule that ruled nodes out). The caller moves time by asking.
+
+A pod whose attempt takes a while, as when extenders are asked or its victims are sent away, is `under way`: it is in
+none of the three, and what happens meanwhile is remembered for it. Ready pods stand in lanes, by the extenders that
+they concern; while a lane is closed, the others go on.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import heapq
 import itertools
+from collections import Counter
+from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
 from enum import Enum
 
+from argosy.control_plane.scheduler.framework.plugins.opinion import EXTENDER
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.host import Clock
+from argosy.objects import meta
 
 
 class Change(Enum):
@@ -22,6 +31,9 @@ class Change(Enum):
     Not an empty tuple: Python 3.11.2, Debian 12's, makes `object()` of it."""
 
     NODE_ADDED = None
+    NODE_GONE = ("PodTopologySpread",)
+    NODE_NOTES = (EXTENDER,)
+    """Its annotations or conditions."""
     NODE_ALLOCATABLE = ("NodeResourcesFit",)
     NODE_LABELS = (
         "NodeAffinity",
@@ -48,6 +60,11 @@ class QueuedPod:
     """The end of its pause."""
     rejected_by: tuple[str, ...] = ()
     parked_at_s: float = 0.0
+    lane: Hashable = ()
+    missed: set[Change] = field(default_factory=set)
+    """What happened while it was under way."""
+    was_edited: bool = False
+    """While it was under way."""
     came_s: float = field(init=False)
     """When it came first."""
 
@@ -58,16 +75,28 @@ class QueuedPod:
 class SchedulingQueue:
     """Not thread-safe: one event loop. Each pod is in one place only; stale entries of heaps are dropped when met."""
 
-    def __init__(self, clock: Clock, *, initial_s: float = 1.0, max_s: float = 10.0, flush_s: float = 300.0) -> None:
+    def __init__(
+        self,
+        clock: Clock,
+        *,
+        initial_s: float = 1.0,
+        max_s: float = 10.0,
+        flush_s: float = 300.0,
+        lane_of: Callable[[PodInfo], Hashable] | None = None,
+    ) -> None:
         self._clock = clock
+        self._lane_of = lane_of
         self._initial_s, self._max_s, self._flush_s = initial_s, max_s, flush_s
         self._numbers = itertools.count()
-        self._active: list[tuple[int, float, int, str]] = []
+        self._active: dict[Hashable, list[tuple[int, float, int, str]]] = {}
+        self._closed: set[Hashable] = set()
         self._backoff: list[tuple[float, int, str]] = []
         self._in_active: dict[str, QueuedPod] = {}
         self._in_backoff: dict[str, QueuedPod] = {}
         self._unschedulable: dict[str, QueuedPod] = {}
         """The longest parked first."""
+        self._under_way: dict[str, QueuedPod] = {}
+        self._gated: dict[str, PodInfo] = {}
         self._changes: dict[Change, None] = {}
         self._wake = asyncio.Event()
 
@@ -81,10 +110,29 @@ class SchedulingQueue:
             "active": len(self._in_active),
             "backoff": len(self._in_backoff),
             "unschedulable": len(self._unschedulable),
+            "gated": len(self._gated),
         }
+
+    def held_back(self) -> Counter[tuple[str, ...]]:
+        """How many pods wait, by the rule that they wait for and their scheduler's name."""
+        found: Counter[tuple[str, ...]] = Counter(
+            ("SchedulingGates", info.scheduler_name) for info in self._gated.values()
+        )
+        for queued in self._unschedulable.values():
+            found.update((plugin, queued.info.scheduler_name) for plugin in set(queued.rejected_by))
+        return found
+
+    def gate(self, info: PodInfo) -> None:
+        """It is only counted, until it is `put`."""
+        self.remove(info.key)
+        self._gated[info.key] = info
 
     def put(self, info: PodInfo) -> None:
         """A pod is new or changed. A change of the pod itself is worth another attempt."""
+        held = self._under_way.get(info.key)
+        if held is not None and held.info.uid == info.uid:
+            held.info, held.was_edited = info, True
+            return
         held = self._in_active.get(info.key) or self._in_backoff.get(info.key)
         if held is not None and held.info.uid == info.uid:
             if info.priority != held.info.priority and info.key in self._in_active:
@@ -101,20 +149,44 @@ class SchedulingQueue:
 
     def update(self, info: PodInfo) -> None:
         """As `put`, for changes that do not make another attempt worth while (status, annotations)."""
-        held = self._unschedulable.get(info.key)
-        if held is not None and held.info.uid == info.uid:
+        held = self._unschedulable.get(info.key) or self._under_way.get(info.key)
+        if held is None or held.info.uid != info.uid:
+            self.put(info)
+        elif EXTENDER not in held.rejected_by or meta.annotations(held.info.pod) == meta.annotations(info.pod):
             held.info = info
         else:
             self.put(info)
 
     def remove(self, key: str) -> None:
-        for place in (self._in_active, self._in_backoff, self._unschedulable):
+        for place in (self._in_active, self._in_backoff, self._unschedulable, self._under_way, self._gated):
             place.pop(key, None)
+
+    def begin(self, queued: QueuedPod) -> None:
+        """A pod that was popped is under way, until `end`."""
+        self._under_way[queued.info.key] = queued
+
+    def end(self, queued: QueuedPod) -> bool:
+        """Whether it still wants a node."""
+        if self._under_way.get(queued.info.key) is not queued:
+            return False
+        del self._under_way[queued.info.key]
+        return True
+
+    def close_lane(self, lane: Hashable) -> None:
+        self._closed.add(lane)
+
+    def open_lane(self, lane: Hashable) -> None:
+        self._closed.discard(lane)
+        self._wake.set()
 
     def failed(self, queued: QueuedPod, rejected_by: tuple[str, ...]) -> None:
         """The pod did not fit: it waits for a change that concerns `rejected_by`."""
+        is_outdated = queued.was_edited or any(_concerns(change, rejected_by) for change in queued.missed)
         self._punish(queued)
         queued.rejected_by = rejected_by
+        if is_outdated:
+            self._release(queued.info.key, queued)
+            return
         queued.parked_at_s = self._clock.monotonic()
         self._unschedulable.pop(queued.info.key, None)
         self._unschedulable[queued.info.key] = queued
@@ -127,7 +199,7 @@ class SchedulingQueue:
         self._release(queued.info.key, queued)
 
     def changed(self, change: Change) -> None:
-        """Something happened; taken into account with the next `pop`."""
+        """Something happened; taken into account with the next `pop_ready`."""
         self._changes[change] = None
         if self._unschedulable:
             self._wake.set()
@@ -135,26 +207,21 @@ class SchedulingQueue:
     def pop_ready(self) -> QueuedPod | None:
         """The most urgent pod; None when all must wait."""
         self._settle()
-        while self._active:
-            priority, since_s, _, key = heapq.heappop(self._active)
+        while heaps := [heap for lane, heap in self._active.items() if heap and lane not in self._closed]:
+            priority, since_s, _, key = heapq.heappop(min(heaps, key=lambda heap: heap[0]))
             queued = self._in_active.get(key)
-            if queued is not None and (-queued.info.priority, queued.since_s) == (priority, since_s):
+            is_current = queued is not None and (-queued.info.priority, queued.since_s) == (priority, since_s)
+            if queued is not None and is_current and queued.lane not in self._closed:
                 del self._in_active[key]
                 return queued
         return None
 
-    async def pop(self) -> QueuedPod:
-        """The most urgent pod, once there is one."""
-        while True:
-            self._wake.clear()
-            queued = self.pop_ready()
-            if queued is not None:
-                return queued
-            try:
-                async with asyncio.timeout(self._next_s()):
-                    await self._wake.wait()
-            except TimeoutError:
-                pass
+    async def wait(self) -> None:
+        """Until a pod may be ready; for who has just got none from `pop_ready`."""
+        self._wake.clear()
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(self._next_s()):
+                await self._wake.wait()
 
     def _next_s(self) -> float | None:
         """Seconds to the next pause's end or flush."""
@@ -165,6 +232,8 @@ class SchedulingQueue:
 
     def _punish(self, queued: QueuedPod) -> None:
         queued.attempts += 1
+        queued.missed.clear()
+        queued.was_edited = False
         queued.since_s = self._clock.now()
         pause_s = min(self._max_s, self._initial_s * float(1 << min(queued.attempts - 1, 30)))
         queued.ready_at_s = self._clock.monotonic() + pause_s
@@ -181,7 +250,10 @@ class SchedulingQueue:
     def _activate(self, key: str, queued: QueuedPod, info: PodInfo | None = None) -> None:
         queued.info = info or queued.info
         self._in_active[key] = queued
-        heapq.heappush(self._active, (-queued.info.priority, queued.since_s, next(self._numbers), key))
+        if self._lane_of is not None:
+            queued.lane = self._lane_of(queued.info)
+        entry = (-queued.info.priority, queued.since_s, next(self._numbers), key)
+        heapq.heappush(self._active.setdefault(queued.lane, []), entry)
         self._wake.set()
 
     def _settle(self) -> None:
@@ -189,6 +261,8 @@ class SchedulingQueue:
         now_s = self._clock.monotonic()
         changes = list(self._changes)
         self._changes.clear()
+        for queued in self._under_way.values() if changes else ():
+            queued.missed.update(changes)
         while self._unschedulable:
             key, queued = next(iter(self._unschedulable.items()))
             if now_s - queued.parked_at_s < self._flush_s:
@@ -208,4 +282,7 @@ class SchedulingQueue:
 
 
 def _concerns(change: Change, rejected_by: tuple[str, ...]) -> bool:
-    return change.value is None or not rejected_by or any(plugin in change.value for plugin in rejected_by)
+    """What an extender goes by is not known: anything may change its mind."""
+    if change.value is None or not rejected_by or EXTENDER in rejected_by:
+        return True
+    return any(plugin in change.value for plugin in rejected_by)

@@ -2,29 +2,36 @@
 
 Informers keep a snapshot of the cluster and a queue of pods; one loop takes the most urgent pod, decides, counts the
 pod where it will be and binds it in the background. Replicas follow the cluster too and take over at once.
+
+A pod that extenders are asked about is decided beside that loop, so that no other pod waits for their answers. Pods
+of the same extenders take turns, as extenders that keep count of devices expect.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Awaitable, Callable
+from dataclasses import replace
 from typing import Final
-
-import numpy as np
 
 from argosy import logs
 from argosy.client import Client
-from argosy.control_plane.scheduler import preemption
+from argosy.control_plane.scheduler import nominations, preemption
 from argosy.control_plane.scheduler.config import Config
+from argosy.control_plane.scheduler.configuration.settings import Settings
 from argosy.control_plane.scheduler.default_selector import DefaultSelector
+from argosy.control_plane.scheduler.extender import ExtenderError
+from argosy.control_plane.scheduler.extenders import Extenders
 from argosy.control_plane.scheduler.framework import cycle
-from argosy.control_plane.scheduler.framework.plugins import Profile, default_profile
+from argosy.control_plane.scheduler.framework.plugins import ProfileSettings, build_profile
+from argosy.control_plane.scheduler.framework.plugins.opinion import EXTENDER
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.control_plane.scheduler.framework.volume_claims import VolumeClaims
+from argosy.control_plane.scheduler.metrics import Metrics
+from argosy.control_plane.scheduler.placer import NoRoom, Placer
 from argosy.control_plane.scheduler.queue import Change, QueuedPod, SchedulingQueue
-from argosy.control_plane.scheduler.writer import SCHEDULER_ERROR, Writer
+from argosy.control_plane.scheduler.writer import SCHEDULER_ERROR, Binding, Preemption, Writer
 from argosy.election import LeaderElector, LeaseConfig
 from argosy.events import EventRecorder
 from argosy.host import Host
@@ -34,59 +41,68 @@ from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.scheduling import resources
 from argosy.scheduling.volume_binding import NodeView
-from argosy.wire.histogram import Histogram
+from argosy.wire.http import HttpClient, StreamHttp
 
 log = logs.get("scheduler.scheduler")
 
 LIVE_PODS = "status.phase!=Succeeded,status.phase!=Failed"
 """Finished pods take nothing from a node."""
-ATTEMPT_BOUNDS: Final = tuple(0.001 * 2.0**step for step in range(15))
-WAIT_BOUNDS: Final = tuple(0.01 * 2.0**step for step in range(20))
-MANY_ATTEMPTS: Final = 15
-"""More are told as one number (pkg/scheduler/metrics)."""
 NAMED_NODES: Final = 5
 """Of a decision, in the log at the level debug."""
 YIELD_EVERY_PODS = 16
 """The event loop gets a turn after so many decisions."""
+NO_CANDIDATE: Final = "no candidate node for preemption"
+
+Outcome = cycle.Placement | NoRoom | Exception
+
+
+def settings_of(config: Config) -> Settings:
+    """Raises Mistake for a file that cannot be."""
+    if not config.config:
+        return Settings((ProfileSettings(config.scheduler_name),))
+    from argosy.control_plane.scheduler.configuration import file  # most schedulers have none, and load no YAML
+
+    settings = file.load(config.config, config.scheduler_name)
+    for note in settings.notes:
+        log.warning("configuration", note=note)
+    return settings
 
 
 class Scheduler:
     """`run()` places pods until it is cancelled. The snapshot and queue may be read for tests and metrics."""
 
-    def __init__(self, config: Config, host: Host, client: Client) -> None:
-        self._config = config
+    def __init__(self, config: Config, host: Host, client: Client, http: HttpClient | None = None) -> None:
+        """`http` asks extenders. Raises Mistake."""
+        self._settings = settings = settings_of(config)
+        self._config = config = settings.beneath(config)
         self._host = host
         self._client = client
         self._factory = InformerFactory(client, host)
-        self._recorder = EventRecorder(client, host, config.scheduler_name)
-        self._writer = Writer(
-            client, host, self._recorder, config.parallel_binds, config.scheduler_name, self._victim_stayed
-        )
+        self._recorders = {item.name: EventRecorder(client, host, item.name) for item in settings.profiles}
+        self._writer = Writer(client, host, self._recorders, config.parallel_binds)
+        self._extenders = Extenders(settings.extenders, http or StreamHttp(), self._factory)
+        self._consultations: dict[asyncio.Task[None], None] = {}
+        """At most one for each lane."""
         self.snapshot = Snapshot()
         self.queue = SchedulingQueue(
             host.clock,
             initial_s=config.pod_initial_backoff_s,
             max_s=config.pod_max_backoff_s,
             flush_s=config.unschedulable_flush_s,
+            lane_of=self._extenders.lane if settings.extenders else None,
         )
+        self.metrics = Metrics(self.queue)
         self._assumed: dict[str, str] = {}
         """Pods by uid that were given a node which the API has not confirmed yet."""
-        self._nominated: dict[str, tuple[PodInfo, str]] = {}
-        """Pods by uid that wait for others to leave a node."""
-        self.decided = Histogram(ATTEMPT_BOUNDS)
-        """Seconds that finding a node took."""
-        self.attempted = Histogram(ATTEMPT_BOUNDS, ("profile", "result"))
-        """Seconds until an attempt ended: with its binding, where a node was found."""
-        self.scheduled = Histogram(WAIT_BOUNDS, ("attempts",))
-        """Seconds from a pod's coming to its binding."""
+        self._nominated = nominations.Nominations(self.snapshot, lambda: self.queue.changed(Change.POD_GONE))
         self.placed = 0
         """Decisions that found a node."""
-        self.profile = self._watch()
+        self._placers = self._watch()
 
-    def _watch(self) -> Profile:
+    def _watch(self) -> dict[str, Placer]:
         informer, client = self._factory.of, self._client
-        nodes = informer(client.nodes)
-        nodes.add_handler(added=self._node_added, updated=self._node_updated, deleted=self._node_deleted)
+        self._nodes = informer(client.nodes)
+        self._nodes.add_handler(added=self._node_added, updated=self._node_updated, deleted=self._node_deleted)
         spaces = informer(client.namespaces)
         spaces.add_handler(
             added=self._namespace_put,
@@ -95,7 +111,7 @@ class Scheduler:
         )
         self._pods = informer(client.pods, fields=LIVE_PODS)
         self._pods.add_handler(added=self._pod_added, updated=self._pod_updated, deleted=self._pod_deleted)
-        self._budgets = informer(client.poddisruptionbudgets)
+        budgets = informer(client.poddisruptionbudgets)
         controllers = {
             "ReplicaSet": informer(client.replicasets),
             "StatefulSet": informer(client.statefulsets),
@@ -104,7 +120,12 @@ class Scheduler:
         self._volumes = VolumeClaims(
             self._factory, self._pods, self._client, lambda: self.queue.changed(Change.VOLUME)
         )
-        return default_profile(DefaultSelector(informer(client.services), controllers), self._volumes)
+        selector = DefaultSelector(informer(client.services), controllers)
+        placers = {}
+        for item in self._settings.profiles:
+            rules = build_profile(item, selector, self._volumes)
+            placers[item.name] = Placer(item, rules, self.snapshot, self._nominated, budgets.list, self._host.rng)
+        return placers
 
     # What happens in the cluster
 
@@ -124,11 +145,17 @@ class Scheduler:
             changes.append(Change.NODE_TAINTS)
         if changes or status.get("images") != old_status.get("images"):
             self.snapshot.put_node(new)
+        if changes:
+            self._nominated.node_changed(meta.name(new))
+        if self._settings.extenders and _notes(old) != _notes(new):
+            changes.append(Change.NODE_NOTES)
         for change in changes:
             self.queue.changed(change)
 
     def _node_deleted(self, node: JsonObject) -> None:
         self.snapshot.remove_node(meta.name(node))
+        self.queue.changed(Change.NODE_GONE)
+        self._nominated.node_changed(meta.name(node))
 
     def _namespace_put(self, space: JsonObject) -> None:
         before = self.snapshot.namespace_labels.get(meta.name(space))
@@ -140,12 +167,11 @@ class Scheduler:
         self.snapshot.remove_namespace(meta.name(space))
 
     def _ours(self, info: PodInfo) -> bool:
-        """To be placed by this scheduler, now."""
-        return (
-            info.spec.get("schedulerName", self._config.scheduler_name) == self._config.scheduler_name
-            and not info.deleting
-            and not info.spec.get("schedulingGates")
-        )
+        """To be placed by this scheduler, now or when its gates are gone."""
+        return info.scheduler_name in self._placers and not info.deleting
+
+    def _is_gated(self, info: PodInfo) -> bool:
+        return bool(info.spec.get("schedulingGates")) and self._placers[info.scheduler_name].heeds_gates
 
     def _pod_added(self, pod: JsonObject) -> None:
         info = PodInfo.of(pod)
@@ -153,48 +179,61 @@ class Scheduler:
             self._confirm(info)
             self.queue.changed(Change.POD_PLACED)
         elif self._ours(info) and info.uid not in self._assumed:
-            nominated = meta.status(pod).get("nominatedNodeName")
-            if nominated:
-                self._nominated.setdefault(info.uid, (info, str(nominated)))
-            self.queue.put(info)
+            if (nominated := nominations.written(info)) and info.uid not in self._nominated:
+                self._nominated.put(info, nominated)
+            if self._is_gated(info):
+                self.queue.gate(info)
+            else:
+                self.queue.put(info)
 
     def _pod_updated(self, old: JsonObject, new: JsonObject) -> None:
-        info = PodInfo.of(new)
+        info, before = PodInfo.of(new), PodInfo.of(old)
+        is_same = _scheduling_part(old) == _scheduling_part(new)
         if info.node_name:
-            before = PodInfo.of(old)
-            if _scheduling_part(old) == _scheduling_part(new):
+            if is_same:
                 return
             self._confirm(info)
             self.queue.changed(Change.POD_GONE if before.node_name else Change.POD_PLACED)
-            if before.node_name and meta.labels(old) != meta.labels(new):
-                self.queue.changed(Change.POD_PLACED)
         elif not self._ours(info):
-            self.queue.remove(info.key)
-            if info.deleting:
-                self._give_up_nomination(info.uid)
+            self._forget(info)
         elif info.uid not in self._assumed:
-            if _scheduling_part(old) == _scheduling_part(new):
+            self._follow_nomination(before, info, is_same)
+            if self._is_gated(info):
+                self.queue.gate(info)
+            elif is_same:
                 self.queue.update(info)
             else:
                 self.queue.put(info)
 
-    def _pod_deleted(self, pod: JsonObject) -> None:
-        info = PodInfo.of(pod)
-        self.queue.remove(info.key)
-        self._assumed.pop(info.uid, None)
-        self._give_up_nomination(info.uid)
-        if self.snapshot.remove_pod(info.uid):
+    def _follow_nomination(self, before: PodInfo, info: PodInfo, is_same: bool) -> None:
+        """Others may nominate a node, too; and the pod counts there as it is now."""
+        now, former = nominations.written(info), nominations.written(before)
+        if now != former and (info.uid not in self._nominated or self._nominated.node_of(info) == former):
+            if now:
+                self._nominated.put(info, now)
+            else:
+                self._nominated.drop(info.uid)
+        elif not is_same and info.uid in self._nominated:
+            self._nominated.put(info, self._nominated.node_of(info))
             self.queue.changed(Change.POD_GONE)
 
-    def _give_up_nomination(self, uid: str) -> None:
-        """The room that was kept for the pod is free for others."""
-        if self._nominated.pop(uid, None) is not None:
+    def _pod_deleted(self, pod: JsonObject) -> None:
+        self._forget(PodInfo.of(pod))
+
+    def _forget(self, info: PodInfo) -> None:
+        """It is gone, or will never have a node: what was kept for it is free, also in the midst of its binding."""
+        self.queue.remove(info.key)
+        if self._assumed.pop(info.uid, None) is not None:
+            self._writer.give_up(info.uid)
+        self._nominated.drop(info.uid)
+        if self.snapshot.remove_pod(info.uid):
             self.queue.changed(Change.POD_GONE)
 
     def _confirm(self, info: PodInfo) -> None:
         """The API says where the pod is."""
-        self._assumed.pop(info.uid, None)
-        self._nominated.pop(info.uid, None)
+        if self._assumed.pop(info.uid, info.node_name) != info.node_name:
+            self.queue.changed(Change.POD_GONE)
+        self._nominated.drop(info.uid, goes_to=info.node_name)
         self.queue.remove(info.key)
         self.snapshot.put_pod(info, info.node_name)
 
@@ -202,9 +241,10 @@ class Scheduler:
 
     async def run(self) -> None:
         """Raises ValueError for periods that make no sense."""
-        config = self._config
-        factory = asyncio.get_running_loop().create_task(self._factory.run(), name="informers")
-        recorder = asyncio.get_running_loop().create_task(self._recorder.run(), name="events")
+        config, loop = self._config, asyncio.get_running_loop()
+        if not self._settings.delay_cache:
+            self._factory.start()
+        recorders = [loop.create_task(recorder.run(), name="events") for recorder in self._recorders.values()]
         try:
             if config.leader_elect:
                 lease = LeaseConfig(
@@ -219,65 +259,122 @@ class Scheduler:
             else:
                 await self._lead()
         finally:
-            for task in (factory, recorder):
+            for task in recorders:
                 task.cancel()
-            await asyncio.gather(factory, recorder, return_exceptions=True)
+            await asyncio.gather(self._factory.stop(), *recorders, return_exceptions=True)
 
     async def _lead(self) -> None:
+        self._factory.start()
         await self._factory.wait_synced()
         log.info("scheduling", nodes=len(self.snapshot), waiting=len(self.queue))
         writing = asyncio.get_running_loop().create_task(self._writer.run(), name="writer")
         try:
             await self._loop()
         finally:
-            writing.cancel()
-            await asyncio.gather(writing, return_exceptions=True)
+            tasks = [writing, *self._consultations]
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
             await self._writer.drain()
 
     async def _loop(self) -> None:
         decisions = 0
         while True:
             await self._writer.slot()
-            try:
-                queued = await self.queue.pop()
-            except BaseException:
+            queued = self.queue.pop_ready()
+            if queued is None:
                 self._writer.free_slot()
-                raise
-            if not self._place(queued):
+                await self.queue.wait()
+                continue
+            if queued.lane:
                 self._writer.free_slot()
+                self._set_aside(queued)
+            else:
+                self._attempt(queued)
             decisions += 1
             if decisions % YIELD_EVERY_PODS == 0:
                 await asyncio.sleep(0)
 
-    def _place(self, queued: QueuedPod) -> bool:
-        """Decide about one pod; true when it is being bound (the writer's slot is then in use)."""
+    def _attempt(self, queued: QueuedPod) -> None:
+        """Decide about one pod, with a slot of the writer."""
+        begun_s = self._host.clock.monotonic()
+        outcome: Outcome
+        try:
+            outcome = self._placers[queued.info.scheduler_name].decide(queued.info)
+        except Exception as error:
+            log.exception("no decision", pod=queued.info.key)
+            outcome = error
+        if not isinstance(outcome, cycle.Placement):
+            self._writer.free_slot()
+        self._conclude(queued, outcome, begun_s, has_slot=True)
+
+    def _set_aside(self, queued: QueuedPod) -> None:
+        """Decide with extenders; the pod's lane is closed meanwhile."""
+        lane = queued.lane
+        self.queue.close_lane(lane)
+        self.queue.begin(queued)
+        task = asyncio.get_running_loop().create_task(self._consult(queued), name=f"extenders {queued.info.key}")
+        self._consultations[task] = None
+
+        def ended(_task: asyncio.Task[None]) -> None:
+            del self._consultations[task]
+            self.queue.open_lane(lane)
+            if task.cancelled() and self.queue.end(queued):
+                self.queue.retry(queued)
+
+        task.add_done_callback(ended)
+
+    async def _consult(self, queued: QueuedPod) -> None:
+        begun_s, placer = self._host.clock.monotonic(), self._placers[queued.info.scheduler_name]
+        outcome: Outcome
+        try:
+            outcome = placer.decide(queued.info)
+            if isinstance(outcome, cycle.Placement):
+                names = (self.snapshot.names[row] for row in outcome.fitting)
+                nodes = {name: self._nodes.get(name) or self.snapshot.nodes[name] for name in names}
+                opinion = await self._extenders.opinion(queued.info, nodes)
+                # Anew, as other pods were placed meanwhile.
+                outcome = placer.decide(queued.info, opinion)
+            if isinstance(outcome, NoRoom) and outcome.candidates:
+                left = await self._extenders.review(queued.info, outcome.candidates, self.snapshot)
+                outcome = replace(outcome, candidates=left, why_none="" if left else NO_CANDIDATE)
+        except ExtenderError as error:
+            log.warning("no decision", pod=queued.info.key, error=error)
+            outcome = error
+        except Exception as error:
+            log.exception("no decision", pod=queued.info.key)
+            outcome = error
+        if self.queue.end(queued):
+            self._conclude(queued, outcome, begun_s, has_slot=False)
+
+    def _conclude(self, queued: QueuedPod, outcome: Outcome, begun_s: float, *, has_slot: bool) -> None:
         info, clock = queued.info, self._host.clock
-        begun_s = clock.monotonic()
+        self.metrics.decided.observe(clock.monotonic() - begun_s)
 
         def ended(result: str) -> None:
-            self.attempted.observe(clock.monotonic() - begun_s, self._config.scheduler_name, result)
+            self.metrics.attempted.observe(clock.monotonic() - begun_s, info.scheduler_name, result)
 
-        try:
-            with self.decided.timed(clock):
-                decision = self._decide(info)
-        except Exception as error:
-            log.exception("no decision", pod=info.key)
-            self._writer.unschedulable(info, f"running the scheduler: {error}", reason=SCHEDULER_ERROR)
+        if isinstance(outcome, cycle.Placement):
+            self._writer.bind(self._assume(queued, outcome, ended), has_slot=has_slot)
+        elif isinstance(outcome, NoRoom):
+            self._misfit(queued, outcome)
+            ended("unschedulable")
+        else:
+            message = str(outcome) if isinstance(outcome, ExtenderError) else f"running the scheduler: {outcome}"
+            self._writer.unschedulable(info, message, reason=SCHEDULER_ERROR)
             self.queue.retry(queued)
             ended("error")
-            return False
-        if isinstance(decision, cycle.Misfit):
-            self._misfit(queued, decision)
-            ended("unschedulable")
-            return False
+
+    def _assume(self, queued: QueuedPod, placement: cycle.Placement, ended: Callable[[str], None]) -> Binding:
+        """Count the pod on its node at once, so that the next one sees it."""
+        info, node_name = queued.info, placement.node_name
         self.placed += 1
         if log.is_debugging():
-            self._explain(info, decision)
-        node_name, evaluated, feasible = decision.node_name, len(self.snapshot), len(decision.fitting)
-        self._nominated.pop(info.uid, None)
-        self._assumed[info.uid] = decision.node_name
-        self.snapshot.put_pod(info, decision.node_name)
-        before = self._volumes_first(info, decision.node_name)
+            self._explain(info, placement)
+        evaluated, feasible = len(self.snapshot), len(placement.fitting)
+        self._nominated.drop(info.uid, goes_to=node_name)
+        self._assumed[info.uid] = node_name
+        self.snapshot.put_pod(info, node_name)
 
         def failed(error: ApiError) -> None:
             self._bind_failed(queued, error)
@@ -286,113 +383,75 @@ class Scheduler:
         def bound() -> None:
             log.info("bound", pod=info.key, node=node_name, evaluated=evaluated, feasible=feasible)
             ended("scheduled")
-            attempts = queued.attempts + 1
-            shown = str(attempts) if attempts < MANY_ATTEMPTS else f"{MANY_ATTEMPTS}+"
-            self.scheduled.observe(max(0.0, clock.now() - queued.came_s), shown)
+            self.metrics.scheduled(self._host.clock.now() - queued.came_s, queued.attempts + 1)
 
-        self._writer.bind(info, decision.node_name, failed, before, bound)
-        return True
+        instead = self._extenders.bind if self._extenders.binds(info) else None
+        return Binding(info, node_name, bound, failed, self._volumes_first(info, node_name), instead)
 
     def _explain(self, info: PodInfo, placement: cycle.Placement) -> None:
         """A line for each filter that objected and for the best nodes, not one for each node of a large cluster."""
         names = self.snapshot.names
+        filters = [*(rule.name for rule in self._placers[info.scheduler_name].rules.filters), EXTENDER]
         for place, rows in placement.ruled_out:
             some = ",".join(names[row] for row in rows[:NAMED_NODES])
-            log.debug("ruled out", pod=info.key, filter=self.profile.filters[place].name, count=len(rows), nodes=some)
+            log.debug("ruled out", pod=info.key, filter=filters[place], count=len(rows), nodes=some)
         for row, scores in placement.best(NAMED_NODES):
             log.debug("scored", pod=info.key, node=names[row], total=sum(scores.values()), **scores)
 
     def _volumes_first(self, info: PodInfo, node_name: str) -> Callable[[], Awaitable[None]] | None:
         """What must be done for the pod's claims before it is bound; None when there is nothing."""
+        placer = self._placers[info.scheduler_name]
         node = NodeView(node_name, meta.labels(self.snapshot.nodes[node_name]))
-        plan = self._volumes.promise(info, node)
+        plan = self._volumes.promise(info, node) if placer.binds_volumes else None
         if plan is None:
             return None
-        timeout_s = self._config.bind_timeout_s
+        timeout_s = self._config.bind_timeout_s if placer.volume_timeout_s is None else placer.volume_timeout_s
 
         async def carry_out() -> None:
-            try:
-                await self._volumes.carry_out(plan, node_name, timeout_s)
-            finally:
-                self._volumes.forget(info.uid)
+            await self._volumes.carry_out(plan, node_name, timeout_s)
+            self._volumes.forget(info.uid)
 
         return carry_out
 
-    def _decide(self, info: PodInfo) -> cycle.Placement | cycle.Misfit:
-        """A node must do with the pods that room is kept for, and without them: they may never come."""
-        snapshot, profile, nominated = self.snapshot, self.profile, self._nominated_node(info)
-        if not self._nominated_pods(info):
-            return cycle.decide(info, snapshot, profile, self._host.rng, nominated=nominated)
-        fitting, ruled_out = cycle.feasible(info, snapshot, profile)
-        with self._with_nominated(info):
-            decision = cycle.decide(info, snapshot, profile, self._host.rng, within=fitting, nominated=nominated)
-        if isinstance(decision, cycle.Placement) or decision.outside is None or not len(decision.outside):
-            return decision
-        # They would do beside the nominated pods, and not without them: the first look says why.
-        missed = [(place, np.intersect1d(rows, decision.outside)) for place, rows in ruled_out]
-        more = cycle.rejections(info, snapshot, profile, [(place, rows) for place, rows in missed if len(rows)])
-        return cycle.Misfit(decision.nodes, decision.rejections + more)
+    def _misfit(self, queued: QueuedPod, outcome: NoRoom) -> None:
+        info, reason = queued.info, outcome.why_none
+        message = outcome.misfit.message(reason)
+        log.info("does not fit", pod=info.key, evaluated=outcome.misfit.nodes, why=message)
+        if outcome.candidates:
+            self._make_room(queued, message, outcome)
+            return
+        is_waiting = reason in ("", preemption.NEVER, preemption.TERMINATING)
+        stale = not is_waiting and bool(self._nominated.node_of(info))
+        if stale:
+            self._nominated.drop(info.uid)
+        self._writer.unschedulable(info, message, nominated="" if stale else None)
+        self.queue.failed(queued, (*outcome.misfit.plugins, *([EXTENDER] if reason == NO_CANDIDATE else ())))
 
-    def _misfit(self, queued: QueuedPod, misfit: cycle.Misfit) -> None:
-        info = queued.info
-        chosen: preemption.Candidate | None = None
-        reason = preemption.not_eligible(info, self._nominated_node(info), self.snapshot)
-        if not reason:
-            with self._with_nominated(info):
-                chosen, reason = preemption.find(info, misfit, self.snapshot, self.profile, self._budgets.list)
-        message = misfit.message(reason)
-        log.info("does not fit", pod=info.key, evaluated=misfit.nodes, why=message)
-        if chosen is None:
-            stale = reason not in (preemption.NEVER, preemption.TERMINATING) and bool(self._nominated_node(info))
-            if stale:
-                self._give_up_nomination(info.uid)
-            self._writer.unschedulable(info, message, nominated="" if stale else None)
-        else:
-            self._make_room(info, message, chosen)
-        self.queue.failed(queued, misfit.plugins)
-
-    def _make_room(self, info: PodInfo, message: str, chosen: preemption.Candidate) -> None:
+    def _make_room(self, queued: QueuedPod, message: str, outcome: NoRoom) -> None:
+        """The pod is not tried again until its victims are told: it would choose more of them."""
+        info, chosen = queued.info, min(outcome.candidates, key=preemption.Candidate.rank)
         names = [victim.key for victim in chosen.victims]
         log.info("making room", pod=info.key, node=chosen.node_name, victims=names)
-        for uid, (other, node_name) in list(self._nominated.items()):
-            if node_name == chosen.node_name and other.priority < info.priority:
-                # Its room goes to the more important one; it looks elsewhere.
-                del self._nominated[uid]
-                self._writer.clear_nomination(other)
-        self._nominated[info.uid] = (info, chosen.node_name)
-        self._writer.nominate(info, message, chosen.node_name, chosen.victims)
+        for other in self._nominated.displace(info, chosen.node_name):
+            self._writer.clear_nomination(other)
+        self._nominated.put(info, chosen.node_name)
 
-    def _victim_stayed(self) -> None:
-        """Who waits for its room must choose again, and no event tells it to."""
-        self.queue.changed(Change.POD_GONE)
+        def done(all_go: bool) -> None:
+            if not self.queue.end(queued):
+                return
+            if all_go:
+                self.queue.failed(queued, outcome.misfit.plugins)
+            else:
+                self.queue.retry(queued)
 
-    def _nominated_node(self, info: PodInfo) -> str:
-        """Where room was or is being made for the pod."""
-        held = self._nominated.get(info.uid)
-        return held[1] if held else str(meta.status(info.pod).get("nominatedNodeName") or "")
-
-    def _nominated_pods(self, info: PodInfo) -> list[tuple[PodInfo, str]]:
-        """Pods of no lower priority that room was made for: it is theirs already."""
-        return [
-            (other, node_name)
-            for uid, (other, node_name) in self._nominated.items()
-            if uid != info.uid and other.priority >= info.priority and not self.snapshot.placement(uid)
-        ]
-
-    @contextmanager
-    def _with_nominated(self, info: PodInfo) -> Iterator[None]:
-        placed = self._nominated_pods(info)
-        for other, node_name in placed:
-            self.snapshot.put_pod(other, node_name)
-        try:
-            yield
-        finally:
-            for other, _ in placed:
-                self.snapshot.remove_pod(other.uid)
+        self.queue.begin(queued)
+        self._writer.preempt(Preemption(info, chosen.node_name, chosen.victims, done), message)
 
     def _bind_failed(self, queued: QueuedPod, error: ApiError) -> None:
         """Take the placement back; the pod comes again, as it is now, unless it is gone or placed."""
         info = queued.info
+        if self._volumes.forget(info.uid):
+            self.queue.changed(Change.VOLUME)
         if self._assumed.pop(info.uid, None) is None:
             return
         self.snapshot.remove_pod(info.uid)
@@ -405,6 +464,12 @@ class Scheduler:
         if error.code != 503:
             self._writer.unschedulable(now, f"binding rejected: {error.message}", reason=SCHEDULER_ERROR)
         self.queue.retry(queued)
+
+
+def _notes(node: JsonObject) -> tuple[object, ...]:
+    """What only extenders go by."""
+    listed = meta.status(node).get("conditions") or ()
+    return meta.annotations(node), [(item.get("type"), item.get("status")) for item in listed]
 
 
 def _scheduling_part(pod: JsonObject) -> tuple[object, ...]:

@@ -7,7 +7,10 @@ word only.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Sequence
+import contextlib
+from collections import deque
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from dataclasses import dataclass
 
 from argosy import logs
 from argosy.client import Client, PatchType
@@ -38,29 +41,43 @@ def binding(info: PodInfo, node_name: str) -> JsonObject:
     }
 
 
+@dataclass(frozen=True)
+class Binding:
+    """A pod's way to the node that was chosen."""
+
+    info: PodInfo
+    node_name: str
+    bound: Callable[[], None]
+    failed: Callable[[ApiError], None]
+    before: Callable[[], Awaitable[None]] | None = None
+    """What must be done first. Raises ApiError."""
+    instead: Callable[[PodInfo, str], Awaitable[None]] | None = None
+    """Who binds in our place. Raises ApiError."""
+
+
+@dataclass(frozen=True)
+class Preemption:
+    winner: PodInfo
+    node_name: str
+    victims: Sequence[PodInfo]
+    done: Callable[[bool], None]
+    """Is told whether every victim is on its way out."""
+
+
 class Writer:
-    def __init__(
-        self,
-        client: Client,
-        host: Host,
-        recorder: EventRecorder,
-        parallel: int,
-        scheduler_name: str,
-        victim_stayed: Callable[[], None],
-    ) -> None:
-        """`victim_stayed` is called when a pod that had to make room could not be sent away."""
+    def __init__(self, client: Client, host: Host, recorders: Mapping[str, EventRecorder], parallel: int) -> None:
+        """`recorders`: by the scheduler's names."""
         self._pods = client.pods
         self._host = host
-        self._recorder = recorder
-        self._scheduler_name = scheduler_name
-        self._victim_stayed = victim_stayed
+        self._recorders = recorders
         self._slots = asyncio.Semaphore(parallel)
-        self._tasks: dict[asyncio.Task[None], None] = {}
+        self._tasks: dict[str, asyncio.Task[None]] = {}
+        """Bindings by their pod's uid."""
         self._conditions: dict[str, tuple[PodInfo, JsonObject | None, str | None]] = {}
         """By pod: its condition if there is one to write, and its nominated node: empty to take it away, None to
         leave it."""
-        self._victims: dict[str, tuple[PodInfo, PodInfo, str]] = {}
-        """By uid pods that must go, for whom, and from where."""
+        self._preemptions: deque[Preemption] = deque()
+        """At most one for a pod: it is not tried again before that is done."""
         self._wake = asyncio.Event()
 
     async def slot(self) -> None:
@@ -70,59 +87,61 @@ class Writer:
     def free_slot(self) -> None:
         self._slots.release()
 
-    def bind(
-        self,
-        info: PodInfo,
-        node_name: str,
-        failed: Callable[[ApiError], None],
-        before: Callable[[], Awaitable[None]] | None = None,
-        bound: Callable[[], None] = lambda: None,
-    ) -> None:
-        """Bind in the background, in the slot that was waited for; after `before`, which raises ApiError. Calls
-        `bound` or `failed`."""
-        work = self._bind(info, node_name, failed, before, bound)
-        task = asyncio.get_running_loop().create_task(work, name=f"bind {info.key}")
-        self._tasks[task] = None
-        task.add_done_callback(lambda done: self._tasks.pop(done, None))
+    def bind(self, work: Binding, *, has_slot: bool) -> None:
+        """Bind in the background; calls `bound` or `failed`."""
+        if has_slot and (work.before or work.instead):
+            # Volumes and extenders may take minutes, and must not keep the slot from pods that need neither.
+            self._slots.release()
+            has_slot = False
+        uid = work.info.uid
+        task = asyncio.get_running_loop().create_task(self._bind(work, has_slot), name=f"bind {work.info.key}")
+        self._tasks[uid] = task
 
-    async def _bind(
-        self,
-        info: PodInfo,
-        node_name: str,
-        failed: Callable[[ApiError], None],
-        before: Callable[[], Awaitable[None]] | None,
-        bound: Callable[[], None],
-    ) -> None:
-        try:
-            if before is not None:
-                # Volumes may take minutes, and must not keep the slot from pods that need none.
+        def ended(_task: asyncio.Task[None]) -> None:
+            if self._tasks.get(uid) is task:
+                del self._tasks[uid]
+            if has_slot:
                 self._slots.release()
-                try:
-                    await before()
-                finally:
-                    await self._slots.acquire()
-            await self._pods.create(
-                binding(info, node_name), name=meta.name(info.pod), namespace=info.namespace, subresource="binding"
-            )
+            if task.cancelled() or task.exception() is not None:
+                # Whether it arrived is not known: if it did, the informer says so, and the pod leaves the queue.
+                work.failed(unavailable("binding was given up" if task.cancelled() else repr(task.exception())))
+
+        task.add_done_callback(ended)
+
+    def give_up(self, uid: str) -> None:
+        """End the pod's binding, if one is under way."""
+        if uid in self._tasks:
+            self._tasks[uid].cancel()
+
+    async def _bind(self, work: Binding, has_slot: bool) -> None:
+        info, node_name = work.info, work.node_name
+        try:
+            if work.before is not None:
+                await work.before()
+            if work.instead is not None:
+                await work.instead(info, node_name)
+            else:
+                async with contextlib.nullcontext() if has_slot else self._slots:
+                    name, space = meta.name(info.pod), info.namespace
+                    await self._pods.create(
+                        binding(info, node_name), name=name, namespace=space, subresource="binding"
+                    )
         except ApiError as error:
             log.warning("binding failed", pod=info.key, node=node_name, code=error.code, error=error.message)
-            failed(error)
-        except BaseException as error:
-            # Whether it arrived is not known: if it did, the informer says so, and the pod leaves the queue.
-            failed(unavailable(f"binding was given up: {error!r}"))
-            raise
+            work.failed(error)
         else:
-            bound()
-            message = f"Successfully assigned {info.key} to {node_name}"
-            self._recorder.event(_referable(info.pod), "Normal", "Scheduled", message)
-        finally:
-            self._slots.release()
+            work.bound()
+            self._event(info, info, "Normal", "Scheduled", f"Successfully assigned {info.key} to {node_name}")
+
+    def _event(self, placed: PodInfo, about: PodInfo, sort: str, reason: str, message: str) -> None:
+        """In the name of the profile that places `placed`."""
+        self._recorders[placed.scheduler_name].event(_referable(about.pod), sort, reason, message)
 
     def unschedulable(
         self, info: PodInfo, message: str, reason: str = UNSCHEDULABLE, nominated: str | None = None
     ) -> None:
         """Tell by event and condition that the pod has no node; `nominated` empty: nor room kept for it any more."""
-        self._recorder.event(_referable(info.pod), "Warning", "FailedScheduling", message)
+        self._event(info, info, "Warning", "FailedScheduling", message)
         wanted = conditions.make(SCHEDULED, "False", rfc3339(self._host.clock.now()), reason, message)
         if nominated is None and conditions.same(conditions.get(info.pod, SCHEDULED), wanted):
             self._conditions.pop(info.key, None)
@@ -138,14 +157,14 @@ class Writer:
             self._conditions[info.key] = (info, condition, nominated)
             self._wake.set()
 
-    def nominate(self, info: PodInfo, message: str, node_name: str, victims: Sequence[PodInfo]) -> None:
+    def preempt(self, work: Preemption, message: str) -> None:
         """As `unschedulable`; say where the pod will go, and send the pods away that it needs the place of."""
-        self._recorder.event(_referable(info.pod), "Warning", "FailedScheduling", message)
+        info = work.winner
+        self._event(info, info, "Warning", "FailedScheduling", message)
         now = rfc3339(self._host.clock.now())
         wanted = conditions.make(SCHEDULED, "False", now, UNSCHEDULABLE, message)
-        self._conditions[info.key] = (info, wanted, node_name)
-        for victim in victims:
-            self._victims[victim.uid] = (victim, info, node_name)
+        self._conditions[info.key] = (info, wanted, work.node_name)
+        self._preemptions.append(work)
         self._wake.set()
 
     async def run(self) -> None:
@@ -153,17 +172,20 @@ class Writer:
         while True:
             await self._wake.wait()
             self._wake.clear()
-            while self._conditions or self._victims:
-                if self._victims:
-                    uid = next(iter(self._victims))
-                    await self._evict(*self._victims.pop(uid))
+            while self._conditions or self._preemptions:
+                if self._preemptions:
+                    work = self._preemptions[0]
+                    gone = [await self._evict(victim, work.winner, work.node_name) for victim in work.victims]
+                    self._preemptions.popleft().done(all(gone))
                 else:
                     key = next(iter(self._conditions))
                     await self._write_condition(*self._conditions.pop(key))
 
     async def drain(self) -> None:
-        """Give up the bindings under way."""
-        tasks = list(self._tasks)
+        """Give up the bindings and preemptions under way."""
+        while self._preemptions:
+            self._preemptions.popleft().done(False)
+        tasks = list(self._tasks.values())
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
@@ -187,10 +209,10 @@ class Writer:
         except ApiError as error:
             log.debug("condition was not written", pod=info.key, code=error.code, error=error.message)
 
-    async def _evict(self, victim: PodInfo, winner: PodInfo, node_name: str) -> None:
-        """Raises nothing: what is not sent away now is chosen again with the winner's next attempt."""
+    async def _evict(self, victim: PodInfo, winner: PodInfo, node_name: str) -> bool:
+        """Whether it goes. What is not sent away now is chosen again with the winner's next attempt."""
         name, space = meta.name(victim.pod), victim.namespace
-        message = f"{self._scheduler_name}: preempting to accommodate a higher priority pod"
+        message = f"{winner.scheduler_name}: preempting to accommodate a higher priority pod"
         now = rfc3339(self._host.clock.now())
         target = conditions.make("DisruptionTarget", True, now, PREEMPTED, message)
         try:
@@ -207,11 +229,10 @@ class Writer:
             await self._pods.delete(name, namespace=space, uid=victim.uid)
         except ApiError as error:
             log.info("victim was not sent away", pod=victim.key, code=error.code, error=error.message)
-            if error.code != 404:
-                self._victim_stayed()
-            return
+            return error.code == 404
         text = f"Preempted by pod {winner.uid} on node {node_name}"
-        self._recorder.event(_referable(victim.pod), "Normal", "Preempted", text)
+        self._event(winner, victim, "Normal", "Preempted", text)
+        return True
 
 
 def _referable(pod: JsonObject) -> JsonObject:

@@ -129,6 +129,8 @@ CLUSTER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule("list", "", "services namespaces"),
         rule("list", "apps", "deployments statefulsets daemonsets replicasets"),
     ),
+    # Extenders that are named by their Service.
+    "argosy:scheduler": (rule(READ, "discovery.k8s.io", "endpointslices"),),
     "argosy:autoscaler": (
         EVENTS,
         *leader("argosy-autoscaler"),
@@ -327,6 +329,7 @@ CLUSTER_BINDINGS: Final[dict[str, tuple[str, tuple[str, ...]]]] = {
     "argosy:network-policy": ("argosy:network-policy", ("User:system:kube-proxy",)),
     "argosy:metrics": ("argosy:metrics", ("User:system:metrics-server",)),
     "argosy:metrics:auth-delegator": ("system:auth-delegator", ("User:system:metrics-server",)),
+    "argosy:scheduler": ("argosy:scheduler", ("User:system:kube-scheduler",)),
     "argosy:autoscaler": ("argosy:autoscaler", ("User:system:argosy-autoscaler",)),
     "system:kube-scheduler": ("system:kube-scheduler", ("User:system:kube-scheduler",)),
     "system:volume-scheduler": ("system:volume-scheduler", ("User:system:kube-scheduler",)),

@@ -10,8 +10,8 @@ the snapshot, the rules and a random number for ties decide.
   by node, while a filter is one vector operation over all of them.
 - Once no node is left, further filters are not asked. One of `Misfit.plugins` has to change its mind before the pod
   can fit, and the queue wakes it for what concerns those.
-- All nodes are looked at. Upstream stops at a sample of large clusters (percentageOfNodesToScore), as it asks node by
-  node.
+- All nodes are looked at. Upstream stops at a sample of large clusters, as it asks node by node; here only a profile
+  that sets percentageOfNodesToScore ranks a sample.
 - The nominated node is taken whenever the pod fits there, whatever others score: pods were evicted from it for this
   one.
 
@@ -34,6 +34,7 @@ from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.host import Rng
 
 NO_NODES = "no nodes available to schedule pods"
+MIN_SAMPLE = 100
 
 
 @dataclass(frozen=True)
@@ -155,6 +156,8 @@ def decide(
     row = snapshot.rows.get(nominated)
     if row is not None and left[row]:
         return Placement(nominated, rows, ruled_out)
+    if profile.percentage and len(rows) > (most := max(MIN_SAMPLE, len(snapshot) * profile.percentage // 100)):
+        rows = np.roll(rows, rng.randrange(len(rows)))[:most]
     if len(rows) == 1:
         return Placement(snapshot.names[int(rows[0])], rows, ruled_out)
     total: Ints = np.zeros(len(rows), np.int64)

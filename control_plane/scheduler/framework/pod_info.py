@@ -13,6 +13,8 @@ from argosy.scheduling.pod_affinity import NO_TERMS, Terms
 from argosy.scheduling.ports import HostPort, host_ports
 from argosy.scheduling.topology_spread import Constraint
 
+DEFAULT_SCHEDULER = "default-scheduler"
+
 
 @dataclass(frozen=True)
 class PodInfo:
@@ -35,6 +37,10 @@ class PodInfo:
     @property
     def node_name(self) -> str:
         return str(self.spec.get("nodeName") or "")
+
+    @property
+    def scheduler_name(self) -> str:
+        return str(self.spec.get("schedulerName") or DEFAULT_SCHEDULER)
 
     @property
     def priority(self) -> int:

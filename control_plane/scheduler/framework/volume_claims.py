@@ -194,10 +194,12 @@ class VolumeClaims:
             self._promised[meta.name(volume)] = info.uid
         return plan
 
-    def forget(self, uid: str) -> None:
-        """The pod is bound, or will not be."""
-        for name in [name for name, owner in self._promised.items() if owner == uid]:
+    def forget(self, uid: str) -> bool:
+        """The pod is bound, or will not be. Whether volumes were kept for it."""
+        kept = [name for name, owner in self._promised.items() if owner == uid]
+        for name in kept:
             del self._promised[name]
+        return bool(kept)
 
     async def carry_out(self, plan: PodVolumes, node_name: str, timeout_s: float) -> None:
         """Write what was planned and wait until every claim is bound. Raises ApiError."""

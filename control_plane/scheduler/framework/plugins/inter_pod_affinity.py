@@ -8,6 +8,7 @@ from argosy.control_plane.scheduler.framework.columns import Ints, Mask, Rows
 from argosy.control_plane.scheduler.framework.plugins.base import MAX_SCORE, Reason, Reasons, at_domain, per_domain
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import HeldTerm, Snapshot
+from argosy.objects.types import JsonObject
 from argosy.scheduling.pod_affinity import AffinityTerm
 
 EXISTING = Reason("node(s) didn't satisfy existing pods anti-affinity rules", evictable=True)
@@ -26,6 +27,11 @@ def _near(term: AffinityTerm, counts: Ints, snapshot: Snapshot) -> Ints:
 class InterPodAffinity:
     name = "InterPodAffinity"
     weight = 2
+
+    def __init__(self, arguments: JsonObject) -> None:
+        self._hard_weight: int = arguments.get("hardPodAffinityWeight", HARD_AFFINITY_WEIGHT)
+        self._own_wishes_first = bool(arguments.get("ignorePreferredTermsOfExistingPods"))
+        """Others' wishes count only for a pod that has some itself."""
 
     def _terms_of_others(self, info: PodInfo, snapshot: Snapshot) -> list[HeldTerm]:
         """Terms of pods that run already and mean this one."""
@@ -88,6 +94,8 @@ class InterPodAffinity:
         return found
 
     def score(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Ints | None:
+        if self._own_wishes_first and not info.terms.preferred and not info.terms.preferred_anti:
+            return None
         total: Ints | None = None
         wishes: list[tuple[AffinityTerm, Ints, int]] = []
         for sign, terms in ((1, info.terms.preferred), (-1, info.terms.preferred_anti)):
@@ -95,7 +103,7 @@ class InterPodAffinity:
                 wishes.append((term, snapshot.group_counts(term.group, with_deleting=True), sign * term.weight))
         for held in self._terms_of_others(info, snapshot):
             weight = {
-                "required": HARD_AFFINITY_WEIGHT,
+                "required": self._hard_weight,
                 "preferred": held.term.weight,
                 "preferred_anti": -held.term.weight,
             }.get(held.sort, 0)

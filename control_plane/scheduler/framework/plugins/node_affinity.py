@@ -13,9 +13,10 @@ from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.objects.types import JsonObject
 from argosy.scheduling import fit
 from argosy.scheduling.node_affinity import named_nodes, preferred_terms, required_selector
+from argosy.scheduling.pod_affinity import PREFERRED, REQUIRED
 
 
-def _rows_named(names: list[str], snapshot: Snapshot) -> Mask:
+def rows_named(names: list[str], snapshot: Snapshot) -> Mask:
     mask = np.zeros(snapshot.columns.capacity, np.bool_)
     for name in names:
         row = snapshot.rows.get(name)
@@ -32,7 +33,7 @@ def term_mask(term: JsonObject, snapshot: Snapshot) -> Mask:
         mask = own if mask is None else mask & own
     for field in term.get("matchFields") or ():
         values = [str(value) for value in field.get("values") or ()]
-        own = _rows_named(values, snapshot)
+        own = rows_named(values, snapshot)
         operator = field.get("operator")
         if field.get("key") != "metadata.name" or operator not in ("In", "NotIn"):
             own = np.zeros(snapshot.columns.capacity, np.bool_)
@@ -40,6 +41,14 @@ def term_mask(term: JsonObject, snapshot: Snapshot) -> Mask:
             own = ~own
         mask = own if mask is None else mask & own
     return np.zeros(snapshot.columns.capacity, np.bool_) if mask is None else mask
+
+
+def selector_mask(selector: JsonObject, snapshot: Snapshot) -> Mask:
+    """Rows that match any term of a NodeSelector."""
+    mask = np.zeros(snapshot.columns.capacity, np.bool_)
+    for term in selector.get("nodeSelectorTerms") or ():
+        mask |= term_mask(term, snapshot)
+    return mask
 
 
 def node_affinity_mask(info: PodInfo, snapshot: Snapshot) -> Mask | None:
@@ -50,14 +59,13 @@ def node_affinity_mask(info: PodInfo, snapshot: Snapshot) -> Mask | None:
         mask = own if mask is None else mask & own
     selector = required_selector(info.pod)
     if selector is not None:
-        anywhere = np.zeros(snapshot.columns.capacity, np.bool_)
-        for term in selector.get("nodeSelectorTerms") or ():
-            anywhere |= term_mask(term, snapshot)
+        anywhere = selector_mask(selector, snapshot)
         mask = anywhere if mask is None else mask & anywhere
     return mask
 
 
 NOT_NAMED: Final = "node(s) didn't satisfy plugin(s) [NodeAffinity]"
+ENFORCED: Final = "node(s) didn't match scheduler-enforced node affinity"
 CONFLICT: Final = "pod affinity terms conflict"
 
 
@@ -69,7 +77,7 @@ class NamedNodes:
     def filter(self, info: PodInfo, snapshot: Snapshot) -> Mask | None:
         selector = required_selector(info.pod)
         names = named_nodes(selector) if selector else None
-        return None if names is None else _rows_named(sorted(names), snapshot)
+        return None if names is None else rows_named(sorted(names), snapshot)
 
     def explain(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Reasons:
         if not named_nodes(required_selector(info.pod) or {}):
@@ -81,15 +89,29 @@ class NodeAffinity:
     name = "NodeAffinity"
     weight = 2
 
+    def __init__(self, arguments: JsonObject) -> None:
+        """`addedAffinity` holds for every pod of the profile, beside the pod's own."""
+        added = arguments.get("addedAffinity", {})
+        self._required: JsonObject | None = added.get(REQUIRED)
+        self._preferred: list[JsonObject] = added.get(PREFERRED, [])
+
     def filter(self, info: PodInfo, snapshot: Snapshot) -> Mask | None:
-        return node_affinity_mask(info, snapshot)
+        own = node_affinity_mask(info, snapshot)
+        if self._required is None:
+            return own
+        added = selector_mask(self._required, snapshot)
+        return added if own is None else added & own
 
     def explain(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Reasons:
-        return [(Reason(fit.NODE_AFFINITY, evictable=False), rows)]
+        if self._required is None:
+            return [(Reason(fit.NODE_AFFINITY, evictable=False), rows)]
+        allowed = selector_mask(self._required, snapshot)[rows]
+        parts = ((ENFORCED, rows[~allowed]), (fit.NODE_AFFINITY, rows[allowed]))
+        return [(Reason(text, evictable=False), some) for text, some in parts if len(some)]
 
     def score(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Ints | None:
         total: Ints | None = None
-        for term in preferred_terms(info.pod):
+        for term in (*preferred_terms(info.pod), *self._preferred):
             mask = term_mask(term.get("preference") or {}, snapshot)[rows]
             own = mask.astype(np.int64) * int(term.get("weight", 0))
             total = own if total is None else total + own

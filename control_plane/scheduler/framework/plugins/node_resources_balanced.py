@@ -1,40 +1,50 @@
-"""NodeResourcesBalancedAllocation: better where the pod lets cpu and memory be used up more evenly than before."""
+"""NodeResourcesBalancedAllocation: better where the pod lets resources be used up more evenly than before."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 import numpy as np
 
 from argosy.control_plane.scheduler.framework.columns import Ints, Rows
+from argosy.control_plane.scheduler.framework.plugins.allocation import counts_for, weighted_resources
 from argosy.control_plane.scheduler.framework.plugins.base import MAX_SCORE
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.scheduling.resources import CPU, MEMORY
+from argosy.objects.types import JsonObject
 
 
 class NodeResourcesBalancedAllocation:
     name = "NodeResourcesBalancedAllocation"
     weight = 1
 
+    def __init__(self, arguments: JsonObject | None = None) -> None:
+        self._resources = [name for name, _ in weighted_resources((arguments or {}).get("resources"))]
+
     def score(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Ints | None:
         """75 where nothing changes, up to 25 more or less; pods without requests are alike everywhere."""
         requests = info.requests
-        if not requests.get(CPU) and not requests.get(MEMORY):
+        if not any(map(requests.get, self._resources)):
             return None
-        change = _balance(snapshot, rows, requests) - _balance(snapshot, rows, {})
+        counted = [name for name in self._resources if counts_for(info, name)]
+        change = _balance(snapshot, rows, counted, requests) - _balance(snapshot, rows, counted, {})
         scores: Ints = MAX_SCORE // 2 + (MAX_SCORE // 2 + change) // 2
         return scores
 
 
-def _balance(snapshot: Snapshot, rows: Rows, more: Mapping[str, int]) -> Ints:
-    """100 less the standard deviation of the used shares, with `more` used. A node without one of the two is even."""
+def _balance(snapshot: Snapshot, rows: Rows, resources: Sequence[str], more: Mapping[str, int]) -> Ints:
+    """100 less the standard deviation of the used shares, with `more` used. Of those that a node has."""
     shares, there = [], []
-    for resource in (CPU, MEMORY):
+    for resource in resources:
         allocatable = snapshot.allocatable(resource)[rows]
         there.append(allocatable > 0)
         used = snapshot.requested_column(resource)[rows] + more.get(resource, 0)
         shares.append(np.minimum(used / np.maximum(allocatable, 1), 1.0))
-    deviation = np.where(there[0] & there[1], np.abs(shares[0] - shares[1]) / 2, 0.0)
+    if len(resources) == 2:
+        deviation = np.where(there[0] & there[1], np.abs(shares[0] - shares[1]) / 2, 0.0)
+    else:
+        count = np.maximum(np.sum(there, axis=0), 1)
+        mean = np.sum(shares, axis=0, where=np.array(there)) / count
+        deviation = np.sqrt(np.sum((np.array(shares) - mean) ** 2, axis=0, where=np.array(there)) / count)
     scores: Ints = ((1 - deviation) * MAX_SCORE).astype(np.int64)
     return scores

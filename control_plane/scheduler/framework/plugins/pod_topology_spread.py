@@ -18,9 +18,9 @@ from argosy.control_plane.scheduler.framework.plugins.node_affinity import node_
 from argosy.control_plane.scheduler.framework.plugins.taint_toleration import hard_taints_tolerated
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
-from argosy.objects.selectors import NOTHING, Selector
+from argosy.objects.selectors import Selector
 from argosy.objects.types import JsonObject
-from argosy.scheduling.topology_spread import HOSTNAME, Constraint, default_constraints
+from argosy.scheduling.topology_spread import HARD, HOSTNAME, Constraint, default_constraints
 
 MISMATCH = "node(s) didn't match pod topology spread constraints"
 MISSING_LABEL = MISMATCH + " (missing required label)"
@@ -55,14 +55,19 @@ class PodTopologySpread:
     name = "PodTopologySpread"
     weight = 2
 
-    def __init__(self, default_selector: Callable[[JsonObject], Selector] = lambda _pod: NOTHING) -> None:
+    def __init__(self, default_selector: Callable[[JsonObject], Selector], arguments: JsonObject) -> None:
         self._default_selector = default_selector
+        is_listed = arguments.get("defaultingType") == "List"
+        self._listed: list[JsonObject] | None = arguments.get("defaultConstraints", []) if is_listed else None
+        self._has_hard_default = any(item["whenUnsatisfiable"] == HARD for item in self._listed or ())
 
-    def _hard(self, info: PodInfo) -> list[Constraint]:
-        return [constraint for constraint in info.constraints if constraint.hard]
+    def _constraints(self, info: PodInfo, *, hard: bool) -> list[Constraint]:
+        found = info.constraints
+        if not found and (self._has_hard_default or not hard):
+            found = default_constraints(info.pod, self._default_selector(info.pod), self._listed)
+        return [constraint for constraint in found if constraint.hard == hard]
 
-    def _skews(self, info: PodInfo, snapshot: Snapshot) -> list[_Counted]:
-        constraints = self._hard(info)
+    def _skews(self, constraints: list[Constraint], info: PodInfo, snapshot: Snapshot) -> list[_Counted]:
         base = _has_all_keys(constraints, snapshot)
         affinity = node_affinity_mask(info, snapshot)
         taints = hard_taints_tolerated(info, snapshot)
@@ -82,17 +87,18 @@ class PodTopologySpread:
         return result
 
     def filter(self, info: PodInfo, snapshot: Snapshot) -> Mask | None:
-        if not self._hard(info):
+        constraints = self._constraints(info, hard=True)
+        if not constraints:
             return None
         mask: Mask = np.ones(snapshot.columns.capacity, np.bool_)
-        for item in self._skews(info, snapshot):
+        for item in self._skews(constraints, info, snapshot):
             mask &= (item.ids >= 0) & (item.skew <= item.constraint.max_skew)
         return mask
 
     def explain(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Reasons:
         found: Reasons = []
         undecided: Mask = np.ones(len(rows), np.bool_)
-        for item in self._skews(info, snapshot):
+        for item in self._skews(self._constraints(info, hard=True), info, snapshot):
             missing = undecided & (item.ids[rows] < 0)
             uneven = undecided & ~missing & (item.skew[rows] > item.constraint.max_skew)
             undecided &= ~(missing | uneven)
@@ -102,9 +108,7 @@ class PodTopologySpread:
         return found
 
     def score(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Ints | None:
-        constraints = [constraint for constraint in info.constraints if not constraint.hard]
-        if not info.constraints:
-            constraints = list(default_constraints(info.pod, self._default_selector(info.pod)))
+        constraints = self._constraints(info, hard=False)
         if not constraints:
             return None
         total: npt.NDArray[np.float64] = np.zeros(len(rows), np.float64)
@@ -122,7 +126,8 @@ class PodTopologySpread:
                 counts = pods[rows]
             else:
                 # np.unique would load numpy.ma, for which the first pod would wait 40 ms.
-                size = int(np.count_nonzero(np.bincount(own_ids[with_key & counting])))
+                # Nodes without the label are one more domain.
+                size = int(np.count_nonzero(np.bincount(own_ids[counting] + 1)))
                 counted = _counted_nodes(constraint, required, affinity, taints)
                 domains = snapshot.labels.count(constraint.topology_key)
                 counts = at_domain(per_domain(ids[counted], pods[counted], domains), own_ids)

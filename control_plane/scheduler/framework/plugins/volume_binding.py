@@ -6,7 +6,7 @@ import numpy as np
 
 from argosy.control_plane.scheduler.framework.columns import Mask, Rows
 from argosy.control_plane.scheduler.framework.plugins.base import Reason, Reasons
-from argosy.control_plane.scheduler.framework.plugins.node_affinity import term_mask
+from argosy.control_plane.scheduler.framework.plugins.node_affinity import selector_mask
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.control_plane.scheduler.framework.volume_claims import PodClaims, VolumeClaims
@@ -17,7 +17,9 @@ NODE_CONFLICT = "node(s) didn't match PersistentVolume's node affinity"
 BIND_CONFLICT = "node(s) didn't find available persistent volumes to bind"
 NO_VOLUME = "node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)"
 ZONE_CONFLICT = "node(s) had no available volume zone"
-ONCE_POD_CONFLICT = "node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode"
+ONCE_POD_CONFLICT = (
+    "node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already in-use by another pod"
+)
 ZONE_LABELS = (
     "topology.kubernetes.io/zone",
     "topology.kubernetes.io/region",
@@ -65,9 +67,7 @@ class VolumeBinding:
             needed = (meta.spec(volume).get("nodeAffinity") or {}).get("required")
             if not isinstance(needed, dict):
                 continue
-            own = _none(snapshot)
-            for term in needed.get("nodeSelectorTerms") or ():
-                own |= term_mask(term, snapshot)
+            own = selector_mask(needed, snapshot)
             mask = own if mask is None else mask & own
         return mask
 
@@ -90,6 +90,21 @@ class VolumeBinding:
         return reasons
 
 
+class UsableClaims(VolumeBinding):
+    """Comes before all rules about nodes: claims must be there, wherever their volumes are."""
+
+    def filter(self, info: PodInfo, snapshot: Snapshot) -> Mask | None:
+        found = self._claims.of(info)
+        return _none(snapshot) if found is not None and found.problem else None
+
+
+def _in_zones(key: str, zones: list[str], snapshot: Snapshot) -> Mask:
+    """A node that lacks the label's former name is asked by the present one."""
+    present = key.replace("failure-domain.beta.kubernetes.io/", "topology.kubernetes.io/")
+    found = [snapshot.labels.expression({"key": name, "operator": "In", "values": zones}) for name in (key, present)]
+    return found[0] | (found[1] & (snapshot.labels.ids(key) < 0))
+
+
 class VolumeZone:
     """Volumes that carry a zone's label, as those of clouds do, are reached from there alone."""
 
@@ -107,11 +122,13 @@ class VolumeZone:
                 value = meta.labels(volume).get(key) if volume is not None else None
                 if value is None:
                     continue
-                own = _none(snapshot)
-                for zone in value.split("__"):
-                    own |= snapshot.labels.equals(key, zone)
+                own = _in_zones(key, value.split("__"), snapshot)
                 mask = own if mask is None else mask & own
-        return mask
+        if mask is None:
+            return None
+        # A node without any such label is of a cluster that has one zone.
+        unlabelled: Mask = np.all([snapshot.labels.ids(key) < 0 for key in ZONE_LABELS], axis=0)
+        return mask | unlabelled
 
     def explain(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Reasons:
         return [(Reason(ZONE_CONFLICT, evictable=False), rows)]

@@ -188,7 +188,7 @@ class Model:
             return dict.fromkeys(names, 0)
         raw: dict[str, float] = dict.fromkeys(names, 0.0)
         for item in soft:
-            domains = {self.domain(name, item.topology_key) for name in taken} - {None}
+            domains = {self.domain(name, item.topology_key) for name in taken}
             size = len(taken) if item.topology_key == topology_spread.HOSTNAME else len(domains)
             for name in names:
                 domain = self.domain(name, item.topology_key)

@@ -32,7 +32,8 @@ def found(
     misfit = cycle.decide(info, snapshot, profile, SeededRng(1))
     assert isinstance(misfit, cycle.Misfit)
     before = {name: sorted(other.key for other in snapshot.pods_on(name)) for name in snapshot.rows}
-    result = preemption.find(info, misfit, snapshot, profile, lambda _space: budgets or [])
+    found, why = preemption.candidates(info, misfit, snapshot, profile, lambda _: budgets or [], preemption.Search())
+    result = min(found, key=Candidate.rank, default=None), why
     after = {name: sorted(other.key for other in snapshot.pods_on(name)) for name in snapshot.rows}
     assert before == after, "looking changes nothing"
     return result

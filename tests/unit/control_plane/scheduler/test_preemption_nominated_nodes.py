@@ -140,7 +140,9 @@ def victims(placed: list[tuple[JsonObject, str]], **budget: Any) -> list[str]:
     info, profile = PodInfo.of(pod("p", "1", priority=10)), default_profile()
     misfit = cycle.decide(info, snapshot, profile, SeededRng(1))
     assert isinstance(misfit, cycle.Misfit)
-    chosen, _ = preemption.find(info, misfit, snapshot, profile, lambda _space: [budget] if budget else [])
+    budgets = [budget] if budget else []
+    found, _ = preemption.candidates(info, misfit, snapshot, profile, lambda _: budgets, preemption.Search())
+    chosen = min(found, key=preemption.Candidate.rank, default=None)
     assert chosen is not None
     return [meta.name(victim.pod) for victim in chosen.victims]
 

@@ -220,3 +220,23 @@ async def test_a_pod_changed_from_outside_is_confirmed_where_it_is(
     api.remove("pods", "default/early")
     await asyncio.sleep(5)
     assert api.where("b") == "n2"
+
+
+@scene(run)
+async def test_sidecars_count_in_scores_and_hold_their_host_ports(
+    api: FakeApi, _scheduler: Scheduler, _host: Host
+) -> None:
+    sidecar = {
+        "name": "s",
+        "restartPolicy": "Always",
+        "resources": {"requests": {"cpu": "3"}},
+        "ports": [{"hostPort": 80}],
+    }
+    api.put("nodes", node("a"))
+    api.put("nodes", node("b"))
+    api.put("pods", pod("heavy", nodeName="a", initContainers=[sidecar]))
+    api.put("pods", pod("light", "1", nodeName="b"))
+    api.put("pods", pod("p"))
+    api.put("pods", pod("port", ports=[{"hostPort": 80}], nodeSelector={"kubernetes.io/hostname": "a"}))
+    await asyncio.sleep(1)
+    assert api.where("p") == "b" and "1 node(s) didn't have free ports" in api.event_texts("FailedScheduling")[0]

@@ -1,6 +1,8 @@
 """Clusters for scheduler tests: makers of nodes and pods, and an API that lists, watches, binds and patches."""
 
 import asyncio
+import tempfile
+import textwrap
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from typing import Any
 
@@ -12,7 +14,10 @@ from argosy.kinds import KINDS
 from argosy.objects import conditions, errors, field_selectors, meta
 from argosy.objects.types import JsonObject
 from argosy.sdk.builtin_resources import Builtin, BuiltinResources
+from argosy.wire.http import MemoryHttp
 from tests.sim import virtual
+
+HEAD = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"
 
 
 def node(name: str, cpu: str = "4", memory: str = "8Gi", pods: int = 110, **spec: Any) -> JsonObject:
@@ -109,6 +114,8 @@ class FakeResource:
         return self.api.put(self.plural, {**found, "status": {**status, **patch["status"]}})
 
     async def delete(self, name: str, *, namespace: str = "", **_options: Any) -> JsonObject:
+        if self.api.delete_takes_s:
+            await asyncio.sleep(self.api.delete_takes_s)
         if (self.plural, f"{namespace}/{name}") not in self.api.objects:
             raise errors.not_found("", self.plural, name)
         self.api.deletions.append(name)
@@ -132,6 +139,9 @@ class FakeApi(BuiltinResources):
         self.deletions: list[str] = []
         self.graceful = False
         """Deleted objects stay, marked, until a test removes them."""
+        self.http = MemoryHttp()
+        """Where extenders are."""
+        self.delete_takes_s = 0.0
         self.bindings = 0
         self.most_bindings_at_once = 0
         self.bind_takes_s = 0.0
@@ -188,15 +198,17 @@ class FakeApi(BuiltinResources):
         ]
 
 
-def run(test: Callable[[FakeApi, Scheduler, Host], Awaitable[None]], **options: Any) -> None:
-    """Run `test` on virtual time beside a scheduler."""
+def run(test: Callable[[FakeApi, Scheduler, Host], Awaitable[None]], file: str = "", **options: Any) -> None:
+    """Run `test` on virtual time beside a scheduler. `file`: its configuration, without kind and version."""
 
     async def main() -> None:
         host = virtual.virtual_host(asyncio.get_running_loop(), 1)
         api = FakeApi()
         api.put("namespaces", {"metadata": {"name": "default", "labels": {"team": "a"}}})
-        config = Config(api_servers=("a",), leader_elect=False, **options)
-        scheduler = Scheduler(config, host, api)  # type: ignore[arg-type]
+        with tempfile.NamedTemporaryFile("w") as written:
+            print(HEAD + textwrap.dedent(file), file=written, flush=True)
+            config = Config(api_servers=("a",), leader_elect=False, config=written.name if file else "", **options)
+            scheduler = Scheduler(config, host, api, api.http)  # type: ignore[arg-type]
         task = asyncio.get_running_loop().create_task(scheduler.run())
         try:
             await test(api, scheduler, host)

@@ -3,6 +3,8 @@
 import asyncio
 from typing import Any
 
+import pytest
+
 from argosy.control_plane.scheduler.scheduler import Scheduler
 from argosy.host import Host
 from argosy.objects import conditions, meta, storage
@@ -191,9 +193,44 @@ async def test_read_write_once_pod_and_zones(api: FakeApi, _scheduler: Scheduler
     api.put("pods", using("second", "single"))
     await asyncio.sleep(1)
     assert api.where("first") and api.where("west") == "b"
-    assert "2 node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode" in said(
+    assert "2 node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode" in said(
         api, "second"
     )
     api.remove("pods", "default/first")
     await asyncio.sleep(5)
     assert api.where("second")
+
+
+@scene(run)
+async def test_a_volumes_host_name_is_the_label_and_not_the_nodes_name(
+    api: FakeApi, _scheduler: Scheduler, _host: Host
+) -> None:
+    api.put("nodes", node("a", cpu="64", labels={"kubernetes.io/hostname": "b"}))
+    api.put("nodes", node("b", labels={"kubernetes.io/hostname": "a"}))
+    api.put("persistentvolumes", volume("disk", "a"))
+    api.put("persistentvolumeclaims", claim("data", volume="disk"))
+    api.put("pods", using("p", "data"))
+    await asyncio.sleep(1)
+    assert api.where("p") == "b"
+
+
+@pytest.mark.parametrize(
+    ("labels", "fits"),
+    [
+        ({}, True),
+        ({"topology.kubernetes.io/zone": "1"}, True),
+        ({"topology.kubernetes.io/zone": "2"}, False),
+        ({"topology.kubernetes.io/region": "1"}, False),
+        ({"topology.kubernetes.io/zone": "1", "failure-domain.beta.kubernetes.io/zone": "2"}, False),
+    ],
+)
+@scene(run)
+async def test_a_volumes_zone_by_its_former_label(
+    api: FakeApi, _scheduler: Scheduler, _host: Host, *, labels: JsonObject, fits: bool
+) -> None:
+    api.put("nodes", node("a", labels=labels))
+    api.put("persistentvolumes", volume("disk", labels={"failure-domain.beta.kubernetes.io/zone": "1"}))
+    api.put("persistentvolumeclaims", claim("data", volume="disk"))
+    api.put("pods", using("p", "data"))
+    await asyncio.sleep(1)
+    assert bool(api.where("p")) == fits

@@ -1,0 +1,111 @@
+"""A profile's `pluginConfig`: each plug-in's arguments, and the rules that concern several of them at once."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterable, Mapping
+from itertools import pairwise
+from typing import Final
+
+from argosy.config_file.documents import Path
+from argosy.config_file.schema import Findings, check
+from argosy.control_plane.scheduler.configuration.fields import ARGUMENTS, NO_EFFECT
+from argosy.control_plane.scheduler.configuration.plugin_sets import unknown
+from argosy.control_plane.scheduler.framework.plugins import PLUGINS
+from argosy.control_plane.scheduler.framework.plugins.allocation import RATIO
+from argosy.kinds.pod.affinity_validation import validate_node_selector
+from argosy.objects.types import JsonObject
+from argosy.scheduling.pod_affinity import PREFERRED, REQUIRED
+
+
+def read(found: Findings, path: Path, written: list[JsonObject]) -> dict[str, JsonObject]:
+    """By plug-in."""
+    check_unique(found, path, (item["name"] for item in written))
+    result = {}
+    for at, item in enumerate(written):
+        name, here = item["name"], (*path, at, "args")
+        if name not in PLUGINS:
+            found.mistake((*path, at, "name"), unknown(name))
+        elif name in ARGUMENTS:
+            before = len(found.mistakes)
+            result[name] = check(found, ARGUMENTS[name], item.get("args", {}), here)
+            if len(found.mistakes) == before and name in _RULES:
+                _RULES[name](found, here, result[name])
+        elif item.get("args"):
+            found.mistake(here, f"{name} takes no arguments")
+    return result
+
+
+def check_unique(found: Findings, path: Path, keys: Iterable[Hashable]) -> None:
+    """`keys`: one for each item of the list at `path`."""
+    seen = set()
+    for at, key in enumerate(keys):
+        if key in seen:
+            found.mistake((*path, at), f"{key} is there a second time")
+        seen.add(key)
+
+
+def _preemption(found: Findings, path: Path, arguments: JsonObject) -> None:
+    if arguments.get("minCandidateNodesPercentage") == 0 == arguments.get("minCandidateNodesAbsolute"):
+        found.mistake(path, "minCandidateNodesPercentage and minCandidateNodesAbsolute cannot both be 0")
+
+
+def _devices(found: Findings, path: Path, arguments: JsonObject) -> None:
+    for name in sorted(arguments.keys() - {"apiVersion", "kind"}):
+        found.note((*path, name), NO_EFFECT)
+
+
+def _affinity(found: Findings, path: Path, arguments: JsonObject) -> None:
+    added, path = arguments.get("addedAffinity", {}), (*path, "addedAffinity")
+    terms = [((*path, PREFERRED, at), item["preference"]) for at, item in enumerate(added.get(PREFERRED, ()))]
+    if REQUIRED in added:
+        here, listed = (*path, REQUIRED, "nodeSelectorTerms"), added[REQUIRED]["nodeSelectorTerms"]
+        terms += [((*here, at), term) for at, term in enumerate(listed)]
+        if not listed:
+            found.mistake(here, "at least one is wanted")
+    for here, term in terms:
+        for error in validate_node_selector({"nodeSelectorTerms": [term]}, ""):
+            found.mistake(here, f"{error.field.partition('].')[2]}: {error.message}")
+
+
+def _balanced(found: Findings, path: Path, arguments: JsonObject) -> None:
+    check_unique(found, (*path, "resources"), (item["name"] for item in arguments.get("resources", ())))
+
+
+def _fit(found: Findings, path: Path, arguments: JsonObject) -> None:
+    strategy, path = arguments.get("scoringStrategy", {}), (*path, "scoringStrategy")
+    ratio, here = strategy.get("requestedToCapacityRatio"), (*path, "requestedToCapacityRatio")
+    if strategy.get("type") != RATIO:
+        if ratio is not None:
+            found.mistake(here, f"is for the type {RATIO}")
+    elif ratio is None or not ratio["shape"]:
+        found.mistake(here, f"the type {RATIO} needs a shape with at least one point")
+    elif any(low >= high for low, high in pairwise(point.get("utilization", 0) for point in ratio["shape"])):
+        found.mistake((*here, "shape"), "utilization must rise from point to point")
+
+
+def _spread(found: Findings, path: Path, arguments: JsonObject) -> None:
+    listed, here = arguments.get("defaultConstraints", ()), (*path, "defaultConstraints")
+    if listed and arguments.get("defaultingType") != "List":
+        found.mistake(here, "needs defaultingType: List")
+    check_unique(found, here, (f"{item['topologyKey']} with {item['whenUnsatisfiable']}" for item in listed))
+    for at, item in enumerate(listed):
+        if "labelSelector" in item:
+            found.mistake((*here, at, "labelSelector"), "leave it out: a pod's Services and controller give it")
+        if "matchLabelKeys" in item:
+            found.note((*here, at, "matchLabelKeys"), "has no effect in a default constraint")
+
+
+def _volumes(found: Findings, path: Path, arguments: JsonObject) -> None:
+    if "shape" in arguments:
+        found.mistake((*path, "shape"), "scoring by storage capacity is not supported")
+
+
+_RULES: Final[Mapping[str, Callable[[Findings, Path, JsonObject], None]]] = {
+    "DefaultPreemption": _preemption,
+    "DynamicResources": _devices,
+    "NodeAffinity": _affinity,
+    "NodeResourcesBalancedAllocation": _balanced,
+    "NodeResourcesFit": _fit,
+    "PodTopologySpread": _spread,
+    "VolumeBinding": _volumes,
+}

@@ -1,0 +1,77 @@
+"""Which plug-ins a profile has at each extension point, in which order and with which weights.
+
+Rules: mergePlugins in pkg/scheduler/apis/config/v1, and expandMultiPointPlugins of the framework's runtime.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from argosy.config_file.documents import Path
+from argosy.config_file.schema import Findings, suggestion
+from argosy.control_plane.scheduler.configuration.fields import NO_EFFECT, POINTS
+from argosy.control_plane.scheduler.framework.plugins import PLUGINS
+from argosy.objects.types import JsonObject
+
+ALL: Final = "*"
+_NEEDED: Final = {"queueSort": "PrioritySort", "bind": "DefaultBinder"}
+_BEFORE: Final = {"filter": "preFilter", "score": "preScore"}
+_IDLE: Final = ("NodeVolumeLimits", "NodeDeclaredFeatures")
+"""They are about CSI drivers and about kubelets of different releases, and turn no node down here."""
+
+
+def read(found: Findings, path: Path, written: JsonObject) -> tuple[dict[str, tuple[str, ...]], dict[str, int]]:
+    """The plug-ins by extension point, and the weights that are not the default. `written`: a profile's `plugins`."""
+    for point, listed in written.items():
+        _check(found, (*path, point), point, listed)
+    everywhere, off = _named(written, "multiPoint", "enabled"), _named(written, "multiPoint", "disabled")
+    common = [] if ALL in off else [name for name in PLUGINS if name not in off]
+    common += [name for name in everywhere if name in PLUGINS and name not in common]
+    result = {point: _at(point, written, common) for point in POINTS}
+    for point, name in _NEEDED.items():
+        if not result[point]:
+            found.mistake(path, f"no plug-in is left at {point}; enable {name}")
+    for point, before in _BEFORE.items():
+        needy = [name for name in result[point] if name in PLUGINS and point in PLUGINS[name].prepared.split()]
+        if lacking := [name for name in needy if name not in result[before]]:
+            found.mistake(path, f"{', '.join(lacking)}: on at {point} and off at {before}, which it needs")
+    # Who names a plug-in anew and gives no weight gets 1, not the default.
+    weighed = {**everywhere, **_named(written, "score", "enabled")}
+    return result, {name: item.get("weight") or 1 for name, item in weighed.items()}
+
+
+def _named(written: JsonObject, point: str, state: str) -> dict[str, JsonObject]:
+    return {item["name"]: item for item in written.get(point, {}).get(state, ())}
+
+
+def _at(point: str, written: JsonObject, common: list[str]) -> tuple[str, ...]:
+    """First those that are named here and everywhere, then those of multiPoint, then those named here alone."""
+    own, off = _named(written, point, "enabled"), _named(written, point, "disabled")
+    able = (
+        [] if ALL in off else [name for name in common if point in PLUGINS[name].points.split() and name not in off]
+    )
+    return tuple(dict.fromkeys([*(name for name in own if name in able), *able, *own]))
+
+
+def _check(found: Findings, path: Path, point: str, listed: JsonObject) -> None:
+    seen = set()
+    for at, item in enumerate(listed.get("enabled", ())):
+        name, here = item["name"], (*path, "enabled", at)
+        if name not in PLUGINS:
+            found.mistake(here, unknown(name))
+        elif point != "multiPoint" and point not in PLUGINS[name].points.split():
+            found.mistake(here, f"{name} does not work at {point}, but at {PLUGINS[name].points.replace(' ', ', ')}")
+        elif name in seen:
+            found.mistake(here, f"{name} is there a second time")
+        elif name in _IDLE:
+            found.note(here, f"{name} {NO_EFFECT}")
+        seen.add(name)
+    for at, item in enumerate(listed.get("disabled", ())):
+        if item["name"] not in (ALL, *PLUGINS):
+            # Upstream takes any name here, and files that switch off what it had once are many.
+            found.note((*path, "disabled", at), unknown(item["name"]))
+
+
+def unknown(name: str) -> str:
+    hint = suggestion(name, list(PLUGINS)) or "; one that is compiled into a scheduler runs in that scheduler alone"
+    return f"there is no plug-in {name!r}{hint}"

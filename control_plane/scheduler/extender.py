@@ -1,0 +1,169 @@
+"""One extender, on the wire: JSON by POST, with the messages of k8s.io/kube-scheduler/extender/v1.
+
+Go writes their fields with a capital and reads them in any case; so does this.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Final, TypeVar
+
+import orjson
+
+from argosy.control_plane.scheduler.configuration.settings import ExtenderSettings
+from argosy.control_plane.scheduler.framework.plugins.base import MAX_SCORE, Reason
+from argosy.control_plane.scheduler.framework.pod_info import PodInfo
+from argosy.control_plane.scheduler.preemption import Candidate
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+from argosy.service_lookup import NoEndpoint
+from argosy.wire.http import HttpClient, HttpError, Request, parse_url
+
+T = TypeVar("T")
+Resolve = Callable[[str, int], tuple[str, int]]
+"""From a URL's host and port to those that are dialled. Raises NoEndpoint."""
+
+MAX_PRIORITY: Final = 10
+MAX_ANSWER_BYTES: Final = 128 << 20
+"""An extender without a cache of its own sends whole nodes back."""
+MAX_REASON_CHARS: Final = 512
+
+
+class ExtenderError(Exception):
+    """It gave no answer, one that cannot be read, or an error of its own."""
+
+
+class Extender:
+    """Every question raises ExtenderError."""
+
+    def __init__(self, settings: ExtenderSettings, http: HttpClient, resolve: Resolve) -> None:
+        self.settings = settings
+        self._http = http
+        self._resolve = resolve
+
+    def is_interested(self, info: PodInfo) -> bool:
+        managed = self.settings.resources
+        return not managed or any(
+            not managed.isdisjoint((container.get("resources") or {}).get(part) or ())
+            for group in ("containers", "initContainers")
+            for container in info.spec.get(group) or ()
+            for part in ("requests", "limits")
+        )
+
+    async def filter(self, info: PodInfo, nodes: Mapping[str, JsonObject]) -> tuple[list[str], dict[str, Reason]]:
+        """The nodes that it accepts, and its reasons against others."""
+
+        def read(answer: Any) -> tuple[list[str], dict[str, Reason]]:
+            fields = _result(answer)
+            names = fields.get("nodenames") if self.settings.knows_nodes else None
+            if names is None:
+                names = [meta.name(node) for node in _fields(fields.get("nodes")).get("items") or ()]
+            if strangers := [name for name in _of(list, names) if name not in nodes]:
+                raise ExtenderError(
+                    f'extender "{self.settings.url}" claims a filtered node "{strangers[0]}" '
+                    "which is not found in the input node list"
+                )
+            return names, {
+                name: Reason(_of(str, text)[:MAX_REASON_CHARS], evictable)
+                for key, evictable in (("failednodes", True), ("failedandunresolvablenodes", False))
+                for name, text in _of(dict, fields.get(key)).items()
+            }
+
+        return await self._ask(self.settings.filter_verb, self._about(info, nodes), read)
+
+    async def prioritize(self, info: PodInfo, nodes: Mapping[str, JsonObject]) -> dict[str, int]:
+        """By node its points, weighted and on the plug-ins' scale."""
+        factor = self.settings.weight * MAX_SCORE // MAX_PRIORITY
+
+        def read(answer: Any) -> dict[str, int]:
+            listed = map(_fields, _of(list, answer))
+            return {_of(str, item.get("host")): _bounded(_of(int, item.get("score"))) * factor for item in listed}
+
+        return await self._ask(self.settings.prioritize_verb, self._about(info, nodes), read)
+
+    async def preempt(self, info: PodInfo, found: Sequence[Candidate]) -> dict[str, tuple[list[str], int]]:
+        """By node the uids of the victims that it wants, and how many of them break a budget."""
+        by_uid = self.settings.knows_nodes
+        victims = {
+            item.node_name: {
+                "Pods": [{"UID": victim.uid} if by_uid else victim.pod for victim in item.victims],
+                "NumPDBViolations": item.violations,
+            }
+            for item in found
+        }
+        question = {
+            "Pod": info.pod,
+            "NodeNameToVictims": None if by_uid else victims,
+            "NodeNameToMetaVictims": victims if by_uid else None,
+        }
+
+        def read(answer: Any) -> dict[str, tuple[list[str], int]]:
+            result = {}
+            for name, item in _of(dict, _fields(answer).get("nodenametometavictims")).items():
+                fields = _fields(item)
+                uids = [_of(str, _fields(pod).get("uid")) for pod in _of(list, fields.get("pods"))]
+                result[name] = (uids, _of(int, fields.get("numpdbviolations")))
+            return result
+
+        return await self._ask(self.settings.preempt_verb, question, read)
+
+    async def bind(self, info: PodInfo, node_name: str) -> None:
+        pod = {"PodName": meta.name(info.pod), "PodNamespace": info.namespace, "PodUID": info.uid}
+        await self._ask(self.settings.bind_verb, {**pod, "Node": node_name}, _result)
+
+    def _about(self, info: PodInfo, nodes: Mapping[str, JsonObject]) -> JsonObject:
+        if self.settings.knows_nodes:
+            return {"Pod": info.pod, "Nodes": None, "NodeNames": list(nodes)}
+        return {"Pod": info.pod, "Nodes": {"metadata": {}, "items": list(nodes.values())}, "NodeNames": None}
+
+    async def _ask(self, verb: str, question: JsonObject, read: Callable[[Any], T]) -> T:
+        settings, url = self.settings, f"{self.settings.url}/{verb}"
+        place = parse_url(url)
+        try:
+            host, port = self._resolve(place.host, place.port)
+            dialled = (
+                f"{'https' if place.is_tls else 'http'}://{f'[{host}]' if ':' in host else host}:{port}{place.path}"
+            )
+            headers = {"Host": place.netloc, "Content-Type": "application/json"}
+            response = await self._http.send(
+                Request("POST", dialled, headers, orjson.dumps(question)),
+                timeout_s=settings.timeout_s,
+                tls=settings.tls,
+                max_body_bytes=MAX_ANSWER_BYTES,
+                server_name=settings.server_name or place.host,
+            )
+        except (HttpError, NoEndpoint) as error:
+            raise ExtenderError(f"failed {verb} with extender: {error}") from None
+        if response.status != 200:
+            raise ExtenderError(f"failed {verb} with extender at URL {url}, code {response.status}")
+        try:
+            return read(orjson.loads(response.body))
+        except (ValueError, TypeError, AttributeError) as error:
+            raise ExtenderError(
+                f"failed {verb} with extender at URL {url}: its answer cannot be read: {error}"
+            ) from None
+
+
+def _of(kind: type[T], value: object) -> T:
+    """Null is the empty value, as in Go. Raises TypeError."""
+    if value is None:
+        return kind()
+    if not isinstance(value, kind):
+        raise TypeError(f"{type(value).__name__} stands where {kind.__name__} is wanted")
+    return value
+
+
+def _fields(value: object) -> JsonObject:
+    return {key.lower(): item for key, item in _of(dict, value).items()}
+
+
+def _result(answer: object) -> JsonObject:
+    fields = _fields(answer)
+    if fields.get("error"):
+        raise ExtenderError(str(fields["error"])[:MAX_REASON_CHARS])
+    return fields
+
+
+def _bounded(score: int) -> int:
+    """Scores beyond MAX_PRIORITY count, as upstream; sums of them must stay within 64 bits."""
+    return max(-(1 << 31), min(score, 1 << 31))

@@ -1,0 +1,124 @@
+"""All extenders of a scheduler: which of them a pod concerns, and what their answers come to together.
+
+Rules: findNodesThatPassExtenders and prioritizeNodes in pkg/scheduler, callExtenders in its preemption.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from argosy import logs
+from argosy.control_plane.scheduler import preemption
+from argosy.control_plane.scheduler.configuration.settings import ExtenderSettings
+from argosy.control_plane.scheduler.extender import Extender, ExtenderError, Resolve
+from argosy.control_plane.scheduler.framework.plugins.opinion import Opinion
+from argosy.control_plane.scheduler.framework.pod_info import PodInfo
+from argosy.control_plane.scheduler.framework.snapshot import Snapshot
+from argosy.informer import InformerFactory
+from argosy.objects.errors import internal
+from argosy.objects.types import JsonObject
+from argosy.service_lookup import ServiceLookup
+from argosy.wire.http import HttpClient, parse_url
+
+log = logs.get("scheduler.extenders")
+
+PARALLEL_BINDS: Final = 16
+
+
+class Extenders:
+    def __init__(self, settings: Sequence[ExtenderSettings], http: HttpClient, informers: InformerFactory) -> None:
+        has_services = any(parse_url(item.url).host.split(".")[2:3] == ["svc"] for item in settings)
+        resolve: Resolve = ServiceLookup.of(informers).resolve if has_services else lambda host, port: (host, port)
+        self._all = [Extender(item, http, resolve) for item in settings]
+        self._binder = next((extender for extender in self._all if extender.settings.bind_verb), None)
+        self._binds = asyncio.Semaphore(PARALLEL_BINDS)
+
+    def lane(self, info: PodInfo) -> tuple[int, ...]:
+        """Those that are asked before the pod has a node, by their places."""
+        return tuple(
+            at
+            for at, extender in enumerate(self._all)
+            if (extender.settings.filter_verb or extender.settings.prioritize_verb or extender.settings.preempt_verb)
+            and extender.is_interested(info)
+        )
+
+    async def opinion(self, info: PodInfo, nodes: Mapping[str, JsonObject]) -> Opinion:
+        """Each filter sees what those before it have left. Raises ExtenderError."""
+        asked = [extender for extender in self._all if extender.is_interested(info)]
+        opinion = Opinion([])
+        for extender in asked:
+            if extender.settings.filter_verb and nodes:
+                try:
+                    accepted, reasons = await extender.filter(info, nodes)
+                except ExtenderError as error:
+                    _pass_over(extender, info, error)
+                    continue
+                nodes = {name: nodes[name] for name in accepted}
+                opinion.reasons.update(reasons)
+        opinion.accepted = list(nodes)
+        if len(nodes) > 1:
+            ranking = [_points(extender, info, nodes) for extender in asked if extender.settings.prioritize_verb]
+            for points in await asyncio.gather(*ranking):
+                opinion.points.update(points)
+        return opinion
+
+    async def review(
+        self, info: PodInfo, found: Sequence[preemption.Candidate], snapshot: Snapshot
+    ) -> Sequence[preemption.Candidate]:
+        """The nodes to make room on, and the victims, as extenders want them. Raises ExtenderError."""
+        for extender in self._all:
+            if found and extender.settings.preempt_verb and extender.is_interested(info):
+                try:
+                    wanted = await extender.preempt(info, found)
+                    found = [
+                        _candidate(extender, name, uids, violations, snapshot)
+                        for name, (uids, violations) in wanted.items()
+                        if uids or not extender.settings.ignorable
+                    ]
+                except ExtenderError as error:
+                    _pass_over(extender, info, error)
+        return found
+
+    def binds(self, info: PodInfo) -> bool:
+        return self._binder is not None and self._binder.is_interested(info)
+
+    async def bind(self, info: PodInfo, node_name: str) -> None:
+        """Raises ApiError, also for an ignorable one: what it keeps for the pod would be missing."""
+        assert self._binder is not None
+        try:
+            async with self._binds:
+                await self._binder.bind(info, node_name)
+        except ExtenderError as error:
+            raise internal(str(error)) from None
+
+
+def _pass_over(extender: Extender, info: PodInfo, error: ExtenderError) -> None:
+    """Raises it again, unless the extender is ignorable."""
+    if not extender.settings.ignorable:
+        raise error
+    log.warning("an ignorable extender is passed over", pod=info.key, error=error)
+
+
+async def _points(extender: Extender, info: PodInfo, nodes: Mapping[str, JsonObject]) -> dict[str, int]:
+    try:
+        return await extender.prioritize(info, nodes)
+    except ExtenderError as error:
+        log.warning("an extender gave no scores", pod=info.key, error=error)
+        return {}
+
+
+def _candidate(
+    extender: Extender, name: str, uids: list[str], violations: int, snapshot: Snapshot
+) -> preemption.Candidate:
+    there = {info.uid: info for info in snapshot.pods_on(name)}
+    if not uids:
+        raise ExtenderError(f'expected at least one victim pod on node "{name}"')
+    if strangers := [uid for uid in uids if uid not in there]:
+        raise ExtenderError(
+            f"extender: {extender.settings.url} claims to preempt pod (UID: {strangers[0]}) on node: {name}, "
+            "but the pod is not found on that node"
+        )
+    victims = sorted((there[uid] for uid in dict.fromkeys(uids)), key=preemption.importance)
+    return preemption.Candidate(name, tuple(victims), violations)

@@ -1,0 +1,87 @@
+"""How a node's use of its resources becomes a score: NodeResourcesFit's `scoringStrategy`.
+
+The arithmetic is upstream's to the last rounding (pkg/scheduler/framework/plugins/noderesources), so that the same
+file gives the same placements.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from itertools import pairwise
+from typing import Final
+
+import numpy as np
+
+from argosy.control_plane.scheduler.framework.columns import Ints, Rows
+from argosy.control_plane.scheduler.framework.plugins.base import MAX_SCORE
+from argosy.control_plane.scheduler.framework.pod_info import PodInfo
+from argosy.control_plane.scheduler.framework.snapshot import Snapshot
+from argosy.objects.types import JsonObject
+from argosy.scheduling.resources import CPU, MEMORY, PODS
+
+LEAST: Final = "LeastAllocated"
+MOST: Final = "MostAllocated"
+RATIO: Final = "RequestedToCapacityRatio"
+MAX_SHAPE_SCORE: Final = 10
+_OF_EVERY_POD: Final = (CPU, MEMORY, "ephemeral-storage")
+
+
+def weighted_resources(listed: Sequence[JsonObject] | None) -> list[tuple[str, int]]:
+    return [(item["name"], item.get("weight") or 1) for item in listed or ()] or [(CPU, 1), (MEMORY, 1)]
+
+
+def counts_for(info: PodInfo, resource: str) -> bool:
+    """A node's devices say nothing about a pod that asks for none."""
+    return resource in _OF_EVERY_POD or (resource != PODS and bool(info.requests.get(resource)))
+
+
+def _least(wanted: Ints, allocatable: Ints) -> Ints:
+    scores: Ints = np.maximum(allocatable - wanted, 0) * MAX_SCORE // np.maximum(allocatable, 1)
+    return scores
+
+
+def _most(wanted: Ints, allocatable: Ints) -> Ints:
+    scores: Ints = np.minimum(wanted, allocatable) * MAX_SCORE // np.maximum(allocatable, 1)
+    return scores
+
+
+def _shaped(shape: Sequence[JsonObject]) -> Callable[[Ints, Ints], Ints]:
+    """Straight lines between the points, level before the first and after the last."""
+    points = [(item.get("utilization", 0), item.get("score", 0) * MAX_SCORE // MAX_SHAPE_SCORE) for item in shape]
+    by_percent = np.full(101, points[0][1], np.int64)
+    for (start, low), (end, high) in pairwise(points):
+        # Go's division rounds towards zero, also on a falling line.
+        by_percent[start:end] = [low + int((high - low) * step / (end - start)) for step in range(end - start)]
+    by_percent[points[-1][0] :] = points[-1][1]
+    return lambda wanted, allocatable: by_percent[_most(wanted, allocatable)]
+
+
+class Strategy:
+    def __init__(self, written: JsonObject) -> None:
+        self._resources = weighted_resources(written.get("resources"))
+        kind = written.get("type", LEAST)
+        self._is_shaped = kind == RATIO
+        self._of: Callable[[Ints, Ints], Ints] = _most if kind == MOST else _least
+        if self._is_shaped:
+            self._of = _shaped(written["requestedToCapacityRatio"]["shape"])
+
+    def score(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Ints:
+        """The weighted mean over the resources that a node has; by a shape, over those that score at all."""
+        total = np.zeros(len(rows), np.int64)
+        weights = np.zeros(len(rows), np.int64)
+        for resource, weight in self._resources:
+            if resource in (CPU, MEMORY):
+                wanted = snapshot.used_for_scores(resource)[rows] + info.score_requests[resource == MEMORY]
+            elif counts_for(info, resource):
+                wanted = snapshot.requested_column(resource)[rows] + info.requests.get(resource, 0)
+            else:
+                continue
+            allocatable = snapshot.allocatable(resource)[rows]
+            scores, counted = self._of(wanted, allocatable), allocatable > 0
+            if self._is_shaped:
+                counted &= scores > 0
+                scores = scores * counted
+            total += scores if weight == 1 else scores * weight
+            weights += counted if weight == 1 else counted * weight
+        weights = np.maximum(weights, 1)
+        return (2 * total + weights) // (2 * weights) if self._is_shaped else total // weights

@@ -1,0 +1,75 @@
+"""Pods that wait for others to leave a node: the room is theirs already, against all that are no more important."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+
+from argosy.control_plane.scheduler.framework.pod_info import PodInfo
+from argosy.control_plane.scheduler.framework.snapshot import Snapshot
+from argosy.objects import meta
+
+
+def written(info: PodInfo) -> str:
+    """The node that the pod's status names."""
+    return str(meta.status(info.pod).get("nominatedNodeName") or "")
+
+
+class Nominations:
+    def __init__(self, snapshot: Snapshot, freed: Callable[[], None]) -> None:
+        """`freed` is called when room that was kept is kept no longer."""
+        self._snapshot = snapshot
+        self._freed = freed
+        self._held: dict[str, tuple[PodInfo, str]] = {}
+
+    def __len__(self) -> int:
+        return len(self._held)
+
+    def __contains__(self, uid: str) -> bool:
+        return uid in self._held
+
+    def put(self, info: PodInfo, node_name: str) -> None:
+        self.drop(info.uid, goes_to=node_name)
+        self._held[info.uid] = (info, node_name)
+
+    def drop(self, uid: str, goes_to: str = "") -> None:
+        """Room that the pod takes after all is free for nobody."""
+        held = self._held.pop(uid, None)
+        if held is not None and held[1] != goes_to:
+            self._freed()
+
+    def displace(self, info: PodInfo, node_name: str) -> list[PodInfo]:
+        """Less important pods lose their room on that node, and look elsewhere."""
+        lost = [other for other, name in self._held.values() if name == node_name and other.priority < info.priority]
+        for other in lost:
+            self.drop(other.uid)
+        return lost
+
+    def node_changed(self, node_name: str) -> None:
+        """Who waits for room there may wait in vain now, and must look again."""
+        if any(name == node_name for _, name in self._held.values()):
+            self._freed()
+
+    def node_of(self, info: PodInfo) -> str:
+        """Where room was or is being made for the pod."""
+        held = self._held.get(info.uid)
+        return held[1] if held else written(info)
+
+    def ahead_of(self, info: PodInfo) -> list[tuple[PodInfo, str]]:
+        return [
+            (other, node_name)
+            for uid, (other, node_name) in self._held.items()
+            if uid != info.uid and other.priority >= info.priority and not self._snapshot.placement(uid)
+        ]
+
+    @contextmanager
+    def counted(self, info: PodInfo) -> Iterator[None]:
+        """The snapshot as if those ahead of the pod were on their nodes."""
+        placed = self.ahead_of(info)
+        for other, node_name in placed:
+            self._snapshot.put_pod(other, node_name)
+        try:
+            yield
+        finally:
+            for other, _ in placed:
+                self._snapshot.remove_pod(other.uid)

@@ -1,0 +1,140 @@
+"""What is made of a KubeSchedulerConfiguration, and how a bad one is refused."""
+
+from pathlib import Path
+
+import pytest
+
+from argosy.config_file.documents import Mistake
+from argosy.control_plane.scheduler.config import Config
+from argosy.control_plane.scheduler.configuration import file
+from argosy.control_plane.scheduler.configuration.fields import POINTS
+from argosy.control_plane.scheduler.framework.plugins import ProfileSettings
+from tests.unit.control_plane.scheduler.world import HEAD
+
+
+def plugins(text: str) -> str:
+    return f"profiles: [{{plugins: {{{text}}}}}]"
+
+
+def arguments(name: str, text: str) -> str:
+    return f"profiles: [{{pluginConfig: [{{name: {name}, args: {{{text}}}}}]}}]"
+
+
+def strategy(text: str) -> str:
+    return arguments("NodeResourcesFit", f"scoringStrategy: {{{text}}}")
+
+
+def extender(text: str) -> str:
+    return f"extenders: [{{urlPrefix: 'https://one', {text}}}]"
+
+
+RATIO = "type: RequestedToCapacityRatio"
+ZONES = "maxSkew: 1, topologyKey: zone, whenUnsatisfiable: ScheduleAnyway"
+REFUSED = {
+    "profile: []": "profile: there is no such field; did you mean profiles?",
+    "profiles: [{}, {schedulerName: b}]": "profiles[0]: schedulerName is missing",
+    "profiles: [{schedulerName: b}, {schedulerName: b}]": "profiles[1]: b is there a second time",
+    "percentageOfNodesToScore: 101": "percentageOfNodesToScore: 101: 0 to 100 is wanted",
+    "podMaxBackoffSeconds: 1\npodInitialBackoffSeconds: 2": "podMaxBackoffSeconds: 1 is less than",
+    "leaderElection: {renewDeadline: 20s}": "leaderElection: a lease needs",
+    "leaderElection: {resourceLock: endpoints}": "leaderElection.resourceLock: 'endpoints'",
+    plugins(
+        "score: {enabled: [{name: nodeaffinity}]}"
+    ): "enabled[0]: there is no plug-in 'nodeaffinity'; did you mean NodeAffinity?",
+    plugins("multiPoint: {enabled: [{name: Coscheduling}]}"): "enabled[0]: there is no plug-in 'Coscheduling'",
+    plugins("score: {enabled: [{name: NodePorts}]}"): "NodePorts does not work at score",
+    plugins("filter: {enabled: [{name: NodeName}, {name: NodeName}]}"): "enabled[1]: NodeName is there a second time",
+    plugins("multiPoint: {disabled: [{name: '*'}]}"): "no plug-in is left at bind; enable DefaultBinder",
+    plugins("preFilter: {disabled: [{name: NodePorts}]}"): "NodePorts: on at filter and off at preFilter",
+    strategy("type: mostallocated"): "did you mean MostAllocated?",
+    strategy(RATIO): "requestedToCapacityRatio: the type RequestedToCapacityRatio needs a shape",
+    strategy(RATIO + ", requestedToCapacityRatio: {shape: [{score: 11}]}"): "shape[0].score: 11: 0 to 10",
+    strategy(RATIO + ", requestedToCapacityRatio: {shape: [{score: 1}, {score: 2}]}"): "shape: utilization must rise",
+    strategy("type: MostAllocated, requestedToCapacityRatio: {shape: []}"): "is for the type",
+    arguments("NodeResourcesFit", "ignoredResourceGroups: [a/b]"): "ignoredResourceGroups[0]: 'a/b'",
+    arguments("NodeResourcesFit", "kind: NodeAffinityArgs"): "args.kind: 'NodeAffinityArgs'",
+    arguments("NodePorts", "a: 1"): "args: NodePorts takes no arguments",
+    arguments(
+        "DefaultPreemption", "minCandidateNodesPercentage: 0, minCandidateNodesAbsolute: 0"
+    ): "cannot both be 0",
+    arguments("PodTopologySpread", f"defaultConstraints: [{{{ZONES}}}]"): "needs defaultingType: List",
+    arguments(
+        "PodTopologySpread", f"defaultConstraints: [{{{ZONES}, labelSelector: {{}}}}]"
+    ): "labelSelector: leave it out",
+    arguments("VolumeBinding", "shape: []"): "args.shape: scoring by storage capacity is not supported",
+    arguments(
+        "NodeAffinity",
+        "addedAffinity: {requiredDuringSchedulingIgnoredDuringExecution: "
+        "{nodeSelectorTerms: [{matchExpressions: [{key: a, operator: In}]}]}}",
+    ): "nodeSelectorTerms[0]: matchExpressions[0].values: Required value",
+    "extenders: [{urlPrefix: 'one:80'}]": "urlPrefix: only http:// and https://",
+    extender("prioritizeVerb: p"): "extenders[0].weight: with prioritizeVerb",
+    extender("httpTimeout: 5"): "httpTimeout: text is wanted",
+    extender("managedResources: [{name: cpu}]"): "name: 'cpu': an extended resource is wanted",
+    extender("bindVerb: b}, {urlPrefix: 'http://two', bindVerb: b"): "extenders[1].bindVerb: only one",
+    extender("tlsConfig: {caFile: /nowhere/ca.crt}"): "tlsConfig.caFile: /nowhere/ca.crt: No such file",
+    extender("tlsConfig: {caData: '!'}"): "tlsConfig.caData: base64 is wanted",
+    extender("tlsConfig: {caData: YQ==}"): "tlsConfig: certificates in PEM are wanted",
+    extender("tlsConfig: {certData: YQ==}"): "tlsConfig: a certificate and its key belong together",
+}
+
+
+@pytest.mark.parametrize("text", REFUSED, ids=range(len(REFUSED)))
+def test_a_mistake_is_told_with_its_file_line_and_field(text: str) -> None:
+    with pytest.raises(Mistake) as raised:
+        file.parse("s.yaml", HEAD + text)
+    assert "s.yaml line 3, " in str(raised.value) and REFUSED[text] in str(raised.value)
+
+
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [
+        ("", "has 0 documents"),
+        ("- a", "fields are wanted"),
+        ("kind: ConfigMap\ndata: {}", "line 1, kind: KubeSchedulerConfiguration is wanted, not 'ConfigMap'"),
+        (HEAD.replace("/v1", "/v1beta3"), "kubescheduler.config.k8s.io/v1 is wanted"),
+    ],
+)
+def test_other_files_are_refused(text: str, said: str) -> None:
+    with pytest.raises(Mistake, match=said):
+        file.parse("s.yaml", text)
+
+
+def test_a_file_that_says_nothing_is_the_default_however_it_was_saved(tmp_path: Path) -> None:
+    path = tmp_path / "s.yaml"
+    path.write_bytes((HEAD + "profiles:\nextenders:\n").replace("\n", "\r\n").encode("utf-16"))
+    settings = file.load(str(path))
+    (profile,) = settings.profiles
+    assert profile.name == "default-scheduler" and all(profile.at(at) == ProfileSettings().at(at) for at in POINTS)
+    assert settings.beneath(Config(("a",))) == Config(("a",)) and not settings.notes
+
+
+def test_named_plugins_come_first_once_and_a_points_weight_wins() -> None:
+    text = plugins(
+        "multiPoint: {enabled: [{name: NodeAffinity, weight: 7}, {name: TaintToleration}, {name: ImageLocality, "
+        "weight: 4}], disabled: [{name: NodeName}]}, score: {enabled: [{name: ImageLocality, weight: 9}]}, "
+        "filter: {enabled: [{name: NodeName}, {name: NodePorts}, {name: NodeAffinity}]}"
+    )
+    (profile,) = file.parse("s.yaml", HEAD + text).profiles
+    filters = profile.at("filter")
+    assert (*filters[:3], filters[-1]) == ("NodePorts", "NodeAffinity", "NodeUnschedulable", "NodeName")
+    assert len(filters) == len(ProfileSettings().at("filter"))
+    assert profile.weights == {"NodeAffinity": 7, "TaintToleration": 1, "ImageLocality": 9}
+
+
+def test_flags_win_over_the_file() -> None:
+    text = "podMaxBackoffSeconds: 20\nleaderElection: {leaderElect: false, leaseDuration: 1m, resourceName: mine}"
+    config = file.parse("s.yaml", HEAD + text).beneath(Config(("a",), pod_max_backoff_s=5))
+    assert (config.pod_max_backoff_s, config.leader_elect) == (5, False)
+    assert (config.leader_elect_lease_duration_s, config.leader_elect_resource_name) == (60, "mine")
+
+
+def test_what_has_no_effect_is_said() -> None:
+    text = "clientConnection: {kubeconfig: /etc/kubernetes/scheduler.conf}\n" + plugins(
+        "score: {disabled: [{name: ImageLocal}]}"
+    )
+    assert file.parse("s.yaml", HEAD + text).notes == (
+        "s.yaml line 3, clientConnection: has no effect on Argosy",
+        "s.yaml line 4, profiles[0].plugins.score.disabled[0]: there is no plug-in 'ImageLocal'; "
+        "did you mean ImageLocality?",
+    )
