@@ -204,6 +204,7 @@ class _Reader:
             or None,
             "publish": self._ports([node.name for node in nodes]) or None,
             "audit_policy": patches.cluster.audit_policy,
+            "scheduler_config": patches.cluster.scheduler_config,
         }
         networking = {**data.get("networking", {}), **patches.cluster.networking}
         if networking.get("apiServerPort", 0) > 0:

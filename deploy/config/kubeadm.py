@@ -27,6 +27,11 @@ _TUNING: Final = {
         registry-burst registry-qps runtime-cgroups serialize-image-pulls vmodule""",
 }
 """Flags that say how upstream's programs are run, which is another matter here."""
+_FILES: Final = {
+    "apiServer": ("audit-policy-file", "encryption-provider-config", "token-auth-file"),
+    "scheduler": ("config",),
+}
+"""Flags that name a file within the node."""
 _WITHOUT_EFFECT: Final = """kubernetesVersion clusterName imageRepository certificatesDir controlPlaneEndpoint dns
     encryptionAlgorithm metadata localAPIEndpoint skipPhases timeouts discovery"""
 _KUBELET: Final = """max-pods eviction-hard eviction-soft eviction-soft-grace-period image-gc-high-threshold
@@ -76,6 +81,7 @@ class ClusterPatch:
     networking: dict[str, str] = field(default_factory=dict)
     api_names: list[str] = field(default_factory=list)
     audit_policy: str = ""
+    scheduler_config: str = ""
 
 
 class Patches:
@@ -184,7 +190,7 @@ class Patches:
                 self._add(process, f"--enable-admission-plugins={','.join(asked)}")
         elif name == "authorization-mode" and not set(value.split(",")) <= features.MODES:
             self._found.lack(path, f"{value}: Argosy authorises by {', '.join(sorted(features.MODES))}")
-        elif name in ("audit-policy-file", "encryption-provider-config", "token-auth-file"):
+        elif name in _FILES.get(component, ()):
             self._file(path, name, value)
         elif name in _TUNING[component].split() or name.startswith("audit-log-"):
             self._found.note(path, NO_EFFECT)
@@ -203,6 +209,8 @@ class Patches:
             self._found.lack(path, f"{value}: no extraMounts lead there from a file of this machine")
         elif name == "audit-policy-file":
             self.cluster.audit_policy = there
+        elif name == "config":
+            self.cluster.scheduler_config = there
         else:
             self._add("apiserver", f"--{name}={there}")
 

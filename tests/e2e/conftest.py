@@ -81,6 +81,7 @@ def cluster_flags(request: pytest.FixtureRequest, published: tuple[int, int], re
         *("--stores", "3" if is_second else "1"),
         *("--ingress", "-p", f"{published[0]}:{published[1]}"),
         *("--audit-policy", str(EXAMPLES / "audit-policy.yaml")),
+        *("--scheduler-config", str(EXAMPLES / "scheduler.yaml")),
         *("--registries", str(registries)),
         *("--registry", f"public.test=http://{HOST}:{PUBLIC_PORT}"),
         *("--registry", f"private.test=http://{HOST}:{PRIVATE_PORT}"),

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import fields, replace
 from typing import TYPE_CHECKING
 
-from argosy.cli.cluster_config import flag_values, node_groups, process_flags
+from argosy.cli.cluster_config import flag_values, node_groups, process_flags, scheduler_file
 from argosy.places import anew, which
 
 if TYPE_CHECKING:
@@ -24,6 +24,7 @@ def applied(existing: ClusterConfig, layout: Layout, options: Options, wanted: F
     _check_ways(existing, options)
     _check_disks(existing, options)
     _check_audit(layout, options)
+    scheduler_file.check_same(options.scheduler_config, layout, existing)
     groups = options.node_group
     if groups and node_groups.node_groups(groups, own_nodes(existing)) != existing.node_groups:
         raise ValueError(f"cluster {existing.name!r} is there with other node groups; {anew(existing.name)}")
@@ -105,15 +106,15 @@ def _check_ways(existing: ClusterConfig, options: Options) -> None:
         existing,
         ("--proxy-mode", bool(options.proxy_mode), options.proxy_mode == existing.proxy_mode),
         ("--uplink", options.uplink is not None, options.uplink == existing.uplink),
-        ("--flag", bool(options.flag), _has_flags(existing, process_flags.read(options.flag or []))),
+        ("--flag", bool(options.flag), has_flags(existing, process_flags.read(options.flag or []))),
         ("--node-cpus", options.node_cpus != 0, any(node.cpus == cpus for node in nodes)),
         ("--node-memory", bool(options.node_memory), any(node.memory_bytes == memory_bytes for node in nodes)),
     )
 
 
-def _has_flags(config: ClusterConfig, flags: dict[str, list[str]]) -> bool:
-    """An audit log adds its own to what was asked for. Add-ons come and go: raises ValueError for one that is not
-    there."""
+def has_flags(config: ClusterConfig, flags: dict[str, list[str]]) -> bool:
+    """An audit log and a scheduler's file add their own to what was asked for. Add-ons come and go: raises
+    ValueError for one that is not there."""
     from argosy.deploy.spec import addon_list
 
     for process, given in flags.items():

@@ -70,5 +70,11 @@ def _checked(process: str, flag: str) -> str:
 
     reading.error = refuse  # type: ignore[method-assign]
     kept = entry_point_flags.plain(config, flag)
-    reading.parse_args([kept])
+    values = reading.parse_args([kept])
+    if process == "scheduler" and values.config:
+        from argosy.control_plane.scheduler.configuration import file
+
+        if not values.config.startswith("/"):
+            refuse("a path from / on is wanted; --scheduler-config takes any")
+        file.load(values.config)
     return kept

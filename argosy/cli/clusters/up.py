@@ -205,7 +205,7 @@ def _new_cluster(
     layout: Layout, options: Options, wanted: FileSettings, files: Files, progress: Progress, *, uplink: bool
 ) -> ClusterConfig:
     """Writes down what the cluster is to be. Raises ValueError naming the flag that cannot be, NotReady."""
-    from argosy.cli.cluster_config import new_cluster
+    from argosy.cli.cluster_config import new_cluster, scheduler_file
     from argosy.deploy.lifecycle import audit, cleanup, launch
     from argosy.deploy.spec import external_store
 
@@ -215,6 +215,7 @@ def _new_cluster(
         # Of a cluster whose removal, or whose first start, was cut off: nothing says what it was to be.
         with progress.step("leftovers are removed"):
             cleanup.remove(layout)
+    config = scheduler_file.install(options.scheduler_config, layout, config)
     config = audit.install(options.audit_policy, layout, config)
     return launch.reserve_port(config, layout, options.port, DEFAULT_PORT)
 

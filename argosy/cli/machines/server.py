@@ -7,6 +7,8 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from argosy.cli.cluster_config import scheduler_file
+from argosy.cli.cluster_config.scheduler_file import SchedulerConfigOption
 from argosy.cli.options import DEFAULT_NAME, NameOption, command_of
 from argosy.cli.progress import Progress
 from argosy.places import anew, which
@@ -46,6 +48,7 @@ class Options:
     ] = ""
     token: Annotated[str, typer.Option(help="For --join, as `argosy token create --server` printed it.")] = ""
     flag: Annotated[list[str] | None, typer.Option(help="PROCESS:--flag=value, passed on; more than once.")] = None
+    scheduler_config: SchedulerConfigOption = ""
 
 
 def register(app: typer.Typer) -> None:
@@ -111,9 +114,15 @@ def _start(layout: Layout, options: Options, progress: Progress) -> ClusterConfi
         preflight.check_server_ports(config)
     elif is_opened:
         preflight.check_store_ports(config)
-    if existing is not None and config != existing and launch.is_running(layout):
-        with progress.step("the control plane stops for the change"):
-            launch.halt(layout)
+
+    def stop() -> None:
+        if existing is not None and launch.is_running(layout):
+            with progress.step("the control plane stops for the change"):
+                launch.halt(layout)
+
+    config = scheduler_file.install(options.scheduler_config, layout, config, stop)
+    if config != existing:
+        stop()
     processes.start(layout, config, progress, files)
     processes.wait(layout, config, progress)
     if is_opened:

@@ -7,7 +7,7 @@ from dataclasses import fields
 from typing import TYPE_CHECKING, Final
 
 from argosy import extra, places
-from argosy.cli.cluster_config import flag_values, process_flags
+from argosy.cli.cluster_config import changes, flag_values, process_flags, scheduler_file
 from argosy.cli.options import own_name
 from argosy.cli.progress import Progress
 from argosy.cli.startup import processes
@@ -25,6 +25,7 @@ TAKEN: Final = {
     "port",
     "flag",
     "audit_policy",
+    "scheduler_config",
     "image",
     "wait",
     "kubeconfig",
@@ -41,9 +42,10 @@ def up(layout: Layout, options: Options, existing: ClusterConfig | None, default
     extra.check()
     progress = Progress()
     if existing is None:
-        config = _new_config(options)
+        config = scheduler_file.install(options.scheduler_config, layout, _new_config(options))
     else:
         _check_same(existing, options)
+        scheduler_file.check_same(options.scheduler_config, layout, existing)
         config = existing
         if launch.is_running(layout):
             print(f"Cluster {layout.name!r} runs.")
@@ -79,7 +81,7 @@ def _check_same(existing: ClusterConfig, options: Options) -> None:
         ("--in-memory", options.in_memory, existing.in_memory),
         ("--hollow-nodes", options.hollow_nodes is not None, options.hollow_nodes == existing.hollow_nodes),
         ("--port", options.port != 0, options.port == existing.port),
-        ("--flag", bool(options.flag), process_flags.read(options.flag or []) == existing.flags),
+        ("--flag", bool(options.flag), changes.has_flags(existing, process_flags.read(options.flag or []))),
     )
 
 

@@ -103,6 +103,8 @@ def test_what_kubeadm_is_patched_with_is_done() -> None:
               enable-admission-plugins: NodeRestriction,OwnerReferencesPermissionEnforcement
               authorization-mode: Node,RBAC
               v: "5"
+          scheduler:
+            extraArgs: {config: /policies/scheduler.yaml}
           controllerManager:
             extraArgs:
             - {name: node-monitor-grace-period, value: 1m30s}
@@ -139,6 +141,7 @@ def test_what_kubeadm_is_patched_with_is_done() -> None:
         "--allowed-unsafe-sysctls=kernel.msg*,net.core.somaxconn",
     )
     assert wanted.flags["audit_policy"] == "/home/me/policies/audit.yaml"
+    assert wanted.flags["scheduler_config"] == "/home/me/policies/scheduler.yaml"
     assert wanted.flags["flag"] == [
         "apiserver:--max-requests-inflight=900",
         "apiserver:--enable-admission-plugins=OwnerReferencesPermissionEnforcement",

@@ -1,0 +1,41 @@
+"""`--scheduler-config FILE`. The scheduler's modules are loaded only by who gives it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Annotated
+
+import typer
+
+if TYPE_CHECKING:
+    from argosy.deploy.spec.cluster import ClusterConfig
+    from argosy.deploy.spec.layout import Layout
+
+SchedulerConfigOption = Annotated[
+    str, typer.Option(help="File with a KubeSchedulerConfiguration: profiles, plug-ins, extenders.")
+]
+
+
+def install(
+    path: str, layout: Layout, config: ClusterConfig, before_change: Callable[[], None] = lambda: None
+) -> ClusterConfig:
+    """The cluster with that file; as it is without one. Raises ValueError, OSError."""
+    if not path:
+        return config
+    from argosy.deploy.lifecycle import scheduler_config
+
+    settings = scheduler_config.read(path, config, layout)
+    for note in settings.notes:
+        print(f"Note: {note}")
+    if not scheduler_config.is_kept(settings, layout):
+        before_change()
+        scheduler_config.keep(settings, layout)
+    return scheduler_config.with_flag(config, layout)
+
+
+def check_same(path: str, layout: Layout, config: ClusterConfig) -> None:
+    """Raises ValueError when one is given, and the cluster that is there has another, or none."""
+    if path:
+        from argosy.deploy.lifecycle import scheduler_config
+
+        scheduler_config.check_same(path, config, layout)

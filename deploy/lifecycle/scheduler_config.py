@@ -1,0 +1,70 @@
+"""A KubeSchedulerConfiguration given to `argosy up` or `argosy server` becomes `--config` of the schedulers.
+
+It is copied to the cluster's state with the certificates that it names, so that the cluster starts again without
+them, and so that backups and further control planes get all of it.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+from argosy.control_plane.scheduler.configuration import file
+from argosy.control_plane.scheduler.configuration.settings import Settings
+from argosy.control_plane.scheduler.framework.pod_info import DEFAULT_SCHEDULER
+from argosy.deploy.spec.cluster import ClusterConfig
+from argosy.deploy.spec.layout import Layout
+from argosy.pki import write_file
+from argosy.places import anew
+from argosy.wire.http import parse_url
+
+FLAG: Final = "--scheduler-config"
+
+
+def read(path: str, config: ClusterConfig, layout: Layout) -> Settings:
+    """Raises ValueError for one that is bad, not there, or at odds with the cluster."""
+    settings = file.load(path)
+    for process, flags in config.flags.items():
+        for flag in flags if process.startswith("scheduler") else ():
+            if flag.startswith(("--config=", "--scheduler-name=")) and flag != _flag(layout):
+                raise ValueError(f"{FLAG} and --flag {process}:{flag}: leave one of them out")
+    notes = list(settings.notes)
+    if DEFAULT_SCHEDULER not in (profile.name for profile in settings.profiles):
+        notes.append(f"{path}: no profile is {DEFAULT_SCHEDULER}, so pods without a schedulerName get no node")
+    for extender in settings.extenders if config.is_on_lan else ():
+        host = parse_url(extender.url).host
+        if host == "localhost" or host.startswith("127."):
+            notes.append(f"{path}: {extender.url} is not this machine, as the scheduler has a network of its own")
+    return replace(settings, notes=tuple(notes))
+
+
+def is_kept(settings: Settings, layout: Layout) -> bool:
+    kept = _kept(layout)
+    return kept.exists() and kept.read_text(encoding="utf-8") == settings.whole
+
+
+def with_flag(config: ClusterConfig, layout: Layout) -> ClusterConfig:
+    there = config.flags.get("scheduler", [])
+    if _flag(layout) in there:
+        return config
+    return replace(config, flags={**config.flags, "scheduler": [_flag(layout), *there]})
+
+
+def keep(settings: Settings, layout: Layout) -> None:
+    """Raises OSError."""
+    write_file(str(_kept(layout)), settings.whole.encode(), 0o600)
+
+
+def check_same(path: str, config: ClusterConfig, layout: Layout) -> None:
+    """Raises ValueError when the cluster that is there has another, or none."""
+    if not is_kept(read(path, config, layout), layout):
+        raise ValueError(f"cluster {layout.name!r} is there with another {FLAG} or none; {anew(layout.name)}")
+
+
+def _flag(layout: Layout) -> str:
+    return f"--config={_kept(layout)}"
+
+
+def _kept(layout: Layout) -> Path:
+    return Path(layout.state) / "scheduler-config.json"

@@ -1,0 +1,42 @@
+"""`--scheduler-config`: what a cluster keeps of the file, and what is refused."""
+
+import os
+from dataclasses import replace
+
+import pytest
+
+from argosy import pki
+from argosy.cli.cluster_config import process_flags, scheduler_file
+from argosy.control_plane.scheduler.configuration import file
+from argosy.deploy.lifecycle.backup import cluster_files
+from argosy.host import real_host
+from tests.unit.control_plane.scheduler.world import HEAD
+
+
+def test_the_cluster_keeps_it_with_the_certificates_that_it_names(layout, config, tmp_path, capsys):
+    given, ca = tmp_path / "s.yaml", tmp_path / "ca.crt"
+    ca.write_bytes(pki.Authority.create("ca", real_host()).certificate)
+    given.write_text(f"{HEAD}extenders: [{{urlPrefix: 'https://localhost', tlsConfig: {{caFile: {ca}}}}}]")
+    stops = []
+    made = scheduler_file.install(str(given), layout, config, lambda: stops.append(1))
+    assert "https://localhost is not this machine" in capsys.readouterr().out
+    assert scheduler_file.install(str(given), layout, made, lambda: stops.append(2)) == made and stops == [1]
+    scheduler_file.check_same(str(given), layout, made)
+    ca.unlink()
+    kept = made.flags["scheduler"][0].removeprefix("--config=")
+    assert len(file.load(kept).extenders[0].tls.get_ca_certs()) == 1 and os.stat(kept).st_mode & 0o777 == 0o600
+    assert kept in dict(cluster_files.files(layout, made)).values()
+    given.write_text(HEAD)
+    with pytest.raises(ValueError, match="is there with another --scheduler-config"):
+        scheduler_file.check_same(str(given), layout, made)
+    with pytest.raises(ValueError, match="leave one of them out"):
+        scheduler_file.install(str(given), layout, replace(config, flags={"scheduler-1": ["--config=/other"]}))
+
+
+def test_a_bad_file_is_refused_before_anything_starts(layout, config, tmp_path):
+    given = tmp_path / "s.yaml"
+    given.write_text(HEAD + "profile: []")
+    with pytest.raises(ValueError, match="line 3, profile: there is no such field"):
+        scheduler_file.install(str(given), layout, config)
+    with pytest.raises(ValueError, match="line 3, profile: there is no such field"):
+        process_flags.read([f"scheduler:--config={given}"])
