@@ -111,6 +111,7 @@ class PortMux(asyncio.Protocol):
         method, _, rest = self._data.partition(b"\r\n")[0].decode("latin-1").partition(" ")
         target = rest.partition(" ")[0]
         if target.startswith("/v3/"):
+            self._stop_timer()  # the time that the gateway takes to load is not the client's
             protocol = await self._http()
             self._answering = None
             transport.resume_reading()

@@ -4,13 +4,18 @@ from __future__ import annotations
 
 import asyncio
 import ssl
+import time
+
+import pytest
 
 from argosy.etcd.local import LocalStore
+from argosy.etcd.service.http import port_mux
 from argosy.etcd.service.http.plain_http import EtcdNetwork
 from argosy.host import real_host
 from argosy.pki import Authority
 from argosy.wire.rpc import GrpcNetwork, Tls
 from tests.scene import real_time, scene
+from tests.unit.etcd.served_store import served
 
 STATUS = "/etcdserverpb.Maintenance/Status"
 
@@ -37,3 +42,18 @@ async def test_who_speaks_both_protocols_over_tls_gets_plain_http() -> None:
         await channel.unary(STATUS, b"", timeout_s=10)
         await channel.close()
     await server.stop(0.1)
+
+
+@pytest.mark.soak
+@scene(real_time, 60)
+async def test_a_slow_head_is_cut_off_and_a_slow_gateway_is_waited_for(*, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(port_mux, "SILENT_S", 1.0)
+    monkeypatch.setattr(port_mux, "_load", lambda: time.sleep(1.2))
+    async with served() as (session, _, _):
+        address = session._base_url
+        reader, slow = await asyncio.open_connection(address.host, address.port)
+        slow.write(b"GET /health HTTP/1.1\r\nHo")
+        async with session.post("/v3/maintenance/status", json={}) as answer:
+            assert answer.status == 200
+        assert await reader.read() == b""
+        slow.close()
