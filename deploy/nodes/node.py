@@ -132,6 +132,7 @@ def _agent_flags(config: ClusterConfig, node: NodeConfig, ip: str, secrets: Cred
         *("--cluster-domain", config.cluster_domain, "--cgroup-root", CGROUP_ROOT),
         *(("--node-labels", ",".join(labels)) if labels else ()),
         *(("--register-with-taints", ",".join(node.taints)) if node.taints else ()),
+        *(("--provider-id", node.provider_id) if node.provider_id else ()),
         *(node_stop.FLAG, node_stop.GRACE, *(() if config.has_control_plane else ("--shutdown-hands-over",))),
         *("--pinned-images", ",".join(builtin_images.names())),
         *(SHARED_DISK if config.is_on_lan and not node.disk_bytes else ()),

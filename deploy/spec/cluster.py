@@ -91,6 +91,11 @@ class NodeConfig:
         """Whether it is to run."""
         return not self.crashed and not self.leaving
 
+    @property
+    def provider_id(self) -> str:
+        """Of a node of a group: upstream's cluster autoscaler knows its machine by nothing else."""
+        return f"argosy:///{self.name}" if self.group else ""
+
 
 @dataclass(frozen=True)
 class NodeGroupConfig:

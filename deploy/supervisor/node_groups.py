@@ -147,13 +147,13 @@ class LocalNodeGroups:
     def _instance(self, item: NodeConfig) -> pb.Instance:
         from argosy.pb import node_groups_pb2 as pb
 
-        if item.leaving:
-            return pb.Instance(name=item.name, state=pb.Instance.DELETING)
+        instance = pb.Instance(name=item.name, provider_id=item.provider_id, state=pb.Instance.CREATING)
         unit = self._units.get(item.name)
-        if item.crashed or self._has_started(item.name):
-            return pb.Instance(name=item.name, state=pb.Instance.RUNNING)
-        instance = pb.Instance(name=item.name, state=pb.Instance.CREATING)
-        if unit is not None and unit.restarts >= FAILED_STARTS and unit.exit.startswith("not started"):
+        if item.leaving:
+            instance.state = pb.Instance.DELETING
+        elif item.crashed or self._has_started(item.name):
+            instance.state = pb.Instance.RUNNING
+        elif unit is not None and unit.restarts >= FAILED_STARTS and unit.exit.startswith("not started"):
             instance.error_class = pb.Instance.OTHER
             instance.error_code = "NotStarted"
             instance.error_message = unit.exit
