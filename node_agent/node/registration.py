@@ -159,7 +159,7 @@ class Registration:
         while True:
             try:
                 try:
-                    return await self._reconcile_labels()
+                    return await self._reconcile_node()
                 except ApiError as error:
                     if error.code != 404:
                         raise
@@ -172,13 +172,14 @@ class Registration:
                 await asyncio.sleep(pause_s * (0.5 + self._host.rng.random()))
                 pause_s = min(REGISTER_RETRY_MAX_S, pause_s * 2)
 
-    async def _reconcile_labels(self) -> JsonObject:
+    async def _reconcile_node(self) -> JsonObject:
         node = await self._nodes.get(self._config.node_name)
         labels = node_labels(self._config, self._facts.system().architecture)
         changed = {key: value for key, value in labels.items() if meta.labels(node).get(key) != value}
-        if not changed:
-            return node
-        return await self._nodes.patch(self._config.node_name, {"metadata": {"labels": changed}})
+        patch: JsonObject = {"metadata": {"labels": changed}} if changed else {}
+        if self._config.provider_id and not meta.spec(node).get("providerID"):
+            patch["spec"] = {"providerID": self._config.provider_id}
+        return await self._nodes.patch(self._config.node_name, patch) if patch else node
 
     async def run(self) -> None:
         """Write the status when it changed, and now and then though it did not."""

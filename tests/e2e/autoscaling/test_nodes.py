@@ -30,9 +30,9 @@ FLAGS = [
 
 
 def as_written() -> list[str]:
-    """The flags of the last `argosy up` on the page."""
+    """The flags of the `argosy up` on the page that has short times."""
     text = DOCS.read_text(encoding="utf-8").replace("\\\n", " ")
-    return shlex.split(re.findall(r"^ {4}argosy up --nodes 1 (.*)", text, re.MULTILINE)[-1])
+    return shlex.split(re.findall(r"^ {4}argosy up --nodes 1 (.*--scan-interval.*)", text, re.MULTILINE)[0])
 
 
 KIND = """

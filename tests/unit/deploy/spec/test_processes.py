@@ -13,7 +13,7 @@ from argosy.daemon import flags
 from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.nodes import containerd, node
 from argosy.deploy.spec import node_stop, processes
-from argosy.deploy.spec.cluster import ClusterConfig, Endpoint, NodeConfig, StoreConfig
+from argosy.deploy.spec.cluster import ClusterConfig, Endpoint, NodeConfig, NodeGroupConfig, StoreConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.port_mapping import PortMapping
 from argosy.deploy.spec.topology import Surroundings, Topology, on_lan, on_machine
@@ -75,6 +75,12 @@ def python_lines(config: ClusterConfig) -> list[list[str]]:
         ClusterConfig("other", stores=0, etcd_servers=("https://127.0.0.1:2379",)),
         ClusterConfig("plain", stores=1, etcd_servers=("http://127.0.0.1:2379",)),
         ClusterConfig("several", stores=1, address="192.0.2.10", endpoint=Endpoint("192.0.2.5", 6443, True)),
+        ClusterConfig(
+            "serving",
+            nodes=(NodeConfig("node-small-1", 1, 1, 1 << 30, group="small"),),
+            node_groups=(NodeGroupConfig("small", 0, 2, 1, 1 << 30),),
+            flags={"autoscaler": ["--serve-externalgrpc"]},
+        ),
     ],
     ids=lambda config: config.name,
 )

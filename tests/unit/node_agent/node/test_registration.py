@@ -120,3 +120,11 @@ async def test_events_name_the_api_version_of_nodes_and_pods(world: World) -> No
     await world.running("default/web")
     about = [event["involvedObject"] for event in world.api.all("events")]
     assert {(item["apiVersion"], item["kind"]) for item in about} == {("v1", "Node"), ("v1", "Pod")}
+
+
+@scene(play)
+async def test_a_node_that_has_no_provider_id_gets_one_and_keeps_it(world: World) -> None:
+    for given in ("argosy:///first", "argosy:///second"):
+        await world.stop()
+        await world.start(provider_id=given).registration.registered.wait()
+        assert meta.spec(world.api.one("nodes", NODE) or {}).get("providerID") == "argosy:///first"

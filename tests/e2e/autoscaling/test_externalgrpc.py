@@ -1,0 +1,68 @@
+"""A cluster that leaves its node groups to another autoscaler, and one that asks for them by upstream's wire."""
+
+import asyncio
+import os
+from collections.abc import Awaitable, Callable, Iterator
+from pathlib import Path
+
+import pytest
+
+from argosy.control_plane.autoscaler.config import Config
+from argosy.control_plane.autoscaler.nodes.provider import NodeProvider, ProviderError, read
+from argosy.control_plane.autoscaler.nodes.provider_choice import open_provider
+from argosy.host import real_host
+from argosy.testing import Cluster
+
+pytestmark = pytest.mark.soak
+FLAGS = ["--node-group", "small=0:2,cpus=1,memory=1Gi", "--flag", "autoscaler:--serve-externalgrpc"]
+
+
+@pytest.fixture(scope="module")
+def serving(cluster_kubectl: str) -> Iterator[Cluster]:
+    if os.geteuid() != 0:
+        pytest.skip("a real cluster needs root")
+    running = Cluster.start(nodes=1, stores=1, flags=FLAGS, kubectl=cluster_kubectl)
+    try:
+        yield running
+    finally:
+        running.stop()
+
+
+def ask(cloud_config: Path, work: Callable[[NodeProvider], Awaitable]):
+    async def main():
+        config = Config(api_servers=(), cloud_provider="externalgrpc", cloud_config=str(cloud_config))
+        provider = open_provider(config, real_host())
+        try:
+            return await work(provider)
+        finally:
+            await provider.close()
+
+    return asyncio.run(main())
+
+
+def test_a_node_comes_and_goes_by_its_provider_id(serving: Cluster) -> None:
+    file = serving.state / "pki" / "externalgrpc.yaml"
+
+    def nodes() -> list[str]:
+        found = serving.get("nodes", "-l", "argosy.dev/node-group=small")["items"]
+        return [item["spec"]["providerID"] for item in found]
+
+    def is_served() -> bool:
+        try:
+            return list(ask(file, read).groups) == ["small"]
+        except ProviderError:
+            return False
+
+    serving.eventually(is_served)
+    ask(file, lambda provider: provider.increase("small", 1))
+    (instance,) = ask(file, read).instances["small"]
+    serving.eventually(nodes, equals=[instance.provider_id])
+    ask(file, lambda provider: provider.delete_nodes("small", [instance.name]))
+    serving.eventually(nodes, equals=[])
+
+
+def test_a_certificate_of_the_cluster_is_not_enough(serving: Cluster, tmp_path: Path) -> None:
+    text = (serving.state / "pki" / "externalgrpc.yaml").read_text()
+    (tmp_path / "cloud.yaml").write_text(text.replace("externalgrpc-client", "scheduler"))
+    with pytest.raises(ProviderError):
+        ask(tmp_path / "cloud.yaml", read)
