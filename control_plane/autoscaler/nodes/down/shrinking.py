@@ -108,10 +108,14 @@ class Shrinking:
 
     def _judge(self, look: Look) -> ScaleDownVerdict:
         simulation = look.simulate()
-        # Pods that are about to be scheduled need their place as much as those that run.
+        # Pods that are about to be scheduled need their place, and their node, as much as those that run.
         left_over(look.pods, simulation)
+        waiting = {info.uid for info in look.pods}
         names = [meta.name(node) for state in look.states.values() for node in state.registered_nodes]
-        pods_on = {name: self._pods_on(name) for name in names}
+        pods_on = {
+            name: [*self._pods_on(name), *(info.pod for info in simulation.pods_on(name) if info.uid in waiting)]
+            for name in names
+        }
         return scale_down.judge(look.states, pods_on, self._budgets(), simulation, self._settings, look.now_s)
 
     def _pods_on(self, node: str) -> Sequence[JsonObject]:

@@ -77,3 +77,14 @@ async def test_of_a_node_with_gpus_only_they_count(cluster: NodesWorld) -> None:
     cluster.pods(1, cpu="10m", gpus="1")
     await cluster.settle(120)
     assert "gpu-1: GPU utilization 0.50" in cluster.status()
+
+
+@scene(run)
+async def test_a_new_node_stays_for_pods_that_the_scheduler_has_not_tried_again(cluster: NodesWorld) -> None:
+    cluster.begin(group("small"), **SOON)
+    cluster.pods(3, cpu="600m")
+    await cluster.settle(15)
+    cluster.schedule_once = lambda: None
+    await cluster.settle(120)
+    assert cluster.provider.calls == ["increase small 1"]
+    assert cluster.nodes() == ["small-1"]
