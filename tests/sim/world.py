@@ -300,7 +300,7 @@ class World:
             return Scheduler(scheduler, host, self.client(name)).run
         if name in self.autoscalers:
             autoscaler = AutoscalerConfig(
-                addresses, identity=identity, leader_elect_retry_period=ELECTION_RETRY_S, **AUTOSCALING
+                api_servers=addresses, identity=identity, leader_elect_retry_period=ELECTION_RETRY_S, **AUTOSCALING
             )
             return AutoscalerManager(autoscaler, host, self.client(name)).run
         runtime = self.runtimes.setdefault(name, FakeRuntime(host, images=[IMAGE]))
