@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Final
 
 from argosy.kinds.core.endpoints import join_host_port
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
+
+SERVICE_INDEX: Final = "service"
+"""Of the informer of EndpointSlices."""
 
 
 class BackendError(Exception):
@@ -28,7 +32,7 @@ def addresses(service: JsonObject, slices: Sequence[JsonObject], port: JsonObjec
     )
 
 
-def ready_addresses(slices: Sequence[JsonObject], port_name: str) -> tuple[str, ...]:
+def ready_addresses(slices: Sequence[JsonObject], port_name: str, protocol: str = "TCP") -> tuple[str, ...]:
     """Endpoints that get traffic; draining ones when there are no others.
 
     Slices may be anybody's: host names and ports without a number are left out, for nginx would refuse them, and
@@ -40,7 +44,7 @@ def ready_addresses(slices: Sequence[JsonObject], port_name: str) -> tuple[str, 
         if piece.get("addressType") == "FQDN":
             continue
         named = [port for port in piece.get("ports") or () if str(port.get("name") or "") == port_name]
-        numbers = [port["port"] for port in named if port.get("port") and port.get("protocol", "TCP") == "TCP"]
+        numbers = [port["port"] for port in named if port.get("port") and port.get("protocol", "TCP") == protocol]
         for item in piece.get("endpoints") or ():
             conditions = item.get("conditions") or {}
             for ip in (item.get("addresses") or ())[:1]:

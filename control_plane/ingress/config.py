@@ -21,6 +21,10 @@ class Config:
     https_port: int = option(443, "its port for HTTPS")
     local_domain: str = option("", "each HOST is also served as HOST.THIS, such as argosy.localhost")
     publish_address: tuple[str, ...] = option((), "addresses for the status of Ingresses")
+    ingresses: bool = option(True, "serve Ingresses")
+    gateway_api: bool = option(False, "serve the Gateway API", needs=("gateway_ranges", "own_gateway_range"))
+    gateway_ranges: tuple[str, ...] = option((), "addresses for Gateways: an IPv4 range of each replica, /24 at most")
+    own_gateway_range: str = option("", "the one of them whose addresses this host has")
     workers: int = option(2, "nginx's worker processes")
     reload_period_s: float = option(
         0.5, "least time between two reloads, seconds; longer while many old workers finish"

@@ -1,7 +1,8 @@
 """The ingress process: watches Ingresses and what they name, keeps nginx by them, tells their status.
 
 Each replica serves; the leader of them writes status and events. `deploy` makes the IngressClass that is ours, the
-default one. An Ingress in deletion is served until it is gone, as by ingress-nginx.
+default one. An Ingress in deletion is served until it is gone, as by ingress-nginx. With `--gateway-api` the same
+nginx also serves what `gateway.controller` adds.
 """
 
 from __future__ import annotations
@@ -14,12 +15,14 @@ from typing import Final
 from argosy import logs
 from argosy.client import Client
 from argosy.control_plane.ingress import backends, nginx_config, routes, secret_files
-from argosy.control_plane.ingress.backends import BackendError
+from argosy.control_plane.ingress.backends import SERVICE_INDEX, BackendError
 from argosy.control_plane.ingress.config import Config
+from argosy.control_plane.ingress.gateway.controller import Gateways
 from argosy.control_plane.ingress.ingress_class import has_our_status, is_ours
+from argosy.control_plane.ingress.nginx_config import NOTHING, Addition
 from argosy.control_plane.ingress.nginx_process import Nginx, NginxError, own_log, resolvers
 from argosy.control_plane.ingress.refusals import Refusals
-from argosy.control_plane.ingress.secret_files import SecretFile
+from argosy.control_plane.ingress.secret_files import SECRETS, SecretFile
 from argosy.election import LeaderElector, LeaseConfig
 from argosy.events import EventRecorder
 from argosy.host import Host
@@ -32,9 +35,6 @@ from argosy.objects.types import JsonObject
 log = logs.get("ingress.controller")
 
 LEASE_NAME: Final = "argosy-ingress"
-SERVICE_INDEX: Final = "service"
-SECRETS: Final = "type!=helm.sh/release.v1,type!=kubernetes.io/service-account-token"
-"""Any may have certificates or passwords, but for these, of which there are many and large ones."""
 GATHER_S: Final = 0.05
 RETRY_S: Final = 5.0
 CHECK_S: Final = 5.0
@@ -58,7 +58,10 @@ class Ingress:
         self._secrets = self._informers.of(client.secrets, fields=SECRETS)
         self._slices.add_index(SERVICE_INDEX, by_service)
         self._events = EventRecorder(client, host, "argosy-ingress")
-        self._refusals = Refusals(nginx, functools.partial(_text, config, nginx.folder, own_log(), resolvers()))
+        text = functools.partial(_text, config, nginx.folder, own_log(), resolvers())
+        self._addition = NOTHING
+        """What nginx has of Gateways."""
+        self._refusals = Refusals(nginx, lambda found: text(found, self._addition), text)
         self._own_certificate = b""
         self._found = routes.Routes({}, {}, {})
         """What is served."""
@@ -67,6 +70,10 @@ class Ingress:
         self._wake = asyncio.Event()
         self._status = asyncio.Event()
         self.reloads = 0
+        self._gateways: Gateways | None = None
+        if config.gateway_api:
+            alone = functools.partial(text, self._found)
+            self._gateways = Gateways(config, host, client, self._informers, nginx, wake=self._wake.set, alone=alone)
         for informer in self._all:
             informer.add_handler(added=self._touch, updated=lambda _old, new: self._touch(new), deleted=self._touch)
 
@@ -81,6 +88,8 @@ class Ingress:
         try:
             for informer in self._all:
                 await informer.wait_synced()
+            if self._gateways:
+                await self._gateways.wait_synced()
             async with asyncio.TaskGroup() as group:
                 group.create_task(self._events.run())
                 group.create_task(self._serve())
@@ -115,8 +124,10 @@ class Ingress:
                 self._wake.set()
 
     async def _apply(self) -> None:
+        if self._gateways:
+            self._addition = await self._gateways.prepare()
         classes = self._classes.list()
-        ours = [item for item in self._ingresses.list() if is_ours(item, classes)]
+        ours = [item for item in self._ingresses.list() if self._config.ingresses and is_ours(item, classes)]
         files = await self._nginx.keep_files(self._wanted_files([*ours, *self._refusals.served_ingresses]))
 
         def build(ingresses: Sequence[JsonObject]) -> routes.Routes:
@@ -125,6 +136,8 @@ class Ingress:
         self._found, changed = await self._refusals.apply(ours, build)
         self._refused = self._refusals.complaints()
         self._status.set()
+        if self._gateways:
+            self._gateways.served()
         if changed:
             self.reloads += 1
             log.info("serving", ingresses=len(ours), hosts=len(self._found.servers))
@@ -154,6 +167,13 @@ class Ingress:
     # ---- the leader
 
     async def _lead(self) -> None:
+        async with asyncio.TaskGroup() as group:
+            if self._config.ingresses:
+                group.create_task(self._tell_of_ingresses())
+            if self._gateways:
+                group.create_task(self._gateways.lead())
+
+    async def _tell_of_ingresses(self) -> None:
         last: dict[str, tuple[str, ...]] = {}
         """By uid, what is wrong with each; an event tells of it once."""
         self._status.set()
@@ -195,7 +215,14 @@ class Ingress:
                 asyncio.get_running_loop().call_later(RETRY_S, self._status.set)
 
 
-def _text(config: Config, folder: str, log_file: str, resolvers: Sequence[str], found: routes.Routes) -> str:
+def _text(
+    config: Config,
+    folder: str,
+    log_file: str,
+    resolvers: Sequence[str],
+    found: routes.Routes,
+    addition: Addition = NOTHING,
+) -> str:
     return nginx_config.text(
         found,
         folder=folder,
@@ -207,6 +234,7 @@ def _text(config: Config, folder: str, log_file: str, resolvers: Sequence[str], 
         access_log=log_file,
         resolvers=resolvers,
         client_address=config.client_address,
+        addition=addition,
     )
 
 

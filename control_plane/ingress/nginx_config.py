@@ -49,7 +49,7 @@ http {{
   variables_hash_max_size 4096;
   variables_hash_bucket_size 256;
   map_hash_max_size 8192;
-  map_hash_bucket_size 256;
+  map_hash_bucket_size 512;
   proxy_headers_hash_max_size 2048;
   proxy_headers_hash_bucket_size 256;
   keepalive_requests 10000;
@@ -94,6 +94,19 @@ class Machine:
     """Addresses of the DNS servers."""
 
 
+@dataclass(frozen=True)
+class Addition:
+    """What nginx serves besides Ingresses, as its text."""
+
+    first: str = ""
+    http: str = ""
+    """Within that block."""
+    last: str = ""
+
+
+NOTHING: Final = Addition()
+
+
 def text(
     routes: Routes,
     *,
@@ -106,6 +119,7 @@ def text(
     access_log: str = "off",
     resolvers: Sequence[str] = (),
     client_address: str = "",
+    addition: Addition = NOTHING,
 ) -> str:
     """`folder` is nginx's own. The first server of each port answers 404 to hosts that nobody claims.
 
@@ -137,7 +151,7 @@ def text(
         if server.certificate:
             lines += _server(server, names[host], secure + mark, routes, machine)
     lines += _refusing([(host, names[host]) for host, server in servers if not server.certificate], secure)
-    return "\n".join([*lines, "}", ""])
+    return "\n".join(filter(None, [addition.first, *lines, addition.http, "}", addition.last])) + "\n"
 
 
 def _upstream(name: str, addresses: Sequence[str], hashed: str = "") -> Iterator[str]:

@@ -21,6 +21,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from argosy import logs
+from argosy.control_plane.ingress import nginx_modules
 from argosy.control_plane.ingress.secret_files import AUTHORITY, READ_BY_WORKERS, SecretFile
 
 log = logs.get("ingress.nginx_process")
@@ -74,6 +75,10 @@ class Nginx:
             return 0
         pid = self._process.pid
         return len((_read(f"/proc/{pid}/task/{pid}/children") or b"").split())
+
+    def stream_module(self) -> str | None:
+        """The file to load for TLS, TCP and UDP; empty: it is built in. None: this nginx has none."""
+        return nginx_modules.stream()
 
     async def apply(self, text: str) -> bool:
         """Serve by this configuration; whether anything changed. Raises RefusedError, NginxError."""

@@ -11,6 +11,10 @@ REQUEST: Final = {
     for name in ("host", "http_host", "scheme", "request_uri", "escaped_request_uri", "request_method", "remote_addr")
 }
 """What auth-url and auth-signin may say of a request, by ingress-nginx's names."""
+DOLLAR: Final = "dollar"
+"""A variable for the one character that nginx has no escape for. Who uses `literal` defines it."""
+MAX_WORD_BYTES: Final = 3900
+"""nginx reads words of up to 4096; the rest is for what stands around a user's text."""
 _VARIABLE: Final = re.compile(r"\$(?:\{(\w+)\}|(\w+))|(\$)", re.ASCII)
 
 
@@ -28,6 +32,11 @@ def fill(text: str, variables: Mapping[str, str]) -> str:
         return variables[name]
 
     return _VARIABLE.sub(replace, text)
+
+
+def literal(text: str) -> str:
+    """For where nginx reads variables: it finds none of the text's."""
+    return text.replace("$", f"${{{DOLLAR}}}")
 
 
 def quote(value: str) -> str:

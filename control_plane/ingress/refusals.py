@@ -35,10 +35,13 @@ class _Refusal:
 class Refusals:
     """Remembers which Ingresses are refused, and what was served of them before."""
 
-    def __init__(self, nginx: Nginx, text: Callable[[Routes], str]) -> None:
-        """`text` writes nginx's configuration."""
+    def __init__(
+        self, nginx: Nginx, text: Callable[[Routes], str], own_text: Callable[[Routes], str] | None = None
+    ) -> None:
+        """`text` writes nginx's configuration; `own_text` the same without what else nginx serves."""
         self._nginx = nginx
         self._text = text
+        self._own_text = own_text or text
         self._refused: dict[str, _Refusal] = {}
         self._accepted: dict[str, JsonObject] = {}
         """As nginx took them last. Both by uid."""
@@ -49,7 +52,7 @@ class Refusals:
         Gives what is served now, and whether nginx had to be told of a change.
         """
         own_texts = {
-            meta.uid(item): self._text(build([item])) for item in ingresses if meta.uid(item) in self._refused
+            meta.uid(item): self._own_text(build([item])) for item in ingresses if meta.uid(item) in self._refused
         }
         self._refused = {uid: each for uid, each in self._refused.items() if own_texts.get(uid) == each.own_text}
         # Each round leaves out one more, or what was served of it before.
@@ -107,7 +110,7 @@ class Refusals:
                 del self._accepted[uid]
             if uid not in self._refused:
                 name = meta.key(ingress)
-                self._refused[uid] = _Refusal(name, why, self._text(build([ingress])))
+                self._refused[uid] = _Refusal(name, why, self._own_text(build([ingress])))
                 log.warning("nginx refuses an Ingress, the others are served", ingress=name, error=why)
 
     def _rank(self, ingress: JsonObject) -> tuple[bool, str, str]:

@@ -8,6 +8,8 @@ from typing import Final, NamedTuple
 
 from argosy.objects.types import JsonObject
 
+SECRETS: Final = "type!=helm.sh/release.v1,type!=kubernetes.io/service-account-token"
+"""Any may have certificates or passwords, but for these, of which there are many and large ones."""
 CERTIFICATE: Final = "certificate"
 """`tls.crt` and `tls.key`, of a Secret of any type."""
 AUTHORITY: Final = "authority"

@@ -17,12 +17,12 @@ from typing import Final
 
 from argosy.client import Client
 from argosy.deploy.images import local_registry
-from argosy.deploy.lifecycle import bring_up, control_socket, launch, registry_hosting
+from argosy.deploy.lifecycle import bring_up, control_socket, gateway_api, launch, registry_hosting
 from argosy.deploy.lifecycle.host_access import published_ports
 from argosy.deploy.linux import netns
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.network.network import topology_of
-from argosy.deploy.spec.addon_list import INGRESS, LOAD_BALANCER, METRICS, REGISTRY, Addon, Reference
+from argosy.deploy.spec.addon_list import ALL, GATEWAY, INGRESS, LOAD_BALANCER, METRICS, REGISTRY, Addon, Reference
 from argosy.deploy.spec.addon_objects import is_own
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
@@ -72,6 +72,8 @@ def add(layout: Layout, wanted: Sequence[Addon]) -> ClusterConfig:
         local_registry.await_answer(layout, config)
     if METRICS in wanted:
         asyncio.run(_await_metrics(layout, config))
+    if GATEWAY in wanted:
+        asyncio.run(_await_gateway_class(layout, config))
     topology = topology_of(layout, config)
     for item in wanted:
         for group in topology.control if item.port else ():
@@ -122,6 +124,13 @@ async def _await_metrics(layout: Layout, config: ClusterConfig) -> None:
         )
 
 
+async def _await_gateway_class(layout: Layout, config: ClusterConfig) -> None:
+    """Raises NotUp."""
+    async with bring_up.client(layout, config) as api:
+        logs = f"`argosy logs ingress-1{which(layout.name)}`"
+        await bring_up.until(partial(gateway_api.is_served, api), f"Gateways are not served: see {logs}", READY_S)
+
+
 async def _is_served(api: Client, kind: str) -> bool | None:
     return conditions.is_true(await api.customresourcedefinitions.get(kind), "Established") or None
 
@@ -132,16 +141,21 @@ async def _is_served(api: Client, kind: str) -> bool | None:
 async def _clear(layout: Layout, before: ClusterConfig, gone: Sequence[Addon]) -> list[str]:
     """`before`: with them. Gives what stays. Raises NotUp."""
     stays: list[str] = []
+    kept = [item for item in ALL if item.is_added(before) and item not in gone]
+    shared = {reference for item in kept for reference in item.objects}
     async with bring_up.client(layout, before) as api:
         for item in gone:
-            for reference in item.objects:
+            if item == GATEWAY:
+                await bring_up.until(partial(gateway_api.withdraw, api), "Gateways keep addresses", READY_S)
+            for reference in (each for each in item.objects if each not in shared):
                 await bring_up.until(partial(_delete, api, reference), f"{reference[3]} stays", READY_S)
             for kind in item.kinds:
                 attempt = partial(_delete_kind, api, kind, item.finalizer)
                 stays.append(await bring_up.until(attempt, f"{kind} stay", READY_S))
-            if item == INGRESS:
+            if item.program == "nginx" and all(other.program != "nginx" for other in kept):
                 for number in range(1, before.apiservers + 1):
                     shutil.rmtree(layout.ingress(number), ignore_errors=True)
+            if item == INGRESS:
                 own = [group.ip for group in topology_of(layout, before).control]
                 attempt = partial(_forget_addresses, api, own)
                 stays.append(await bring_up.until(attempt, "Ingresses keep addresses", READY_S))

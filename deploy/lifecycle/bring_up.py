@@ -20,7 +20,7 @@ from argosy import client as sdk
 from argosy.client import Client, EventType
 from argosy.deploy.join import cluster_info
 from argosy.deploy.join.cluster_info import ClusterInfo, Resource
-from argosy.deploy.lifecycle import registry_hosting
+from argosy.deploy.lifecycle import gateway_api, registry_hosting
 from argosy.deploy.network.network import topology_of
 from argosy.deploy.spec import addon_objects
 from argosy.deploy.spec.cluster import ClusterConfig
@@ -168,6 +168,10 @@ async def ensure_objects(api: Client, layout: Layout, config: ClusterConfig, tim
         wanted += addon_objects.metrics([item.ip for item in topology.control])
     if config.ingress:
         wanted.append(addon_objects.ingress_class())
+    if config.gateway:
+        await until(partial(gateway_api.install, api), "the Gateway API's kinds cannot be made", timeout_s)
+        wanted.append(addon_objects.gateway_class())
+    if config.has_nginx:
         clients = [item.ingress_client_ip for item in topology.control]
         wanted.append(addon_objects.ingress_addresses([item.ip for item in topology.control], clients))
     if not config.is_on_lan:

@@ -11,6 +11,7 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from typing import Final
 
+from argosy.control_plane.ingress import nginx_modules
 from argosy.deploy.images.builtin import BUSYBOX
 from argosy.deploy.linux import programs
 from argosy.deploy.linux.elf import is_static
@@ -43,6 +44,7 @@ NAMES: Final[dict[str, tuple[str, ...]]] = {
     "slirp4netns": ("slirp4netns",),
     "mkfs.ext4": ("e2fsprogs",),
     "nginx": ("nginx-light", "nginx", "nginx", "nginx", "nginx"),
+    "nginx's stream module": ("libnginx-mod-stream",),
     "docker-registry": ("docker-registry",),
     "etcd": ("etcd-server",),
     "etcdctl": ("etcd-client",),
@@ -65,8 +67,8 @@ NODES: Final = (
 UPLINK: Final = ("slirp4netns",)
 OPTIONAL: Final = ("mkfs.ext4", "nginx")
 """For disks of their own (`--node-disk`) and for `--ingress`."""
-OPTIONAL_ON_DEBIAN: Final = ("docker-registry",)
-"""For `--local-registry`; other distributions call the program otherwise."""
+OPTIONAL_ON_DEBIAN: Final = ("docker-registry", "nginx's stream module")
+"""For `--local-registry`, and for Gateways' TLS, TCP and UDP; other distributions call them otherwise."""
 TESTS: Final = (
     *("runc", "docker-registry", "etcd", "etcdctl", "h2load", "node", "chromium"),
     *("pg_lsclusters", "mariadbd", "my_print_defaults", "rabbitmq-server", "epmd"),
@@ -123,6 +125,8 @@ def is_there(name: str) -> bool:
     """Whether this machine has what a key of NAMES stands for."""
     if name == "the CNI plug-ins":
         return any(os.path.exists(f"{folder}/bridge") for folder in CNI_BIN)
+    if name == "nginx's stream module":
+        return nginx_modules.stream() is not None
     if name == "a static busybox":
         return any(map(is_static, BUSYBOX))
     return programs.find(name) is not None

@@ -8,6 +8,7 @@ exists is kept (running processes live in it), what is half there is made anew.
 from __future__ import annotations
 
 import contextlib
+import ipaddress
 import os
 import shutil
 from collections.abc import Sequence
@@ -90,12 +91,13 @@ class Lan:
             self._make_members(missing)
         for member in members:
             if member.further_ips:
-                # Not on its cable, where the kernel might choose one for what asks for no address.
-                commands = [f"addr replace {ip}/32 dev lo" for ip in member.further_ips]
+                # Not on its cable, where the kernel might choose one for what asks for no address. A range on
+                # `lo` makes every address of it the member's.
+                commands = [f"addr replace {ipaddress.ip_interface(ip)} dev lo" for ip in member.further_ips]
                 netns.batch(commands, self._layout.namespace(member.name))
             gone = set(self._further.get(member.name, ())) - set(member.further_ips)
             if gone:
-                commands = [f"addr del {ip}/32 dev lo" for ip in gone]
+                commands = [f"addr del {ipaddress.ip_interface(ip)} dev lo" for ip in gone]
                 netns.batch(commands, self._layout.namespace(member.name), force=True)
             self._further[member.name] = member.further_ips
 

@@ -10,8 +10,9 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final, Protocol
 
+from argosy.control_plane.ingress.gateway import names as gateway
 from argosy.deploy.spec.addon_objects import METRICS_SERVICE, NAMESPACE
-from argosy.deploy.spec.cluster import ClusterConfig
+from argosy.deploy.spec.cluster import GATEWAY_FLAG, ClusterConfig
 from argosy.deploy.spec.layout import LOCAL_REGISTRY_PORT
 from argosy.deploy.spec.processes import REGISTRY_PROGRAM
 from argosy.objects.endpoint_slice import INGRESS_SLICE
@@ -96,6 +97,19 @@ class Addon:
         return config.has_control_plane and not config.api_only and self.switch.is_on(config)
 
 
+_OF_NGINX: Final = (
+    ("discovery.k8s.io", "v1", "endpointslices", INGRESS_SLICE, NAMESPACE),
+    ("coordination.k8s.io", "v1", "leases", "argosy-ingress", NAMESPACE),
+)
+GATEWAY: Final = Addon(
+    "gateway",
+    "serves the Gateway API, by nginx",
+    ProcessFlag("ingress", GATEWAY_FLAG),
+    needs_lan=True,
+    program="nginx",
+    objects=((gateway.GROUP, "v1", "gatewayclasses", gateway.CLASS, ""), *_OF_NGINX),
+    kinds=tuple(f"{plural}.{gateway.GROUP}" for plural in gateway.PLURALS.values()),
+)
 INGRESS: Final = Addon(
     "ingress",
     "serves Ingresses, by nginx",
@@ -103,11 +117,7 @@ INGRESS: Final = Addon(
     needs_lan=True,
     program="nginx",
     port=80,
-    objects=(
-        ("networking.k8s.io", "v1", "ingressclasses", "nginx", ""),
-        ("discovery.k8s.io", "v1", "endpointslices", INGRESS_SLICE, NAMESPACE),
-        ("coordination.k8s.io", "v1", "leases", "argosy-ingress", NAMESPACE),
-    ),
+    objects=(("networking.k8s.io", "v1", "ingressclasses", "nginx", ""), *_OF_NGINX),
 )
 LOAD_BALANCER: Final = Addon(
     "load-balancer", "gives Services of type LoadBalancer their addresses", Setting("load_balancer")
@@ -129,6 +139,7 @@ REGISTRY: Final = Addon(
     program=REGISTRY_PROGRAM,
 )
 ALL: Final = (
+    GATEWAY,
     INGRESS,
     Addon(
         "keda",
@@ -162,7 +173,12 @@ ALL: Final = (
         kinds=("verticalpodautoscalers.autoscaling.k8s.io", "verticalpodautoscalercheckpoints.autoscaling.k8s.io"),
     ),
 )
-ALIASES: Final = {"metrics-server": "metrics", "local-registry": "registry", "ingress-nginx": "ingress"}
+ALIASES: Final = {
+    "metrics-server": "metrics",
+    "local-registry": "registry",
+    "ingress-nginx": "ingress",
+    "gateway-api": "gateway",
+}
 """As minikube, the flags of `argosy up` and charts call them."""
 
 

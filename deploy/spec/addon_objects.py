@@ -10,6 +10,7 @@ import base64
 from collections.abc import Sequence
 from typing import Final
 
+from argosy.control_plane.ingress.gateway import names as gateway
 from argosy.kinds.networking.ingress import DEFAULT_CLASS
 from argosy.objects import meta
 from argosy.objects.endpoint_slice import (
@@ -66,6 +67,16 @@ def ingress_class() -> Resource:
     metadata = {"name": "nginx", "annotations": {DEFAULT_CLASS: "true"}}
     obj = {"kind": "IngressClass", "metadata": metadata, "spec": {"controller": "argosy.dev/ingress-nginx"}}
     return "networking.k8s.io", "v1", "ingressclasses", {"apiVersion": "networking.k8s.io/v1", **obj}
+
+
+def gateway_class() -> Resource:
+    """The class whose Gateways `control_plane.ingress` serves."""
+    obj = {
+        "kind": "GatewayClass",
+        "metadata": {"name": gateway.CLASS},
+        "spec": {"controllerName": gateway.CONTROLLER},
+    }
+    return gateway.GROUP, "v1", "gatewayclasses", {"apiVersion": f"{gateway.GROUP}/v1", **obj}
 
 
 def ingress_addresses(listening: Sequence[str], dialling: Sequence[str]) -> Resource:

@@ -36,6 +36,7 @@ _TAKEN_NAME: Final = re.compile(
     r"|local-registry|failover-1"
 )
 """Of other parts of a cluster, which `argosy status` shows beside its nodes."""
+GATEWAY_FLAG: Final = "--gateway-api"
 
 
 class ConfigError(UserError):
@@ -222,6 +223,16 @@ class ClusterConfig:
     def has_control_plane(self) -> bool:
         """Whether the control plane is here; otherwise this machine is a node of one elsewhere."""
         return self.apiservers > 0
+
+    @property
+    def gateway(self) -> bool:
+        """Whether the ingress process serves the Gateway API."""
+        return GATEWAY_FLAG in self.flags.get("ingress", ())
+
+    @property
+    def has_nginx(self) -> bool:
+        """Whether the ingress process runs, for Ingresses or for Gateways."""
+        return self.ingress or self.gateway
 
     @property
     def is_on_lan(self) -> bool:

@@ -97,6 +97,11 @@ def ingress_client_ip(number: int, lan: str = LAN_CIDR) -> str:
     return on(lan, f"10.77.4.{number}")
 
 
+def gateway_range(number: int, lan: str = LAN_CIDR) -> str:
+    """The addresses at which a control-plane group serves Gateways."""
+    return on(lan, f"10.77.{100 + number}.0/24")
+
+
 def node_ip(number: int, lan: str = LAN_CIDR) -> str:
     return on(lan, f"10.77.3.{number}")
 

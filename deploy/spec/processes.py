@@ -328,14 +328,16 @@ def _externalgrpc(layout: Layout, item: ControlPlace) -> tuple[str, ...]:
 def _ingress(
     layout: Layout, config: ClusterConfig, topology: Topology, item: ControlPlace, number: int
 ) -> list[Process]:
-    if not config.ingress:
+    if not config.has_nginx:
         return []
-    name = f"ingress-{number}"
+    name, ranges = f"ingress-{number}", ",".join(other.gateway_range for other in topology.control)
     arguments = python(
         "argosy.control_plane.ingress",
         *("--listen", item.ip, "--publish-address", ",".join(other.ip for other in topology.control)),
         *("--client-address", item.ingress_client_ip, "--folder", layout.ingress(number)),
         *(("--local-domain", local_domain(config)) if config.ingress_port else ()),
+        *(() if config.ingress else ("--no-ingresses",)),
+        *(("--gateway-ranges", ranges, "--own-gateway-range", item.gateway_range) if config.gateway else ()),
         *_client(layout, config, topology, item, name, "ingress"),
     )
     return [Process(name, "ingress", arguments, namespace=item.namespace)]

@@ -24,6 +24,7 @@ from argosy.deploy.spec.layout import (
     UPLINK_DNS,
     Layout,
     control_ip,
+    gateway_range,
     ingress_client_ip,
     node_ip,
     store_ip,
@@ -86,6 +87,8 @@ class ControlPlace:
     namespace: str
     ingress_client_ip: str = ""
     """Of its ingress, when it dials; empty: there is none."""
+    gateway_range: str = ""
+    """Its addresses for Gateways; empty: none are served."""
 
 
 @dataclass(frozen=True)
@@ -167,7 +170,8 @@ def on_lan(layout: Layout, config: ClusterConfig, around: Surroundings = Surroun
             port=API_PORT,
             grpc_port=API_GRPC_PORT,
             namespace=layout.namespace_path(f"cp-{number}"),
-            ingress_client_ip=ingress_client_ip(number, config.lan) if config.ingress else "",
+            ingress_client_ip=ingress_client_ip(number, config.lan) if config.has_nginx else "",
+            gateway_range=gateway_range(number, config.lan) if config.gateway else "",
         )
         for number in range(1, config.apiservers + 1)
     )
@@ -210,7 +214,7 @@ def on_lan(layout: Layout, config: ClusterConfig, around: Surroundings = Surroun
 
 
 def _further_ips(control: ControlPlace) -> tuple[str, ...]:
-    return (control.ingress_client_ip,) if control.ingress_client_ip else ()
+    return tuple(filter(None, (control.ingress_client_ip, control.gateway_range)))
 
 
 def _sockets_on_lan(config: ClusterConfig, control: Sequence[ControlPlace]) -> dict[str, Listener]:

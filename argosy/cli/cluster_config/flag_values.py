@@ -61,6 +61,17 @@ def check_ingress(ingress: bool, port: int) -> None:
         raise ValueError(f"--ingress-port {port}: between 1 and 65535")
 
 
+def with_gateway(config: ClusterConfig, is_asked: bool) -> ClusterConfig:
+    """As `argosy addons add gateway` has it. Raises AddonError."""
+    if not is_asked or config.gateway:
+        return config
+    from argosy.deploy.lifecycle import addons
+    from argosy.deploy.spec.addon_list import GATEWAY
+
+    addons.check(GATEWAY, config)
+    return GATEWAY.switch.turned(config, on=True)
+
+
 def local_registry_port(is_asked: bool, port: int, present: int = 0) -> int:
     """0: no registry. `present` is the port of the one that the cluster has. Raises ValueError, RegistryError."""
     from argosy.deploy.images import local_registry

@@ -65,7 +65,7 @@ def config(options: Options, wanted: FileSettings, *, uplink: bool) -> ClusterCo
         flags=process_flags.read(options.flag or []),
         manifests=flag_values.manifest_paths(options.manifests or []),
     )
-    result = with_ranges(replace(result, **wanted.cluster), len(nodes))
+    result = flag_values.with_gateway(with_ranges(replace(result, **wanted.cluster), len(nodes)), options.gateway)
     for node in nodes:
         cpus, memory_bytes = flag_values.node_size(
             options.node_cpus or node.cpus, options.node_memory or node.memory, len(nodes)

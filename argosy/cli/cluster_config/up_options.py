@@ -69,6 +69,7 @@ class Options:
     flag: Annotated[list[str] | None, typer.Option(help="PROCESS:--flag=value, passed on; more than once.")] = None
     ingress: Annotated[bool, typer.Option("--ingress", help="An ingress controller (nginx), on the LAN.")] = False
     ingress_port: Annotated[int, typer.Option(help="And its HTTP port on 127.0.0.1 of this machine.")] = 0
+    gateway: Annotated[bool, typer.Option("--gateway", help="The Gateway API, served by nginx on the LAN.")] = False
     publish: Annotated[
         list[str] | None,
         typer.Option("-p", "--publish", help="PORT:NODE_PORT of this machine to a node; repeatable."),

@@ -102,6 +102,9 @@ CLUSTER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule(READ, "discovery.k8s.io", "endpointslices"),
         rule(READ, "networking.k8s.io", "ingresses ingressclasses"),
         rule("patch", "networking.k8s.io", "ingresses/status"),
+        rule(READ, "", "configmaps namespaces"),
+        rule(READ, "gateway.networking.k8s.io", "*"),
+        rule("patch", "gateway.networking.k8s.io", "*/status"),
     ),
     "argosy:hollow-nodes": (
         EVENTS,

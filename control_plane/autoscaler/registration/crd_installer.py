@@ -33,7 +33,7 @@ async def _install(client: Client, definition: JsonObject) -> None:
             await ensure(client, DEFINITIONS, definition)
             found = await client.customresourcedefinitions.get(meta.name(definition))
             if conditions.is_true(found, "Established"):
-                await _disown(client, found)
+                await disown(client, found)
                 return
         except ApiError as error:
             log.warning("a kind cannot be installed yet", kind=meta.name(definition), error=error.message)
@@ -41,7 +41,7 @@ async def _install(client: Client, definition: JsonObject) -> None:
         pause_s = min(2 * pause_s, RETRY_S)
 
 
-async def _disown(client: Client, definition: JsonObject) -> None:
+async def disown(client: Client, definition: JsonObject) -> None:
     """Upstream's manifests may put their own definition in the place of this one: by server-side apply that is a
     conflict with whoever owns its fields. Raises ApiError."""
     owned: list[JsonObject] = meta.metadata(definition).get("managedFields") or []

@@ -44,6 +44,7 @@ class Backend(BaseHTTPRequestHandler):
     """
 
     protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
     more = threading.Event()
 
     def do_GET(self) -> None:
@@ -158,7 +159,7 @@ class Edge:
         self, host: str, path: str = "/", body: bytes | None = None, *, method: str = "", **headers: str
     ) -> Answer:
         connection = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=READY_S)
-        return _exchange(connection, path, body, {"Host": host, **headers}, method)
+        return exchange(connection, path, body, {"Host": host, **headers}, method)
 
     def connect_tls(self) -> socket.socket:
         return socket.create_connection(("127.0.0.1", self.https_port), timeout=READY_S)
@@ -188,10 +189,10 @@ class Edge:
             context.load_cert_chain(client)
         connection = http.client.HTTPSConnection("127.0.0.1", self.https_port, timeout=READY_S, context=context)
         connection.sock = context.wrap_socket(self.connect_tls(), server_hostname=sni or host)
-        return _exchange(connection, path, None, {"Host": host, **headers})
+        return exchange(connection, path, None, {"Host": host, **headers})
 
 
-def _exchange(
+def exchange(
     connection: http.client.HTTPConnection, path: str, body: bytes | None, headers: dict[str, str], method: str = ""
 ) -> Answer:
     with contextlib.closing(connection):

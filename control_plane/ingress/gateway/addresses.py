@@ -1,0 +1,78 @@
+"""Which addresses a Gateway has. Pure.
+
+Each replica of the ingress process has a range; a Gateway has one slot, and so the same place in each range. Slots
+are kept in the Gateways' statuses, from which all replicas come to the same result, also after a restart.
+"""
+
+from __future__ import annotations
+
+import ipaddress
+from collections.abc import Sequence
+
+from argosy.control_plane.ingress.gateway.problems import Problem
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+
+
+class Ranges:
+    """Raises ValueError unless `texts` are IPv4 networks."""
+
+    def __init__(self, texts: Sequence[str]) -> None:
+        self._networks = [ipaddress.IPv4Network(text) for text in texts]
+        self.slots = range(1, min((each.num_addresses - 1 for each in self._networks), default=1))
+
+    def __str__(self) -> str:
+        return ", ".join(map(str, self._networks))
+
+    def addresses(self, slot: int) -> list[str]:
+        return [str(network[slot]) for network in self._networks]
+
+    def slot(self, text: str) -> int:
+        """0 for what is no address of a Gateway."""
+        try:
+            address = ipaddress.IPv4Address(text)
+        except ValueError:
+            return 0
+        offsets = (int(address) - int(network.network_address) for network in self._networks)
+        return next((offset for offset in offsets if offset in self.slots), 0)
+
+
+def assign(gateways: Sequence[JsonObject], ranges: Ranges) -> dict[str, int | Problem]:
+    """By key, the slot of each, or why it has none. `gateways` come the oldest first.
+
+    Who has a slot keeps it; then come those that ask for a certain one, then the others.
+    """
+    found: dict[str, int | Problem] = {}
+    holders: dict[int, str] = {}
+    for gateway in gateways:
+        held = next((ranges.slot(each["value"]) for each in meta.status(gateway).get("addresses") or ()), 0)
+        if held and held not in holders and all(ranges.slot(each) == held for each in _asked(gateway)):
+            holders[held], found[meta.key(gateway)] = meta.key(gateway), held
+    free = (slot for slot in ranges.slots if slot not in holders)
+    for gateway in sorted(gateways, key=lambda each: not _asked(each)):
+        if meta.key(gateway) in found:
+            continue
+        if _asked(gateway):
+            slot = _certain(_asked(gateway), ranges, holders)
+        else:
+            slot = next(free, 0) or Problem("AddressNotAssigned", f"other Gateways have all addresses of {ranges}")
+        found[meta.key(gateway)] = slot
+        if isinstance(slot, int):
+            holders[slot] = meta.key(gateway)
+    return found
+
+
+def _asked(gateway: JsonObject) -> list[str]:
+    return [each["value"] for each in meta.spec(gateway).get("addresses") or () if each.get("value")]
+
+
+def _certain(asked: Sequence[str], ranges: Ranges, holders: dict[int, str]) -> int | Problem:
+    slot = ranges.slot(asked[0])
+    for address in asked:
+        if not ranges.slot(address):
+            return Problem("AddressNotUsable", f"{address} is not among the addresses for Gateways, {ranges}")
+        if ranges.slot(address) != slot:
+            return Problem("AddressNotUsable", f"a Gateway cannot have both {asked[0]} and {address}")
+    if slot in holders:
+        return Problem("AddressNotUsable", f"Gateway {holders[slot]} has {asked[0]}")
+    return slot

@@ -1,0 +1,113 @@
+"""Where a backendRef leads, and how its pods are spoken to: what Services and BackendTLSPolicies mean. Pure."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Final
+
+from argosy.control_plane.ingress.backends import ready_addresses
+from argosy.control_plane.ingress.gateway import references
+from argosy.control_plane.ingress.gateway.problems import Problem, ProblemError
+from argosy.control_plane.ingress.gateway.references import Objects
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+
+_HTTP2: Final = ("kubernetes.io/h2c", "grpc", "h2c", "http2")
+_TLS_ONLY: Final = ("kubernetes.io/wss", "https", "wss")
+"""Values of a Service's `appProtocol`."""
+
+
+@dataclass
+class TlsPolicy:
+    obj: JsonObject
+    authority: str = ""
+    """Path of a PEM file."""
+    refused: Problem | None = None
+    unresolved: Problem | None = None
+    gateways: dict[str, JsonObject] = field(default_factory=dict)
+    """By key, those with a route to what it is for."""
+
+    @property
+    def hostname(self) -> str:
+        return str(meta.spec(self.obj)["validation"]["hostname"])
+
+
+@dataclass(frozen=True)
+class Backend:
+    name: str
+    """Of namespace, Service and port."""
+    addresses: tuple[str, ...]
+    """`IP:PORT` of the ready endpoints."""
+    http2: bool = False
+    tls: TlsPolicy | None = None
+
+
+class Backends:
+    """Finds them for the routes of one plan."""
+
+    def __init__(self, objects: Objects, system_authority: str) -> None:
+        """`system_authority` is the file with the authorities that this machine trusts; empty: it has none."""
+        self._objects = objects
+        self._system_authority = system_authority
+        self.policies: list[TlsPolicy] = []
+        self._by_target: dict[tuple[str, str], list[TlsPolicy]] = {}
+        """By Service and name of port, empty for all ports; the first of each list counts."""
+        for obj in sorted(objects.all("BackendTLSPolicy"), key=references.age):
+            self._add_policy(obj)
+
+    def find(self, route: JsonObject, reference: JsonObject, met: list[TlsPolicy]) -> Backend:
+        """Adds to `met` the policies that say something about it. Raises ProblemError."""
+        service = references.follow(self._objects, route, reference, ("Service",), ("InvalidKind", "BackendNotFound"))
+        key, protocol = meta.key(service), "UDP" if route["kind"] == "UDPRoute" else "TCP"
+        if meta.spec(service).get("type") == "ExternalName":
+            raise ProblemError("InvalidKind", f"Service {key} is of type ExternalName, which is not supported")
+        ports = {(each["port"], each.get("protocol", "TCP")): each for each in meta.spec(service).get("ports") or ()}
+        port = ports.get((reference["port"], protocol))
+        if port is None:
+            raise ProblemError("BackendNotFound", f"Service {key} has no {protocol} port {reference['port']}")
+        port_name, speaks = str(port.get("name") or ""), str(port.get("appProtocol") or "").lower()
+        name = f"{meta.namespace(service)}_{meta.name(service)}_{port['port']}"
+        addresses = ready_addresses(self._objects.slices(key), port_name, protocol)
+        if route["kind"] in ("TCPRoute", "UDPRoute"):
+            return Backend(f"{name}_{protocol.lower()}", addresses)
+        policies = [each for part in dict.fromkeys((port_name, "")) for each in self._by_target.get((key, part), ())]
+        met += policies
+        if speaks in _TLS_ONLY and not policies and route["kind"] != "TLSRoute":
+            said = f"port {port['port']} of Service {key} has appProtocol {speaks}, and needs a BackendTLSPolicy"
+            raise ProblemError("UnsupportedProtocol", said)
+        return Backend(name, addresses, route["kind"] == "GRPCRoute" or speaks in _HTTP2, next(iter(policies), None))
+
+    def _add_policy(self, obj: JsonObject) -> None:
+        policy = TlsPolicy(obj)
+        self.policies.append(policy)
+        self._read_trust(policy)
+        for target in meta.spec(obj)["targetRefs"]:
+            if target["group"] or target["kind"] != "Service":
+                continue
+            place = f"{meta.namespace(obj)}/{target['name']}", str(target.get("sectionName") or "")
+            rivals = self._by_target.setdefault(place, [])
+            if rivals:
+                said = f"the older {references.shown(rivals[0].obj)} is for Service {target['name']} too"
+                policy.refused = policy.refused or Problem("Conflicted", said)
+            rivals.append(policy)
+
+    def _read_trust(self, policy: TlsPolicy) -> None:
+        """One that asks for what cannot be done trusts nobody."""
+        spec = meta.spec(policy.obj)
+        validation = spec["validation"]
+        known = validation.get("wellKnownCACertificates")
+        path, errors = references.authorities(
+            self._objects, policy.obj, validation.get("caCertificateRefs") or (), "InvalidKind"
+        )
+        policy.unresolved = errors[0].problem if errors else None
+        if validation.get("subjectAltNames"):
+            said = "subjectAltNames are not supported: nginx looks for `hostname` in the pods' certificates"
+            policy.refused = Problem("Invalid", said)
+        elif spec.get("options"):
+            policy.refused = Problem("Invalid", f"options are not supported: {', '.join(spec['options'])}")
+        elif known and (known != "System" or not self._system_authority):
+            policy.refused = Problem("Invalid", f"this machine has no wellKnownCACertificates {known}")
+        elif not known and not path:
+            policy.refused = Problem("NoValidCACertificate", "none of its caCertificateRefs can be used")
+        else:
+            policy.authority = path or self._system_authority

@@ -1,0 +1,128 @@
+"""What the filters of a rule and of its backend do to a request and to its answer. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
+from urllib.parse import unquote
+
+from argosy.control_plane.ingress.gateway.backends import Backend
+from argosy.control_plane.ingress.gateway.matches import header_variable
+from argosy.control_plane.ingress.gateway.problems import UNSUPPORTED, ProblemError
+from argosy.control_plane.ingress.nginx_text import MAX_WORD_BYTES, literal, quote
+from argosy.objects.types import JsonObject
+
+_TOKEN: Final = re.compile(r"[A-Za-z0-9!#$%&'*+.^_`|~-]{1,200}")
+_CONTROL: Final = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
+_FRAMING: Final = ("connection", "content-length", "transfer-encoding", "upgrade")
+_OWN_IN_ANSWERS: Final = (*_FRAMING, "date", "server")
+"""Headers that nginx writes itself."""
+
+
+class Header(NamedTuple):
+    name: str
+    keeps: bool
+    """Whether what came under this name stays, before `values`."""
+    values: tuple[str, ...]
+
+
+class Mirror(NamedTuple):
+    backend: Backend
+    share: float
+    """Of the requests, up to 1."""
+
+
+@dataclass
+class Filters:
+    request: dict[str, Header] = field(default_factory=dict)
+    response: dict[str, Header] = field(default_factory=dict)
+    """Both by the name in lower case."""
+    redirect: JsonObject | None = None
+    path: JsonObject | None = None
+    """Of a URLRewrite."""
+    cors: JsonObject | None = None
+    mirrors: list[Mirror] = field(default_factory=list)
+    extension: str = ""
+    """A filter of somebody else's: its requests must fail rather than pass unfiltered."""
+
+
+def read(filters: Sequence[JsonObject], mirrored: Callable[[JsonObject], Backend | None]) -> Filters:
+    """In their order. `mirrored` finds a mirror's backend, or says elsewhere why not. Raises ProblemError."""
+    found = Filters()
+    for each in filters:
+        match each["type"]:
+            case "RequestHeaderModifier":
+                _modify(found.request, each["requestHeaderModifier"], _FRAMING)
+            case "ResponseHeaderModifier":
+                _modify(found.response, each["responseHeaderModifier"], _OWN_IN_ANSWERS)
+            case "RequestRedirect":
+                found.redirect = each["requestRedirect"]
+                _check_path(each["requestRedirect"].get("path"))
+            case "URLRewrite":
+                found.path = _check_path(each["urlRewrite"].get("path")) or found.path
+                if hostname := each["urlRewrite"].get("hostname"):
+                    found.request["host"] = Header("Host", False, (hostname,))
+            case "CORS":
+                found.cors = each["cors"]
+            case "RequestMirror":
+                found.mirrors += _mirror(each["requestMirror"], mirrored)
+            case "ExtensionRef":
+                found.extension = "{kind}.{group} {name}".format(**each["extensionRef"])
+            case other:
+                raise ProblemError(UNSUPPORTED, f"filters of type {other} are not supported")
+    for header in found.request.values():
+        if header.keeps:
+            header_variable(header.name)
+    return found
+
+
+def _modify(headers: dict[str, Header], modifier: JsonObject, fixed: Sequence[str]) -> None:
+    """Raises ProblemError."""
+    changes = [
+        *(Header(name, False, ()) for name in modifier.get("remove") or ()),
+        *(Header(each["name"], False, (each["value"],)) for each in modifier.get("set") or ()),
+        *(Header(each["name"], True, (each["value"],)) for each in modifier.get("add") or ()),
+    ]
+    for change in changes:
+        name = change.name.lower()
+        if name in fixed or not _TOKEN.fullmatch(name):
+            raise ProblemError(UNSUPPORTED, f"header {change.name!r} cannot be changed")
+        before = headers.get(name) if change.keeps else None
+        headers[name] = before._replace(values=before.values + change.values) if before else change
+        _check_text(f"the value of header {change.name!r}", ",".join(headers[name].values))
+
+
+def new_path(path: JsonObject) -> str:
+    """The text of an HTTPPathModifier, of either type."""
+    return str(path.get("replaceFullPath") or path.get("replacePrefixMatch") or "/")
+
+
+def _check_path(path: JsonObject | None) -> JsonObject | None:
+    """Raises ProblemError."""
+    if path:
+        text = new_path(path)
+        decoded = unquote(text)
+        if not text.startswith("/") or "\ufffd" in decoded:
+            raise ProblemError(UNSUPPORTED, f"the new path {text!r} must begin with a slash, and be UTF-8")
+        _check_text(f"the new path {text!r}", decoded)
+    return path
+
+
+def _check_text(what: str, text: str) -> None:
+    """Raises ProblemError."""
+    if _CONTROL.search(text):
+        raise ProblemError(UNSUPPORTED, f"{what} has a line break or another control character")
+    if len(quote(literal(text)).encode()) > MAX_WORD_BYTES:
+        raise ProblemError(UNSUPPORTED, f"{what} is longer than nginx takes")
+
+
+def _mirror(mirror: JsonObject, mirrored: Callable[[JsonObject], Backend | None]) -> list[Mirror]:
+    """Raises ProblemError."""
+    backend = mirrored(mirror["backendRef"])
+    if backend and backend.http2:
+        raise ProblemError(UNSUPPORTED, "RequestMirror is not supported for gRPC and HTTP/2 backends")
+    fraction = mirror.get("fraction") or {"numerator": mirror.get("percent", 100), "denominator": 100}
+    share = fraction["numerator"] / fraction["denominator"]
+    return [Mirror(backend, share)] if backend and share else []

@@ -1,0 +1,156 @@
+"""What a listener of a Gateway or a ListenerSet means, and whether it can be served. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import Final
+
+from argosy.control_plane.ingress.gateway import references
+from argosy.control_plane.ingress.gateway.names import GROUP
+from argosy.control_plane.ingress.gateway.problems import UNSUPPORTED, Problem, ProblemError
+from argosy.control_plane.ingress.gateway.references import Objects
+from argosy.control_plane.ingress.gateway.routes import Route
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+
+KINDS: Final = {
+    "HTTP": ("HTTPRoute", "GRPCRoute"),
+    "HTTPS": ("HTTPRoute", "GRPCRoute"),
+    "TLS": ("TLSRoute",),
+    "TCP": ("TCPRoute",),
+    "UDP": ("UDPRoute",),
+}
+"""By protocol, the routes that a listener takes."""
+STREAMS: Final = ("TLS", "TCP", "UDP")
+INSECURE: Final = "AllowInsecureFallback"
+
+
+@dataclass
+class Listener:
+    owner: JsonObject
+    """A Gateway or a ListenerSet."""
+    spec: JsonObject
+    kinds: list[str] = field(default_factory=list)
+    refused: Problem | None = None
+    unresolved: Problem | None = None
+    conflict: Problem | None = None
+    certificate: str = ""
+    """Path of a PEM file with certificate and key."""
+    client_authority: str = ""
+    """Path of a PEM file; empty: clients are not asked for certificates."""
+    any_client: bool = False
+    """They are asked, and let in whatever they show."""
+    routes: dict[str, tuple[Route, list[str]]] = field(default_factory=dict)
+    """By uid, the oldest first, each with the host names that it has here."""
+
+    @property
+    def port(self) -> int:
+        return int(self.spec["port"])
+
+    @property
+    def protocol(self) -> str:
+        return str(self.spec["protocol"])
+
+    @property
+    def socket(self) -> tuple[int, bool]:
+        """Listeners that have the same share it."""
+        return self.port, self.protocol == "UDP"
+
+    @property
+    def hostname(self) -> str:
+        return str(self.spec.get("hostname") or "")
+
+    @property
+    def terminates(self) -> bool:
+        return self.protocol == "HTTPS" or (self.spec.get("tls") or {}).get("mode") == "Terminate"
+
+    @property
+    def unserved(self) -> Problem | None:
+        """Why nothing listens for it."""
+        if self.terminates and not self.certificate and self.unresolved:
+            return Problem("Invalid", self.unresolved.message)
+        return self.conflict or (self.refused and Problem("Invalid", self.refused.message))
+
+
+def read(objects: Objects, gateway: JsonObject, owner: JsonObject, *, streams: bool) -> list[Listener]:
+    """Those of `owner`. `streams`: whether nginx has its stream module."""
+    found = [Listener(owner, spec) for spec in meta.spec(owner)["listeners"]]
+    for listener in found:
+        if listener.protocol not in KINDS:
+            said = f"protocol {listener.protocol} is not supported; these are: {', '.join(KINDS)}"
+            listener.refused = Problem("UnsupportedProtocol", said)
+            continue
+        if listener.protocol in STREAMS and not streams:
+            said = f"protocol {listener.protocol} needs nginx's stream module, which `argosy setup` installs"
+            listener.refused = Problem("UnsupportedProtocol", said)
+        _read_kinds(listener)
+        if listener.terminates:
+            _read_certificate(objects, listener)
+        if listener.protocol == "HTTPS":
+            _read_clients(objects, gateway, listener)
+    return found
+
+
+def _read_kinds(listener: Listener) -> None:
+    possible = KINDS[listener.protocol]
+    asked = listener.spec["allowedRoutes"].get("kinds") or [{"group": GROUP, "kind": kind} for kind in possible]
+    for each in asked:
+        if each["group"] != GROUP or each["kind"] not in possible:
+            said = f"protocol {listener.protocol} takes {' and '.join(possible)}, not {each['kind']}.{each['group']}"
+            listener.unresolved = Problem("InvalidRouteKinds", said)
+        elif each["kind"] not in listener.kinds:
+            listener.kinds.append(each["kind"])
+
+
+def _read_certificate(objects: Objects, listener: Listener) -> None:
+    tls = listener.spec.get("tls") or {}
+    named = tls.get("certificateRefs") or ()
+    if tls.get("options"):
+        listener.refused = Problem(UNSUPPORTED, f"tls.options are not supported: {', '.join(tls['options'])}")
+    elif len(named) != 1:
+        said = f"tls.certificateRefs has {len(named)} entries, and must have one: each certificate needs its listener"
+        listener.refused = Problem(UNSUPPORTED, said)
+    try:
+        paths = [references.certificate(objects, listener.owner, each, "InvalidCertificateRef") for each in named]
+    except ProblemError as error:
+        listener.unresolved = error.problem
+    else:
+        listener.certificate = next(iter(paths), "")
+
+
+def client_checks(gateway: JsonObject) -> dict[int, JsonObject]:
+    """The `validation` of each port that has its own, and as 0 that of the others."""
+    frontend = (meta.spec(gateway).get("tls") or {}).get("frontend") or {}
+    by_port = {0: frontend.get("default") or {}, **{one["port"]: one["tls"] for one in frontend.get("perPort") or ()}}
+    return {port: tls.get("validation") or {} for port, tls in by_port.items()}
+
+
+def _read_clients(objects: Objects, gateway: JsonObject, listener: Listener) -> None:
+    checks = client_checks(gateway)
+    check = checks.get(listener.port, checks[0])
+    if not check:
+        return
+    path, errors = references.authorities(objects, gateway, check["caCertificateRefs"], "InvalidCACertificateKind")
+    listener.client_authority, listener.any_client = path, check.get("mode") == INSECURE
+    if errors:
+        listener.unresolved = listener.unresolved or errors[0].problem
+    if not path:
+        listener.refused = Problem("NoValidCACertificate", "no authority for clients' certificates can be used")
+
+
+def mark_conflicts(own: Sequence[Listener], earlier: Sequence[Listener]) -> None:
+    """Of one owner's listeners that do not go together none is served; `earlier` ones, of other owners, stay."""
+    rivals: dict[tuple[int, bool], list[Listener]] = {}
+    for other in (*earlier, *own):
+        if other.protocol in KINDS and not other.conflict:
+            rivals.setdefault(other.socket, []).append(other)
+    for listener in own:
+        for other in rivals[listener.socket] if listener.protocol in KINDS else ():
+            whose = f"listener {other.spec['name']} of {references.shown(other.owner)} has port {other.port}"
+            if other.protocol != listener.protocol:
+                listener.conflict = Problem("ProtocolConflict", f"{whose} for {other.protocol}")
+                break
+            if other is not listener and other.hostname == listener.hostname:
+                listener.conflict = Problem("HostnameConflict", f"{whose} for the same hosts")
+                break

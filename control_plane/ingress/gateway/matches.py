@@ -1,0 +1,142 @@
+"""Which requests a rule of an HTTPRoute or a GRPCRoute takes, and which rule comes first. Pure.
+
+Every comparison is an expression, also the exact ones: nginx reads no variables in those, so users' text stays text.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+from urllib.parse import unquote_to_bytes
+
+from argosy.control_plane.ingress import path_expressions
+from argosy.control_plane.ingress.gateway.problems import UNSUPPORTED, ProblemError
+from argosy.control_plane.ingress.nginx_text import MAX_WORD_BYTES
+from argosy.objects.types import JsonObject
+
+_HEADER: Final = re.compile(r"[A-Za-z0-9-]+")
+_ANY_CASE: Final = "(?i)"
+_PATH_RANKS: Final = {"Exact": 0, "RegularExpression": 1, "PathPrefix": 2}
+_GRPC_RANK: Final = -1
+"""Before HTTPRoutes of the same host, from which it takes nothing but gRPC."""
+
+
+class Test(NamedTuple):
+    variable: str
+    """Of nginx."""
+    expression: str
+    parameter: str = ""
+    """An expression; with it the test is of the first value that the query has under this name."""
+
+
+@dataclass(frozen=True)
+class Match:
+    tests: tuple[Test, ...]
+    """All must hold."""
+    rank: tuple[int, ...]
+    """The lower comes first."""
+    prefix: str = ""
+    """An expression for the path's prefix, without a slash at its end: what ReplacePrefixMatch replaces."""
+
+
+def of_http(match: JsonObject) -> Match:
+    """Raises ProblemError."""
+    kind, path = match["path"]["type"], str(match["path"]["value"])
+    prefix, tests = "", []
+    if kind == "Exact":
+        tests.append(Test("$uri", _whole(_literal(unquote_to_bytes(path)))))
+    elif kind == "RegularExpression":
+        tests.append(Test("$uri", _whole(_expression(path))))
+    elif path := path.rstrip("/"):
+        prefix = _literal(unquote_to_bytes(path))
+        tests.append(Test("$uri", _fitting(rf"^{prefix}(?:/|\z)")))
+    if "method" in match:
+        tests.append(Test("$request_method", _whole(match["method"])))
+    headers = list(_headers(match))
+    parameters = match.get("queryParams") or ()
+    query = [Test("$args", _whole(_value(each, query=True)), _in_query(each["name"])) for each in parameters]
+    rank = (_PATH_RANKS[kind], -len(path), -("method" in match), -len(headers), -len(query))
+    return Match((*tests, *headers, *query), rank, prefix)
+
+
+def of_grpc(match: JsonObject) -> Match:
+    """Raises ProblemError."""
+    method = match.get("method") or {}
+    names = [str(method.get(field) or "") for field in ("service", "method")]
+    tests = [Test("$content_type", "^application/grpc")]
+    if any(names):
+        exact = method["type"] == "Exact"
+        parts = [
+            "[^/]+" if not name else _literal(name.lstrip(".").encode()) if exact else _part(name) for name in names
+        ]
+        tests.append(Test("$uri", _whole("/" + "/".join(parts))))
+    headers = list(_headers(match))
+    return Match((*tests, *headers), (_GRPC_RANK, -len(names[0]), -len(names[1]), -len(headers)))
+
+
+def header_variable(name: str) -> str:
+    """Raises ProblemError for names that nginx drops from requests."""
+    if not _HEADER.fullmatch(name):
+        said = f"header {name!r}: nginx reads only headers whose names have letters, digits and dashes"
+        raise ProblemError(UNSUPPORTED, said)
+    return "$http_" + name.lower().replace("-", "_")
+
+
+def _headers(match: JsonObject) -> Iterator[Test]:
+    """Of names that differ in letter case only, the first counts."""
+    seen = set()
+    for each in match.get("headers") or ():
+        variable = header_variable(each["name"])
+        if variable not in seen:
+            seen.add(variable)
+            yield Test(variable, _whole(_value(each), present=True))
+
+
+def _value(each: JsonObject, *, query: bool = False) -> str:
+    if each["type"] != "Exact":
+        return ("(?=.)" if query else "") + _expression(each["value"])
+    return _in_query(each["value"]) if query else _literal(each["value"].encode())
+
+
+def _literal(text: bytes) -> str:
+    return re.sub(rb"[^\w/-]", lambda found: rb"\x%02x" % found[0][0], text).decode()
+
+
+def _in_query(text: str) -> str:
+    """As clients write it there: what is not a letter or a digit may be percent-encoded."""
+
+    def forms(character: str) -> str:
+        if character.isascii() and character.isalnum():
+            return character
+        encoded = "".join(f"%{byte:02x}" for byte in character.encode())
+        plain = {" ": r"|\+", "+": "", "&": ""}.get(character, f"|{_literal(character.encode())}")
+        return f"(?:(?i:{encoded}){plain})"
+
+    return "".join(map(forms, text))
+
+
+def _expression(text: str) -> str:
+    """Raises ProblemError."""
+    if not path_expressions.is_valid(text.removeprefix(_ANY_CASE)):
+        limit = f"Perl and Python have in common, up to {path_expressions.MAX_CHARS} characters of ASCII"
+        raise ProblemError(UNSUPPORTED, f"{text!r} is not among the regular expressions that {limit}")
+    return f"(?:{text})"
+
+
+def _part(text: str) -> str:
+    """A user's expression for one element of a path, whose anchors would be the whole path's. Raises ProblemError."""
+    return _expression(re.sub(r"^\^|(?<!\\)\$$", "", text))
+
+
+def _whole(expression: str, *, present: bool = False) -> str:
+    """With `present` not the empty text, which is what nginx has for a header that is not there."""
+    return _fitting(rf"^{'(?=.)' if present else ''}{expression}\z")
+
+
+def _fitting(expression: str) -> str:
+    """Raises ProblemError."""
+    if len(expression) + expression.count("\\") > MAX_WORD_BYTES:
+        raise ProblemError(UNSUPPORTED, "a value to match is longer than nginx takes")
+    return expression

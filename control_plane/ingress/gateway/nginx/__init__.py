@@ -1,0 +1,33 @@
+"""nginx's configuration for a plan: pure, and the same text for the same plan."""
+
+from __future__ import annotations
+
+from argosy.control_plane.ingress.gateway.addresses import Ranges
+from argosy.control_plane.ingress.gateway.listeners import STREAMS, Listener
+from argosy.control_plane.ingress.gateway.nginx import servers, streams
+from argosy.control_plane.ingress.gateway.nginx.shared import Shared
+from argosy.control_plane.ingress.gateway.plan import Plan
+from argosy.control_plane.ingress.nginx_config import Addition
+
+
+def addition(plan: Plan, own_range: str, client_address: str = "", stream_module: str = "") -> Addition:
+    """For the replica that has `own_range`. `stream_module` is the file to load, where nginx has it in one."""
+    ranges, of_http, of_streams = Ranges([own_range]), Shared(), Shared()
+    http: list[str] = []
+    stream: list[str] = []
+    for gateway in plan.gateways:
+        sockets: dict[tuple[int, bool], list[Listener]] = {}
+        for listener in gateway.listeners if gateway.slot else ():
+            if not listener.unserved:
+                sockets.setdefault(listener.socket, []).append(listener)
+        for (port, _), together in sockets.items():
+            address = f"{ranges.addresses(gateway.slot)[0]}:{port}"
+            if together[0].protocol in STREAMS:
+                stream += streams.of_port(of_streams, gateway, together, address)
+            else:
+                http += servers.of_port(of_http, gateway, together, address)
+    return Addition(
+        first=f"load_module {stream_module};" if stream and stream_module else "",
+        http="\n".join([servers.HEAD, *of_http.lines, *http]) if http else "",
+        last="\n".join([*streams.head(client_address), *of_streams.lines, *stream, "}"]) if stream else "",
+    )

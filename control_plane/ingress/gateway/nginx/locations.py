@@ -1,0 +1,213 @@
+"""What nginx does with the requests of a rule: a named location for each of its backends. Pure."""
+
+from __future__ import annotations
+
+import re
+import urllib.parse
+from collections.abc import Iterator
+from typing import Final
+
+from argosy.control_plane.ingress.gateway.backends import Backend
+from argosy.control_plane.ingress.gateway.filters import Filters, Mirror, new_path
+from argosy.control_plane.ingress.gateway.listeners import Listener
+from argosy.control_plane.ingress.gateway.matches import header_variable
+from argosy.control_plane.ingress.gateway.nginx.shared import Shared, digest
+from argosy.control_plane.ingress.gateway.plan import Gateway
+from argosy.control_plane.ingress.gateway.routes import Rule, Target
+from argosy.control_plane.ingress.nginx_config import KEPT_CONNECTIONS
+from argosy.control_plane.ingress.nginx_location import HEADERS
+from argosy.control_plane.ingress.nginx_text import literal, quote
+from argosy.objects.types import JsonObject
+
+FOR_EVER_MS: Final = 20 * 24 * 3600 * 1000
+"""Near the most that nginx counts."""
+CONNECT_MS: Final = 5000
+MIRRORED_BODY_BYTES: Final = 10**8
+"""A body that is mirrored is kept on disk first."""
+_USUAL_PORTS: Final = {"http": 80, "https": 443}
+_IN_PATHS: Final = "/%!$&'()*+,;=:@"
+_PREFLIGHT: Final = '"$request_method $http_access_control_request_method"'
+
+
+class Locations:
+    """Those of one server."""
+
+    def __init__(self, shared: Shared, gateway: Gateway, listener: Listener) -> None:
+        self._shared = shared
+        self._gateway = gateway
+        self._listener = listener
+        self._names: dict[tuple[str, ...], str] = {}
+        self.lines: list[str] = []
+
+    def of_rule(self, rule: Rule) -> str:
+        """The name of its location, or a variable that has one."""
+        choices = [(each.weight, self._location("@rule", tuple(self._target(rule, each)))) for each in rule.targets]
+        return self._shared.weighted("$request_id", choices)
+
+    def _location(self, start: str, body: tuple[str, ...]) -> str:
+        if body not in self._names:
+            name = self._names[body] = f"{start}{len(self._names)}"
+            self.lines += [
+                f"location {'' if start[0] == '@' else '= '}{name} {{",
+                *(f"  {each}" for each in body),
+                "}",
+            ]
+        return self._names[body]
+
+    def _target(self, rule: Rule, target: Target) -> Iterator[str]:
+        backend, filters = target.backend, target.filters
+        module = "grpc" if backend and backend.http2 else "proxy"
+        # The definition sees to it that a rule whose prefix is replaced has one match.
+        prefix = rule.matches[0].prefix
+        yield from _response_headers(filters, module)
+        if filters.cors is not None:
+            yield from self._cors(filters.cors, module)
+        if filters.redirect is not None:
+            yield from self._redirect(filters.redirect, prefix)
+        elif backend is None or not self._can_dial(backend):
+            # gRPC's clients take 503 for UNAVAILABLE, which is what the API asks for there.
+            yield 'if ($content_type ~ "^application/grpc") { return 503; }'
+            yield "return 500;"
+        elif not backend.addresses:
+            yield "return 503;"
+        else:
+            yield f"set $proxy_upstream_name {backend.name};"
+            yield from self._mirrors(filters)
+            yield from _timeouts(rule.timeout_s, module)
+            if filters.path:
+                yield from _rewrite(filters.path, prefix)
+            yield from self._passing(backend, filters, module)
+
+    def _can_dial(self, backend: Backend) -> bool:
+        return backend.tls is None or (bool(backend.tls.authority) and not self._gateway.unresolved)
+
+    def _passing(self, backend: Backend, filters: Filters, module: str, uri: str = "") -> Iterator[str]:
+        yield from self._request_headers(filters, module)
+        scheme = "grpc" if module == "grpc" else "http"
+        name, own = f"{backend.name}_{scheme}", self._gateway.client_certificate
+        if tls := backend.tls:
+            scheme += "s"
+            # A connection that was checked one way must not be kept for those who check another way.
+            name += f"_{digest(tls.authority, tls.hostname, own)}"
+            yield f"{module}_ssl_protocols TLSv1.2 TLSv1.3;"
+            yield f"{module}_ssl_verify on; {module}_ssl_verify_depth 5;"
+            yield f"{module}_ssl_trusted_certificate {tls.authority};"
+            yield f"{module}_ssl_server_name on; {module}_ssl_name {tls.hostname};"
+            if own:
+                yield f"{module}_ssl_certificate {own}; {module}_ssl_certificate_key {own};"
+        upstream = self._shared.upstream(name, backend.addresses, f"keepalive {KEPT_CONNECTIONS};")
+        yield f"{module}_pass {scheme}://{upstream}{uri};"
+
+    def _request_headers(self, filters: Filters, module: str) -> Iterator[str]:
+        """nginx has them for a location as a whole, or not at all."""
+        if not filters.request and module == "proxy":
+            return
+        usual = {name.lower(): value for name, value in HEADERS.items()}
+        for name, value in HEADERS.items():
+            if name.lower() not in filters.request and (module == "proxy" or name not in ("Upgrade", "Connection")):
+                yield f"{module}_set_header {name} {value};"
+        for lower, header in filters.request.items():
+            value = literal(",".join(header.values))
+            if header.keeps:
+                came = usual.get(lower) or header_variable(header.name)
+                before = self._shared.mapped(came, {'""': '""', "default": quote(came + ",")})
+                value = f"${{{before[1:]}}}{value}"
+            yield f"{module}_set_header {quote(header.name)} {quote(value)};"
+
+    def _mirrors(self, filters: Filters) -> Iterator[str]:
+        mirrors = [each for each in filters.mirrors if each.backend.addresses and self._can_dial(each.backend)]
+        if mirrors:
+            yield f"client_max_body_size {MIRRORED_BODY_BYTES};"
+            yield f'if ($content_length ~ "[0-9]{{{len(str(MIRRORED_BODY_BYTES))}}}") {{ return 413; }}'
+        for number, mirror in enumerate(mirrors):
+            yield f"mirror {self._location('/_argosy-mirror-', tuple(self._mirror(mirror, number, filters)))};"
+
+    def _mirror(self, mirror: Mirror, number: int, filters: Filters) -> Iterator[str]:
+        yield "internal;"
+        if mirror.share < 1:
+            drawn = self._shared.weighted(f"{number}$request_id", [(mirror.share, ""), (1 - mirror.share, "1")])
+            yield f"if ({drawn}) {{ return 204; }}"
+        yield from self._passing(mirror.backend, filters, "proxy", "$request_uri")
+
+    def _redirect(self, redirect: JsonObject, prefix: str) -> Iterator[str]:
+        scheme = redirect.get("scheme") or self._listener.protocol.lower()
+        port = redirect.get("port") or (_USUAL_PORTS[scheme] if "scheme" in redirect else self._listener.port)
+        place = (
+            f"{scheme}://{redirect.get('hostname') or '${host}'}{'' if port == _USUAL_PORTS[scheme] else f':{port}'}"
+        )
+        rest = "$request_uri"
+        if path := redirect.get("path"):
+            rest = literal(urllib.parse.quote(new_path(path), safe=_IN_PATHS))
+            if path["type"] == "ReplacePrefixMatch":
+                # `set` percent-encodes a numbered group again; a named one would carry a line break into the header.
+                rest = rest.rstrip("/")
+                yield f"if ($uri ~ {quote(_after(prefix, '(', rest))}) {{ set $gateway_rest $1; }}"
+                rest = f"{rest or '/'}$gateway_rest"
+            rest += "$is_args$args"
+        yield f"return {redirect['statusCode']} {quote(place + rest)};"
+
+    def _cors(self, cors: JsonObject, module: str) -> Iterator[str]:
+        """`*` is answered with what was asked for, which browsers take with and without credentials."""
+        origins = {quote(f"~*^{_origin(each)}$"): "1" for each in cors.get("allowOrigins") or ()}
+        allowed = self._shared.mapped("$http_origin", origins)
+
+        def listed(field: str, everything: str) -> str:
+            return everything if cors.get(field) == ["*"] else literal(", ".join(cors.get(field) or ()))
+
+        values = {
+            "Allow-Origin": "$http_origin",
+            "Allow-Credentials": "true" if cors.get("allowCredentials") else "",
+            "Allow-Methods": listed("allowMethods", "$http_access_control_request_method"),
+            "Allow-Headers": listed("allowHeaders", "$http_access_control_request_headers"),
+            "Expose-Headers": listed("exposeHeaders", "*"),
+            "Max-Age": str(cors["maxAge"]),
+        }
+        for name, value in values.items():
+            yield f"{module}_hide_header Access-Control-{name};"
+            if value:
+                yield f"add_header Access-Control-{name} {self._shared.mapped(allowed, {'1': quote(value)})} always;"
+        yield "add_header Vary Origin always;"
+        preflight = self._shared.mapped(_PREFLIGHT, {'"~^OPTIONS ."': "1"})
+        yield f"if ({preflight}) {{ return 204; }}"
+
+
+def _origin(origin: str) -> str:
+    """An expression. Browsers leave the usual port out."""
+    if origin == "*":
+        return ".+"
+    usual = f":{_USUAL_PORTS[origin.partition(':')[0]]}"
+    return re.escape(origin.removesuffix(usual)).replace(r"\*", "[a-z0-9.-]+")
+
+
+def _response_headers(filters: Filters, module: str) -> Iterator[str]:
+    for header in filters.response.values():
+        if not header.keeps:
+            yield f"{module}_hide_header {quote(header.name)};"
+        yield from (f"add_header {quote(header.name)} {quote(literal(value))} always;" for value in header.values)
+
+
+def _timeouts(timeout_s: float | None, module: str) -> Iterator[str]:
+    """Without one, streams of gRPC may be silent."""
+    if timeout_s is None and module == "proxy":
+        return
+    limit_ms = min(round((timeout_s or 0) * 1000) or FOR_EVER_MS, FOR_EVER_MS)
+    yield f"{module}_read_timeout {limit_ms}ms; {module}_send_timeout {limit_ms}ms;"
+    yield f"{module}_connect_timeout {min(limit_ms, CONNECT_MS)}ms;"
+    if module == "grpc":
+        yield f"client_body_timeout {limit_ms}ms;"
+
+
+def _after(prefix: str, group: str, replacement: str) -> str:
+    """An expression with a group for what follows the prefix; without its slash where the replacement is the root."""
+    return f"(?s)^{prefix}{'' if replacement else '/?'}{group}.*)"
+
+
+def _rewrite(path: JsonObject, prefix: str) -> Iterator[str]:
+    """Of the decoded path, which nginx encodes again. In a variable a question mark does not begin the query."""
+    text = urllib.parse.unquote(new_path(path))
+    expression, rest = "^", ""
+    if path["type"] == "ReplacePrefixMatch":
+        text = text.rstrip("/")
+        expression, rest = _after(prefix, "(?<gateway_rest>", text), "$gateway_rest"
+    yield f"set $gateway_path {quote(literal(text or '/'))};"
+    yield f"rewrite {quote(expression)} $gateway_path{rest} break;"

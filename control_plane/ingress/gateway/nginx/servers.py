@@ -1,0 +1,124 @@
+"""nginx's servers for the HTTP and HTTPS listeners of a port: one a host name. Pure.
+
+Locations cannot tell requests apart by method, headers or query. So a server tries its matches in their order, notes
+the named location of the first that fits, and goes there by `error_page`, which leaves the request as it came.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from argosy.control_plane.ingress.gateway import hostnames
+from argosy.control_plane.ingress.gateway.listeners import Listener
+from argosy.control_plane.ingress.gateway.matches import Match, Test
+from argosy.control_plane.ingress.gateway.nginx.locations import Locations
+from argosy.control_plane.ingress.gateway.nginx.shared import Shared
+from argosy.control_plane.ingress.gateway.plan import Gateway
+from argosy.control_plane.ingress.gateway.routes import Route
+from argosy.control_plane.ingress.nginx_text import DOLLAR, quote
+
+HEAD: Final = f'  geo ${DOLLAR} {{ default "$"; }}'
+_COMMON: Final = (
+    "client_max_body_size 0;",
+    "proxy_request_buffering off;",
+    "proxy_next_upstream error;",
+    "grpc_next_upstream error;",
+    # Else a pod could send its client on to the location of somebody else's rule.
+    "proxy_ignore_headers X-Accel-Redirect;",
+    "grpc_ignore_headers X-Accel-Redirect;",
+    "error_page 418 = $gateway_rule;",
+    "location / { return 418; }",
+    "location @none { return 404; }",
+    # A mirror's copy comes through here again.
+    "if ($gateway_rule) { break; }",
+    "set $proxy_upstream_name -;",
+)
+
+
+def of_port(shared: Shared, gateway: Gateway, listeners: Sequence[Listener], address: str) -> Iterator[str]:
+    """A request belongs to the most specific listener that covers its host, and sees the routes of no other."""
+    secure = listeners[0].protocol == "HTTPS"
+    grpc = gateway.plain_kinds.get(listeners[0].port) == "GRPCRoute"
+    listen = address + (" ssl http2" if secure else " http2" if grpc else "")
+    by_name = {each.hostname: each for each in listeners}
+    numbers = {name: str(number) for number, name in enumerate(by_name, 1)}
+    greeted = shared.by_host("$ssl_server_name", numbers) if secure and len(listeners) > 1 else ""
+    for listener in listeners:
+        routes = routes_by_name(listener)
+        for name in dict.fromkeys([listener.hostname, *routes]):
+            if owner(by_name, name) is not listener:
+                continue
+            lines = [f"listen {listen};", f"server_name {name};"] if name else [f"listen {listen} default_server;"]
+            lines += [*_tls(listener), *_COMMON]
+            if greeted:
+                # A connection that was made for another listener.
+                lines.append(f"if ({greeted} != {numbers[listener.hostname]}) {{ return 421; }}")
+            lines += _routing(
+                Locations(shared, gateway, listener), [routes.get(n, ()) for n in hostnames.covering(name)]
+            )
+            yield from _server(lines)
+    if "" not in by_name:
+        refusing = ["ssl_reject_handshake on;"] if secure else []
+        yield from _server([f"listen {listen} default_server;", *refusing, "return 404;"])
+
+
+def routes_by_name(listener: Listener) -> dict[str, list[Route]]:
+    """The oldest first."""
+    found: dict[str, list[Route]] = {}
+    for route, names in listener.routes.values():
+        for name in names:
+            found.setdefault(name, []).append(route)
+    return found
+
+
+def owner(by_name: dict[str, Listener], name: str) -> Listener:
+    """Of the listeners of a port, one of which covers this name."""
+    return next(by_name[each] for each in hostnames.covering(name) if each in by_name)
+
+
+def _server(lines: Sequence[str]) -> list[str]:
+    return ["  server {", *(f"    {line}" for line in lines), "  }"]
+
+
+def _tls(listener: Listener) -> Iterator[str]:
+    if listener.certificate:
+        yield f"ssl_certificate {listener.certificate};"
+        yield f"ssl_certificate_key {listener.certificate};"
+    if listener.client_authority:
+        yield f"ssl_client_certificate {listener.client_authority};"
+        yield f"ssl_verify_client {'optional_no_ca' if listener.any_client else 'on'};"
+        yield "ssl_verify_depth 5;"
+
+
+def _routing(locations: Locations, routes: Sequence[Sequence[Route]]) -> Iterator[str]:
+    """`routes`: for each host name that covers the server's, the most specific first."""
+    for group in routes:
+        found = [(match, rule) for route in group for rule in route.rules for match in rule.matches]
+        for match, rule in sorted(found, key=lambda each: each[0].rank):
+            yield from _choice(match, f"set $gateway_rule {locations.of_rule(rule)}; break;")
+    yield "set $gateway_rule @none;"
+    yield from locations.lines
+
+
+def _choice(match: Match, then: str) -> Iterator[str]:
+    """nginx's `if` has no `and`."""
+    if not match.tests:
+        yield then
+    elif len(match.tests) == 1 and not match.tests[0].parameter:
+        yield f"if ({match.tests[0].variable} ~ {quote(match.tests[0].expression)}) {{ {then} }}"
+    else:
+        yield "set $gateway_fits 1;"
+        for test in match.tests:
+            yield from _unless(test, "set $gateway_fits 0;")
+        yield f"if ($gateway_fits) {{ {then} }}"
+
+
+def _unless(test: Test, then: str) -> Iterator[str]:
+    variable = test.variable
+    if test.parameter:
+        first = f"(?:^|&){test.parameter}(?:=(?<gateway_value>[^&]*)|&|$)"
+        yield 'set $gateway_value "";'
+        yield f"if ({variable} !~ {quote(first)}) {{ {then} }}"
+        variable = "$gateway_value"
+    yield f"if ({variable} !~ {quote(test.expression)}) {{ {then} }}"

@@ -1,0 +1,83 @@
+"""What the add-on `gateway` has in the cluster: the Gateway API's definitions, and what statuses say of it.
+
+The definitions are made from here, so that the process that faces the network has no right to make any.
+"""
+
+from __future__ import annotations
+
+import asyncio
+
+from argosy.client import Client
+from argosy.control_plane.autoscaler.registration.crd_installer import disown
+from argosy.control_plane.ingress.gateway.names import CLASS, CONTROLLER, GROUP, PLURALS, version
+from argosy.deploy.spec.addon_objects import is_own
+from argosy.objects import conditions, meta
+from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
+
+
+async def install(api: Client) -> bool | None:
+    """None while a kind is not served yet. Definitions that somebody else has applied stay. Raises ApiError."""
+    from argosy.control_plane.ingress.gateway import definitions
+
+    found = await asyncio.gather(*(_ensure(api, each) for each in definitions.ALL))
+    return all(conditions.is_true(each, "Established") for each in found) or None
+
+
+async def _ensure(api: Client, wanted: JsonObject) -> JsonObject:
+    resource = api.customresourcedefinitions
+    try:
+        found = await resource.get(meta.name(wanted))
+    except ApiError as error:
+        if error.code != 404:
+            raise
+        found = await resource.create(wanted)
+    if is_own(found):
+        if not meta.annotations(wanted).items() <= meta.annotations(found).items():
+            # Of an earlier release.
+            change = {"metadata": {"annotations": meta.annotations(wanted)}, "spec": wanted["spec"]}
+            found = await resource.patch(meta.name(wanted), change)
+        await disown(api, found)
+    return found
+
+
+async def is_served(api: Client) -> bool | None:
+    """Whether the controller has answered, or the class is somebody else's. Raises ApiError."""
+    found = await api.resource(GROUP, "v1", "gatewayclasses").get(CLASS)
+    answer = conditions.get(found, "Accepted") or {}
+    return meta.spec(found)["controllerName"] != CONTROLLER or answer.get("status") in ("True", "False") or None
+
+
+async def withdraw(api: Client) -> bool:
+    """Our Gateways wait for a controller again, and routes lose our entries. Raises ApiError."""
+    from argosy.control_plane.ingress.gateway import statuses
+
+    found = {kind: await _all(api, kind) for kind in PLURALS}
+    classes = {meta.name(each) for each in found["GatewayClass"] if meta.spec(each)["controllerName"] == CONTROLLER}
+    gateways = {meta.key(each) for each in found["Gateway"] if meta.spec(each)["gatewayClassName"] in classes}
+    for kind, objects in found.items():
+        for obj in objects:
+            parent = meta.spec(obj).get("parentRef") or {}
+            key = f"{parent.get('namespace') or meta.namespace(obj)}/{parent.get('name') or meta.name(obj)}"
+            ours = (
+                meta.name(obj) in classes
+                if kind == "GatewayClass"
+                else kind in ("Gateway", "ListenerSet") and key in gateways
+            )
+            # Without a status, the definition gives it that of a new object.
+            change = dict.fromkeys(meta.status(obj)) if ours else statuses.change(obj, statuses.withdrawn(obj), "")
+            if change:
+                patch = {"metadata": {"resourceVersion": meta.resource_version(obj)}, "status": change}
+                resource = api.resource(GROUP, version(kind), PLURALS[kind])
+                await resource.patch(meta.name(obj), patch, namespace=meta.namespace(obj), subresource="status")
+    return True
+
+
+async def _all(api: Client, kind: str) -> list[JsonObject]:
+    """Raises ApiError."""
+    try:
+        return list((await api.resource(GROUP, version(kind), PLURALS[kind]).list()).items)
+    except ApiError as error:
+        if error.code != 404:
+            raise
+        return []

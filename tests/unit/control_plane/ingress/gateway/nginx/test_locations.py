@@ -1,0 +1,189 @@
+"""What becomes of a request that a rule has got, by a real nginx."""
+
+from __future__ import annotations
+
+import queue
+import socket
+from collections import Counter
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from argosy.objects.types import JsonObject
+from tests.unit.control_plane.ingress.edge import READY_S, Backend, certificate
+from tests.unit.control_plane.ingress.gateway.front import Front
+from tests.unit.control_plane.ingress.gateway.world import backend, filtered, listener, pairs, path, rule
+
+ODD = "$host ${x} \\n \"; } # 'ä"
+"""What nginx would read as its own."""
+
+
+def serve(front: Front, *rules: JsonObject) -> None:
+    front.gateway(listener(port=front.port))
+    front.route("a", *rules)
+    front.serve()
+
+
+def prefix(text: str) -> JsonObject:
+    return {"type": "ReplacePrefixMatch", "replacePrefixMatch": text}
+
+
+def whole(text: str) -> JsonObject:
+    return {"type": "ReplaceFullPath", "replaceFullPath": text}
+
+
+def test_a_request_arrives_as_it_was_sent_with_any_body_or_as_a_websocket(front: Front) -> None:
+    serve(front, rule())
+    said = front.ask("/a%2Fb//c?d=%20", "a.test:81", body=b"x" * 3_000_000).said
+    assert (said["path"], said["length"], said["headers"]["Host"]) == ("/a%2Fb//c?d=%20", 3_000_000, "a.test:81")
+    assert front.ask(X_Answer="418").status == 418
+    assert front.ask(X_Answer_Headers="X-Accel-Redirect=@none").status == 200
+    with front.connect() as connection, connection.makefile("rb") as lines:
+        connection.sendall(b"GET / HTTP/1.1\r\nHost: a\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\r\n")
+        assert b" 101 " in b"".join(iter(lines.readline, b"\r\n"))
+        connection.sendall(b"hello\n")
+        assert lines.readline() == b"hello\n"
+
+
+def test_what_cannot_be_served_fails_and_is_not_left_to_a_wider_rule(front: Front) -> None:
+    front.service("idle")
+    serve(
+        front,
+        rule(),
+        rule("missing", path("/missing")),
+        rule("", path("/none")),
+        rule("idle", path("/idle")),
+        rule("", path("/zero"), backendRefs=[backend("web", weight=0)]),
+        rule("web", path("/foreign"), filters=[filtered("ExtensionRef", group="a.test", kind="Login", name="x")]),
+        rule("web", path("/dropped"), filters=[{"type": "ExternalAuth"}]),
+    )
+    expected = {"/": "web", "/idle": 503} | dict.fromkeys(("/missing", "/none", "/zero", "/foreign", "/dropped"), 500)
+    assert {each: front.ask(each).who for each in expected} == expected
+
+
+def test_weights_divide_also_among_backends_that_are_not_there(front: Front) -> None:
+    weights = {"web": 6, "other": 3, "missing": 1, "rest": 0}
+    serve(front, {"backendRefs": [backend(name, weight=weight) for name, weight in weights.items()]})
+    found = Counter(front.ask().who for _ in range(300))
+    assert found.keys() == {"web", "other", 500} and found["web"] > 120 and found[500] < 70
+
+
+def test_headers_of_requests_and_answers_by_rule_and_backend(front: Front) -> None:
+    changes: dict[str, Any] = {"set": pairs(x_set=ODD), "add": pairs(x_add="new", x_fresh="1"), "remove": ["X-GONE"]}
+    own = backend("web", filters=[filtered("RequestHeaderModifier", add=pairs(x_set="more"))])
+    both = [filtered(kind, **changes) for kind in ("RequestHeaderModifier", "ResponseHeaderModifier")]
+    serve(front, {"backendRefs": [own], "filters": both})
+    answer = front.ask(x_set="a", x_add="b", x_gone="c", X_Answer_Headers="X-Set=a|X-Gone=c|X-Kept=d")
+    arrived, odd = answer.said["headers"], ODD.encode().decode("latin-1")
+    assert [arrived.get(f"x-{name}") for name in ("set", "add", "fresh", "gone")] == [
+        f"{odd},more",
+        "b,new",
+        "1",
+        None,
+    ]
+    assert arrived["X-Forwarded-For"] == "127.0.0.1"
+    sent = {name.lower(): value for name, value in answer.headers.items()}
+    assert [sent.get(f"x-{name}") for name in ("set", "add", "kept", "gone")] == [odd, "new", "d", None]
+
+
+def test_rewrites(front: Front) -> None:
+    changes = {"/a": prefix("/x/"), "/b/": prefix("/"), "/c": whole("/$host%3F y"), "/": prefix("/root")}
+    rules = [rule("web", path(at), filters=[filtered("URLRewrite", path=new)]) for at, new in changes.items()]
+    serve(front, *rules, rule("web", path("/h"), filters=[filtered("URLRewrite", hostname="inner.test")]))
+    expected = {"/a": "/x", "/a/": "/x/", "/a/b?c=%20": "/x/b?c=%20", "/a/%3F%25%0d%0a": "/x/%3F%25%0D%0A"}
+    expected |= {"/b": "/", "/b/": "/", "/b/c": "/c", "/c/d?e": "/$host%3F%20y?e", "/z": "/root/z"}
+    expected |= {"/a/../a/b": "/x/b"}
+    assert {each: front.ask(each).said["path"] for each in expected} == expected
+    assert front.ask("/h").said["headers"]["Host"] == "inner.test"
+
+
+def test_redirects(front: Front) -> None:
+    here = f"http://a.test:{front.port}"
+    cases: list[tuple[JsonObject, str, str]] = [
+        ({"scheme": "https"}, "/0/x?y", "https://a.test/0/x?y"),
+        ({"hostname": "b.test", "statusCode": 301}, "/1", f"http://b.test:{front.port}/1"),
+        ({"port": 80, "statusCode": 303}, "/2", "http://a.test/2"),
+        ({"scheme": "https", "port": 8443, "statusCode": 307}, "/3", "https://a.test:8443/3"),
+        ({"path": whole("/$host ä"), "statusCode": 308}, "/4/x?y", f"{here}/$host%20%C3%A4?y"),
+        ({"path": prefix("/new")}, "/5/x%0d%0aA:%20b?y", f"{here}/new/x%0D%0AA:%20b?y"),
+        ({"path": prefix("")}, "/6", f"{here}/"),
+        ({"path": prefix("/")}, "/7/x", f"{here}/x"),
+    ]
+    serve(front, *(rule("", path(at[:2]), filters=[filtered("RequestRedirect", **how)]) for how, at, _ in cases))
+    for how, at, to in cases:
+        answer = front.ask(at)
+        assert (answer.status, answer.headers["Location"]) == (how.get("statusCode", 302), to)
+
+
+def test_cors_answers_allowed_origins_only(front: Front) -> None:
+    origins = ["https://a.test:443", "https://*.b.test"]
+    cors = filtered("CORS", allowOrigins=origins, allowMethods=["*"], allowHeaders=["x-$a"], allowCredentials=True)
+    serve(front, rule(filters=[cors]))
+
+    def told(origin: str, **more: Any) -> tuple[int, dict[str, str]]:
+        answer = front.ask(Origin=origin, X_Answer_Headers="Access-Control-Allow-Origin=*", **more)
+        return answer.status, {
+            name[15:]: value for name, value in answer.headers.items() if name.startswith("Access-")
+        }
+
+    usual = {"Allow-Credentials": "true", "Allow-Headers": "x-$a", "Max-Age": "5"}
+    asking = {"method": "OPTIONS", "Access_Control_Request_Method": "PUT"}
+    far = "https://x.y.b.test"
+    assert told(far, **asking) == (204, {"Allow-Origin": far, "Allow-Methods": "PUT", **usual})
+    assert told("https://a.test") == (200, {"Allow-Origin": "https://a.test", **usual})
+    assert told("https://a.test.evil.test", **asking) == (204, {})
+    assert told("https://b.test") == told("http://a.test") == (200, {})
+
+
+def test_mirrors_get_copies_of_all_or_of_their_share(front: Front, pod: Callable[..., str]) -> None:
+    copies: dict[str, queue.Queue[str]] = {"all": queue.Queue(), "half": queue.Queue()}
+
+    class Noting(Backend):
+        def do_POST(self) -> None:
+            copies[self.server.name].put(self.path)  # type: ignore[attr-defined]
+            super().do_POST()
+
+    for name in copies:
+        front.service(name, pod(name, Noting))
+    shares: dict[str, JsonObject] = {"all": {}, "half": {"percent": 50}, "missing": {}}
+    mirrors = [filtered("RequestMirror", backendRef=backend(name), **share) for name, share in shares.items()]
+    serve(front, rule("web", path("/a"), filters=mirrors))
+    assert {front.ask("/a?b", body=b"c").who for _ in range(60)} == {"web"}
+    assert {copies["all"].get(timeout=READY_S) for _ in range(60)} == {"/a?b"}
+    assert 5 < copies["half"].qsize() < 55
+    assert front.ask("/a", method="POST", Content_Length="100000000").status == 413
+
+
+def test_a_silent_backend_is_given_up_after_the_shorter_timeout(front: Front) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        front.service("silent", f"127.0.0.1:{silent.getsockname()[1]}")
+        unlimited = rule("web", path("/unlimited"), timeouts={"request": "0s"})
+        serve(front, rule("silent", timeouts={"request": "99999h", "backendRequest": "100ms"}), unlimited)
+        assert [front.ask(each).who for each in ("/", "/unlimited")] == [504, "web"]
+
+
+@pytest.mark.parametrize("has_own", [True, False])
+def test_tls_to_pods_that_have_the_name_and_the_authority(
+    front: Front, pod: Callable[..., str], has_own: bool
+) -> None:
+    shown, own = certificate("pod.test"), certificate("gateway")
+    address = pod("secure", shown=shown, clients=own[0])
+    front.authority("ca", shown[0])
+    front.authority("stranger", certificate("pod.test")[0])
+    if has_own:
+        front.secret("own", own)
+    policies: dict[str, JsonObject] = {
+        "right": {},
+        "name": {"hostname": "other.test"},
+        "authority": {"caCertificateRefs": [{"group": "", "kind": "ConfigMap", "name": "stranger"}]},
+        "refused": {"subjectAltNames": [{"type": "Hostname", "hostname": "pod.test"}]},
+    }
+    for name, validation in policies.items():
+        front.service(name, address)
+        front.policy(name, name, **validation)
+    gateway = front.gateway(listener(port=front.port), tls={"backend": {"clientCertificateRef": {"name": "own"}}})
+    front.route("a", *(rule(name, path(f"/{name}")) for name in policies))
+    front.serve()
+    assert [front.ask(f"/{name}").who for name in policies] == (["secure", 502, 502, 500] if has_own else [500] * 4)
+    assert front.faults(gateway) == ({} if has_own else {"ResolvedRefs": "False InvalidClientCertificateRef"})

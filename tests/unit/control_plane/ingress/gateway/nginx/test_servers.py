@@ -1,0 +1,181 @@
+"""Which rule gets a request, by a real nginx."""
+
+from __future__ import annotations
+
+import ssl
+from collections.abc import Iterator
+from concurrent import futures
+from pathlib import Path
+
+import grpc
+import pytest
+
+from tests.unit.control_plane.ingress.edge import certificate
+from tests.unit.control_plane.ingress.gateway.front import FIRST, Front
+from tests.unit.control_plane.ingress.gateway.world import (
+    config_map,
+    filtered,
+    listener,
+    pairs,
+    path,
+    rule,
+    terminating,
+)
+
+REGEX = "RegularExpression"
+
+
+def test_paths_exact_then_expressions_then_the_longest_prefix_whatever_their_order(front: Front) -> None:
+    front.gateway(listener(port=front.port))
+    front.route("a", rule("web", path("/a")), rule("other", path("/a/b/")), rule("rest", path("/a/b/c", "Exact")))
+    front.route("b", rule("rest", path("/a"), path("/a/b/[0-9]+", REGEX), path("/%C3%A4%20$x;", "Exact")))
+    front.serve()
+    expected = {
+        "/a": "web",
+        "/a/": "web",
+        "/a/bc": "web",
+        "/a/b": "other",
+        "/a/b/c/": "other",
+        "/a/b/1x": "other",
+        "/a/b/c": "rest",
+        "/a/b/12": "rest",
+        "/%c3%a4%20$x;": "rest",
+        "/a/b/c%0a": "other",
+        "/ab": 404,
+        "/A": 404,
+        "/": 404,
+        "/a/../x": 404,
+        "/x%0a/a": 404,
+    }
+    assert {each: front.ask(each).who for each in expected} == expected
+
+
+def test_method_before_headers_before_the_query_and_more_before_fewer(front: Front) -> None:
+    front.gateway(listener(port=front.port))
+    front.route(
+        "a",
+        rule("web", {"queryParams": pairs(q="a b&c")}, {"queryParams": pairs(REGEX, n="[0-9]*")}),
+        rule("other", {"headers": pairs(x_a='$host"')}, {"headers": pairs(REGEX, x_b="(?i)y?")}),
+        rule("rest", {"method": "POST"}, {"headers": pairs(x_a='$host"', x_c="1")}),
+    )
+    front.serve()
+    queries = {"q=a+b%26c": "web", "z&q=a%20b%26c": "web", "q=x&q=a+b%26c": 404, "qq=a+b%26c": 404, "n=12": "web"}
+    queries |= {"N=1": 404, "n=1x": 404, "": 404}
+    assert {each: front.ask(f"/?{each}").who for each in queries} == queries
+    assert front.ask("/?n=1", x_a='$host"').who == front.ask(x_b="Y").who == "other"
+    assert front.ask(x_a='a.test"').who == 404
+    assert front.ask(x_a='$host"', x_c="1").who == front.ask(x_b="y", body=b"").who == "rest"
+
+
+def test_the_most_specific_host_comes_first_and_a_listener_keeps_its_hosts_to_itself(front: Front) -> None:
+    front.gateway(listener(port=front.port), listener("own", port=front.port, hostname="*.own.test"))
+    wide, own = ([{"name": "front", "sectionName": name}] for name in ("http", "own"))
+    front.route("any", rule("web", path("/long/path")), parentRefs=wide)
+    front.route("wild", rule("other", path("/long")), hostnames=["*.a.test", "x.own.test"], parentRefs=wide)
+    front.route("exact", rule("rest", path("/only")), hostnames=["x.a.test", "*.test"], parentRefs=wide + own)
+    front.serve()
+    hosts = {"b.example": "web", "a.test": "web", "X.A.test:80": "other", "y.z.a.test": "other", "x.own.test": 404}
+    assert {each: front.ask("/long/path", each).who for each in hosts} == hosts
+    assert [front.ask("/only", each).who for each in ("x.own.test", "b.example")] == ["rest", 404]
+
+
+def test_gateways_with_the_same_port_know_nothing_of_each_other(front: Front) -> None:
+    for name, service in (("front", "web"), ("second", "other")):
+        front.gateway(listener(port=front.port), key=name)
+        front.route(name, rule(service), parentRefs=[{"name": name}])
+    front.serve()
+    assert front.ask().who == "web"
+    with front.connect(ip="127.77.0.2") as connection:
+        connection.sendall(b"GET / HTTP/1.0\r\n\r\n")
+        assert b'"service": "other"' in connection.makefile("rb").read()
+
+
+def test_https_by_the_listeners_certificate_and_421_by_anothers_connection(front: Front) -> None:
+    pems = {name: certificate(name) for name in ("*.a.test", "x.a.test", "include")}
+    for number, pem in enumerate(pems.values()):
+        front.secret(f"s{number}", pem)
+    front.gateway(
+        *(
+            listener(f"l{n}", "HTTPS", front.port, hostname=name, tls=terminating(f"s{n}"))
+            for n, name in enumerate(pems)
+        )
+    )
+    front.route("a")
+    front.serve()
+    assert [front.ask_tls(name, pems[name]).who for name in ("x.a.test", "include")] == ["web", "web"]
+    hosts = {"z.a.test": "web", "x.a.test": 421, "b.test": 404}
+    assert {each: front.ask_tls("y.a.test", pems["*.a.test"], each).who for each in hosts} == hosts
+    with pytest.raises(ssl.SSLError, match="UNRECOGNIZED_NAME"):
+        front.ask_tls("b.test", pems["include"])
+
+
+@pytest.mark.parametrize(("mode", "others"), [("AllowValidOnly", 400), ("AllowInsecureFallback", "web")])
+def test_clients_certificates(front: Front, tmp_path: Path, mode: str, others: object) -> None:
+    shown, known, unknown = certificate("a.test"), certificate("known"), certificate("unknown")
+    front.secret("shown", shown)
+    front.authority("ca", known[0])
+    frontend = {"default": {"validation": {"caCertificateRefs": [config_map("ca")], "mode": mode}}}
+    front.gateway(listener("s", "HTTPS", front.port, tls=terminating("shown")), tls={"frontend": frontend})
+    front.route("a")
+    front.serve()
+    for name, pem in (("known", known), ("unknown", unknown)):
+        (tmp_path / name).write_bytes(b"".join(pem))
+    clients = (tmp_path / "known", tmp_path / "unknown", None)
+    assert [front.ask_tls("a.test", shown, client=each).who for each in clients] == ["web", others, others]
+
+
+@pytest.fixture
+def echo() -> Iterator[str]:
+    """A gRPC server that answers any call with its header `x-rule`."""
+
+    class Anything(grpc.GenericRpcHandler):  # type: ignore[misc]
+        def service(self, _details: object) -> object:
+            return grpc.unary_unary_rpc_method_handler(
+                lambda _request, context: dict(context.invocation_metadata())["x-rule"].encode()
+            )
+
+    server = grpc.server(futures.ThreadPoolExecutor(2), [Anything()])
+    port = server.add_insecure_port("127.0.0.1:0")
+    server.start()
+    yield f"127.0.0.1:{port}"
+    server.stop(None).wait()
+
+
+def test_grpc_by_service_method_and_headers_in_plain_and_beside_https(front: Front, echo: str) -> None:
+    def marked(name: str, match: dict[str, object]) -> dict[str, object]:
+        return rule("echo", match, filters=[filtered("RequestHeaderModifier", set=pairs(x_rule=name))])
+
+    shown = certificate("a.test")
+    front.secret("shown", shown)
+    front.service("echo", echo)
+    front.gateway(listener("s", "HTTPS", front.port, tls=terminating("shown")), listener(port=front.other_port))
+    front.route(
+        "calls",
+        marked("header", {"headers": pairs(x_a="1")}),
+        marked("method", {"method": {"method": "Get"}}),
+        marked("service", {"method": {"service": "shop.Cart"}}),
+        marked("expression", {"method": {"type": REGEX, "service": "^b.*$", "method": "A|B"}}),
+        rule("missing", {"method": {"method": "Broken"}}),
+        kind="GRPCRoute",
+    )
+    front.route("pages", rule("web", path("/", "Exact")), parentRefs=[{"name": "front", "sectionName": "s"}])
+    front.serve()
+
+    def call(channel: grpc.Channel, name: str, value: str = "0") -> str:
+        try:
+            return str(channel.unary_unary(name)(b"", timeout=20, metadata=[("x-a", value)]).decode())
+        except grpc.RpcError as error:
+            return str(error.code().name)
+
+    expected = {"/shop.Cart/Get": "service", "/shopxCart/Get": "method", "/bank/B": "expression"}
+    expected |= {"/bank/AB": "UNIMPLEMENTED", "/x/Broken": "UNAVAILABLE"}
+    direct = [("grpc.enable_http_proxy", 0)]
+    named = [("grpc.ssl_target_name_override", "a.test"), *direct]
+    with (
+        grpc.insecure_channel(f"{FIRST}:{front.other_port}", direct) as plain,
+        grpc.secure_channel(f"{FIRST}:{front.port}", grpc.ssl_channel_credentials(shown[0]), named) as secure,
+    ):
+        for channel in (plain, secure):
+            assert {name: call(channel, name) for name in expected} == expected
+            assert call(channel, "/x/Y", "1") == "header"
+    assert front.ask_tls("a.test", shown).who == "web"

@@ -1,0 +1,58 @@
+"""TLS, TCP and UDP through a real nginx."""
+
+from __future__ import annotations
+
+import socket
+import ssl
+from collections.abc import Callable
+
+import pytest
+
+from tests.unit.control_plane.ingress.edge import READY_S, certificate
+from tests.unit.control_plane.ingress.gateway.front import FIRST, Front
+from tests.unit.control_plane.ingress.gateway.world import backend, listener, rule, terminating
+
+
+def test_tls_is_passed_on_or_ended_by_the_name_on_one_port(front: Front, pod: Callable[..., str]) -> None:
+    theirs, ours = certificate("*.pass.test"), certificate("end.test")
+    front.service("secure", pod("secure", shown=theirs))
+    front.secret("ours", ours)
+    front.gateway(
+        listener("pass", "TLS", front.port, hostname="*.test", tls={"mode": "Passthrough"}),
+        listener("end", "TLS", front.port, hostname="end.test", tls=terminating("ours")),
+    )
+    front.route("wide", rule("secure"), kind="TLSRoute", hostnames=["*.pass.test"])
+    front.route("broken", rule("missing"), kind="TLSRoute", hostnames=["broken.pass.test"])
+    front.route("ended", rule("web"), kind="TLSRoute", hostnames=["end.test"])
+    front.serve()
+    assert front.ask_tls("a.pass.test", theirs).who == "secure"
+    assert front.ask_tls("end.test", ours).who == "web"
+    for name in ("broken.pass.test", "nobody.test"):
+        with pytest.raises((ssl.SSLEOFError, ssl.SSLZeroReturnError, ConnectionResetError)):
+            front.ask_tls(name, theirs)
+
+
+def test_tcp_goes_by_the_weights_of_the_oldest_route_and_without_one_is_closed(front: Front) -> None:
+    front.gateway(listener("a", "TCP", front.port), listener("idle", "TCP", front.other_port))
+    parents = [{"name": "front", "sectionName": "a"}]
+    front.route("z", {"backendRefs": [backend("web"), backend("other")]}, kind="TCPRoute", parentRefs=parents)
+    front.route("a", rule("rest"), kind="TCPRoute", parentRefs=parents)
+    front.serve()
+    assert {front.ask().who for _ in range(40)} == {"web", "other"}
+    with front.connect(front.other_port) as connection:
+        assert connection.recv(1) == b""
+
+
+def test_datagrams_go_there_and_back(front: Front) -> None:
+    with socket.socket(type=socket.SOCK_DGRAM) as server, socket.socket(type=socket.SOCK_DGRAM) as client:
+        server.bind(("127.0.0.1", 0))
+        server.settimeout(READY_S)
+        client.settimeout(READY_S)
+        front.service("names", f"127.0.0.1:{server.getsockname()[1]}", protocol="UDP")
+        front.gateway(listener("a", "UDP", front.port), listener(port=front.port))
+        front.route("a", rule("names"), kind="UDPRoute")
+        front.serve()
+        client.sendto(b"question", (FIRST, front.port))
+        asked, whence = server.recvfrom(100)
+        server.sendto(asked.upper(), whence)
+        assert client.recvfrom(100) == (b"QUESTION", (FIRST, front.port))

@@ -1,0 +1,314 @@
+"""What Gateways, listeners, routes and policies say in their statuses."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from argosy.control_plane.ingress.gateway.addresses import Ranges
+from argosy.control_plane.ingress.gateway.names import CONTROLLER
+from argosy.objects.types import JsonObject
+from tests.unit.control_plane.ingress.gateway.world import (
+    World,
+    backend,
+    config_map,
+    filtered,
+    listener,
+    pairs,
+    path,
+    rule,
+    terminating,
+)
+
+PARAMETERS = {"group": "a.test", "kind": "Settings", "name": "x"}
+UNSERVED = {"Programmed": "False Invalid"}
+
+
+def addresses(world: World, gateway: JsonObject) -> list[str]:
+    return [each["value"] for each in world.status(gateway)["addresses"]]
+
+
+def attached(world: World, owner: JsonObject) -> list[int]:
+    return [each["attachedRoutes"] for each in world.status(owner)["listeners"]]
+
+
+# ---- Gateways
+
+
+def test_only_classes_of_our_controller_are_ours_with_their_gateways_and_routes(world: World) -> None:
+    theirs = world.add("GatewayClass", "/other", controllerName="a.test/other")
+    objects = [theirs, world.gateway(gatewayClassName="other"), world.route("a")]
+    assert [world.status(each) for each in objects] == [{}, {}, {}]
+    world.gateway(key="ours")
+    both = world.route("b", parentRefs=[{"name": "front"}, {"name": "ours"}, {"name": "ours", "group": "a.test"}])
+    assert [each["parentRef"]["name"] for each in world.status(both)["parents"]] == ["ours"]
+
+
+def test_parameters_are_refused(world: World) -> None:
+    tuned = world.add("GatewayClass", "/tuned", controllerName=CONTROLLER, parametersRef=PARAMETERS)
+    assert world.faults(tuned) == {"Accepted": "False InvalidParameters"}
+    for spec in ({"gatewayClassName": "tuned"}, {"infrastructure": {"parametersRef": PARAMETERS}}):
+        gateway = world.gateway(**spec)
+        assert world.faults(gateway) == {"Accepted": "False InvalidParameters", **UNSERVED}
+        assert addresses(world, gateway) == []
+
+
+def test_a_gateway_has_one_place_in_the_range_of_each_replica_and_keeps_it(world: World) -> None:
+    world.machine = replace(world.machine, ranges=Ranges(["10.1.1.0/30", "10.1.2.0/30"]))
+    first, second, third = (world.gateway(key=name) for name in "abc")
+    second["status"] = {"addresses": [{"value": "10.1.1.1"}]}
+    assert (addresses(world, first), addresses(world, second)) == (["10.1.1.2", "10.1.2.2"], ["10.1.1.1", "10.1.2.1"])
+    assert world.faults(third) == {"Programmed": "False AddressNotAssigned"}
+    assert world.faults(third, 0) == {"Programmed": "False Pending"}
+
+
+@pytest.mark.parametrize(
+    ("asked", "outcome"),
+    [
+        ([{"value": "127.77.0.9"}], ["127.77.0.9"]),
+        ([{"type": "IPAddress"}], ["127.77.0.2"]),
+        ([{"value": "127.77.0.1"}], {"Programmed": "False AddressNotUsable"}),
+        ([{"value": "127.77.0.255"}], {"Programmed": "False AddressNotUsable"}),
+        ([{"value": "127.77.0.9"}, {"value": "::1"}], {"Programmed": "False AddressNotUsable"}),
+        ([{"value": "127.77.0.9"}, {"value": "127.77.0.8"}], {"Programmed": "False AddressNotUsable"}),
+        ([{"type": "Hostname", "value": "a.test"}], {"Accepted": "False UnsupportedAddress", **UNSERVED}),
+    ],
+)
+def test_addresses_that_are_asked_for(world: World, asked: list[JsonObject], outcome: object) -> None:
+    gateway = world.gateway(addresses=asked)
+    world.gateway(key="holder")["status"] = {"addresses": [{"value": "127.77.0.1"}]}
+    assert (world.faults(gateway) or addresses(world, gateway)) == outcome
+
+
+# ---- listeners
+
+NO_CERTIFICATE = {"ResolvedRefs": "False InvalidCertificateRef", **UNSERVED}
+
+
+@pytest.mark.parametrize(
+    ("spec", "faults"),
+    [
+        ({"tls": terminating("good")}, {}),
+        ({"tls": terminating("good", namespace="granting")}, {}),
+        ({"tls": terminating("good", namespace="closed")}, {"ResolvedRefs": "False RefNotPermitted", **UNSERVED}),
+        ({"tls": terminating("other", namespace="granting")}, {"ResolvedRefs": "False RefNotPermitted", **UNSERVED}),
+        ({"tls": terminating("missing")}, NO_CERTIFICATE),
+        ({"tls": terminating("broken")}, NO_CERTIFICATE),
+        ({"tls": terminating("good", kind="ConfigMap")}, NO_CERTIFICATE),
+        ({"tls": terminating("good", group="a.test")}, NO_CERTIFICATE),
+        ({}, {"Accepted": "False UnsupportedValue", **UNSERVED}),
+        ({"tls": {"certificateRefs": [{"name": "good"}] * 2}}, {"Accepted": "False UnsupportedValue", **UNSERVED}),
+        ({"tls": {**terminating("good"), "options": {"a": "b"}}}, {"Accepted": "False UnsupportedValue", **UNSERVED}),
+        ({"protocol": "a.test/quic"}, {"Accepted": "False UnsupportedProtocol", **UNSERVED}),
+    ],
+)
+def test_a_listener_that_cannot_be_served_leaves_the_others(world: World, spec: JsonObject, faults: object) -> None:
+    for key in ("good", "granting/good", "granting/other", "closed/good"):
+        world.secret(key)
+    world.secret("broken", (b"x", b"y"))
+    world.grant("granting", "Gateway", "Secret", name="good")
+    world.grant("closed", "HTTPRoute", "Secret")
+    gateway = world.gateway(listener(), {**listener("second", "HTTPS", 443), **spec})
+    assert (world.faults(gateway, 0), world.faults(gateway, 1)) == ({}, faults)
+    assert world.faults(gateway).get("Accepted") == ("True ListenersNotValid" if faults else None)
+
+
+def test_without_the_stream_module_its_protocols_are_refused_and_not_offered(world: World) -> None:
+    world.machine = replace(world.machine, streams=False)
+    gateway = world.gateway(listener("tcp", "TCP"))
+    assert world.faults(gateway) == {"Accepted": "False ListenersNotValid", **UNSERVED}
+    assert "stream module" in world.status(gateway)["conditions"][0]["message"]
+    assert {"name": "TCPRoute"} not in world.status(world.objects["GatewayClass", "nginx"])["supportedFeatures"]
+
+
+def test_kinds_of_routes_that_the_protocol_does_not_take(world: World) -> None:
+    gateway = world.gateway(listener(allowedRoutes={"kinds": [{"kind": "TCPRoute"}, {"kind": "GRPCRoute"}]}))
+    assert world.faults(gateway, 0) == {"ResolvedRefs": "False InvalidRouteKinds"}
+    assert [each["kind"] for each in world.status(gateway)["listeners"][0]["supportedKinds"]] == ["GRPCRoute"]
+    assert world.faults(world.route("a")) == {"Accepted": "False NotAllowedByListeners"}
+
+
+def test_protocols_that_cannot_share_a_port_are_both_refused(world: World) -> None:
+    gateway = world.gateway(listener(), listener("tcp", "TCP"), listener("udp", "UDP"))
+    conflicted = [world.faults(gateway, number).get("Conflicted") for number in range(3)]
+    assert conflicted == ["True ProtocolConflict", "True ProtocolConflict", None]
+
+
+@pytest.mark.parametrize(
+    ("reference", "reason"),
+    [
+        (config_map("missing"), "InvalidCACertificateRef"),
+        ({**config_map("ca"), "kind": "Service"}, "InvalidCACertificateKind"),
+        ({**config_map("ca"), "namespace": "other"}, "RefNotPermitted"),
+    ],
+)
+def test_a_port_whose_clients_cannot_be_checked_is_not_served(world: World, reference: Any, reason: str) -> None:
+    world.secret("good")
+    world.authority("ca")
+    frontend = {
+        "default": {"validation": {"caCertificateRefs": [reference]}},
+        "perPort": [{"port": 8443, "tls": {"validation": {"caCertificateRefs": [config_map("ca")]}}}],
+    }
+    secure = [listener(f"s{port}", "HTTPS", port, tls=terminating("good")) for port in (443, 8443)]
+    gateway = world.gateway(*secure, listener(), tls={"frontend": frontend})
+    refused = {"Accepted": "False NoValidCACertificate", "ResolvedRefs": f"False {reason}", **UNSERVED}
+    assert [world.faults(gateway, number) for number in range(3)] == [refused, {}, {}]
+
+
+def test_listener_sets_add_to_a_gateway_that_allows_them_and_the_earlier_listener_stays(world: World) -> None:
+    def add(key: str, own: JsonObject) -> JsonObject:
+        return world.add("ListenerSet", key, parentRef={"name": "front", "namespace": "default"}, listeners=[own])
+
+    world.gateway()
+    first = world.add("ListenerSet", "a", parentRef={"name": "front"}, listeners=[listener(hostname="a.test")])
+    assert world.faults(first) == {"Accepted": "False NotAllowed", "Programmed": "False NotAllowed"}
+    gateway = world.gateway(allowedListeners={"namespaces": {"from": "Same"}})
+    again, other, far = add("b", listener(hostname="a.test")), add("c", listener("t", "TCP")), add("x/d", listener())
+    assert world.faults(first) == world.faults(gateway) == {}
+    assert world.faults(again, 0)["Conflicted"] == "True HostnameConflict"
+    assert world.faults(other, 0)["Conflicted"] == "True ProtocolConflict"
+    assert [world.faults(each)["Accepted"] for each in (other, far)] == [
+        "False ListenersNotValid",
+        "False NotAllowed",
+    ]
+    assert world.status(gateway)["attachedListenerSets"] == 1
+    world.route("r", parentRefs=[{"kind": "ListenerSet", "name": "a"}])
+    assert (attached(world, first), attached(world, gateway)) == ([1], [0])
+
+
+# ---- routes
+
+
+@pytest.mark.parametrize(
+    ("key", "parent", "names", "outcome"),
+    [
+        ("a", {}, [], [1, 0, 1]),
+        ("blue/a", {}, [], [0, 1, 1]),
+        ("red/a", {}, [], [0, 0, 1]),
+        ("a", {"port": 81}, ["x.y.a.test"], [0, 0, 1]),
+        ("a", {"sectionName": "all"}, ["*.test"], [0, 0, 1]),
+        ("a", {"sectionName": "all"}, ["a.test"], "NoMatchingListenerHostname"),
+        ("red/a", {"port": 80}, [], "NotAllowedByListeners"),
+        ("a", {"sectionName": "none"}, [], "NoMatchingParent"),
+        ("a", {"sectionName": "same", "port": 81}, [], "NoMatchingParent"),
+    ],
+)
+def test_where_a_route_attaches(world: World, key: str, parent: Any, names: list[str], outcome: object) -> None:
+    for name in ("default", "blue", "red"):
+        world.add("Namespace", f"/{name}")["metadata"]["labels"] = {"colour": name}
+    blue = {"namespaces": {"from": "Selector", "selector": {"matchLabels": {"colour": "blue"}}}}
+    gateway = world.gateway(
+        listener("same"),
+        listener("blue", hostname="b.test", allowedRoutes=blue),
+        listener("all", port=81, hostname="*.a.test", allowedRoutes={"namespaces": {"from": "All"}}),
+    )
+    route = world.route(key, hostnames=names, parentRefs=[{"name": "front", "namespace": "default", **parent}])
+    refused = world.faults(route).get("Accepted", "").removeprefix("False ")
+    assert (refused or attached(world, gateway)) == outcome
+    assert not refused or attached(world, gateway) == [0, 0, 0]
+
+
+@pytest.mark.parametrize(
+    ("reference", "reason"),
+    [
+        (backend("web", namespace="granting"), None),
+        (backend("web", namespace="closed"), "False RefNotPermitted"),
+        (backend("missing", namespace="closed"), "False RefNotPermitted"),
+        (backend("missing"), "False BackendNotFound"),
+        (backend("web", port=81), "False BackendNotFound"),
+        (backend("web", kind="Bucket"), "False InvalidKind"),
+        (backend("outside"), "False InvalidKind"),
+        (backend("secure"), "False UnsupportedProtocol"),
+        (backend("web", filters=[filtered("ExtensionRef", **PARAMETERS)]), "False InvalidKind"),
+        (backend("web", filters=[filtered("RequestMirror", backendRef=backend("no"))]), "False BackendNotFound"),
+    ],
+)
+def test_backends_that_cannot_be_resolved(world: World, reference: JsonObject, reason: str | None) -> None:
+    world.gateway()
+    for key in ("granting/web", "closed/web"):
+        world.service(key)
+    world.service("secure", appProtocol="kubernetes.io/wss")
+    world.add("Service", "outside", type="ExternalName")
+    world.grant("granting", "HTTPRoute", "Service")
+    route = world.route("a", {"backendRefs": [reference]})
+    assert world.faults(route) == ({"ResolvedRefs": reason} if reason else {})
+
+
+@pytest.mark.parametrize(
+    ("bad", "named"),
+    [
+        (rule("web", path("/(?<x>a)", "RegularExpression")), "regular expressions"),
+        (rule("web", {"headers": [{"name": "a_b", "value": "c"}]}), "'a_b'"),
+        (rule("web", {"headers": pairs(a="." * 4096)}), "longer than nginx takes"),
+        (rule(filters=[filtered("RequestHeaderModifier", set=pairs(a="b\r\nc: d"))]), "line break"),
+        (rule(filters=[filtered("RequestHeaderModifier", set=pairs(a="$" * 4096))]), "longer than nginx takes"),
+        (rule(filters=[filtered("RequestHeaderModifier", remove=["a; b"])]), "'a; b'"),
+        (rule(filters=[filtered("ResponseHeaderModifier", remove=["Server"])]), "'Server'"),
+        (
+            rule(filters=[filtered("URLRewrite", path={"type": "ReplaceFullPath", "replaceFullPath": "/%0a"})]),
+            "break",
+        ),
+        (rule(filters=[filtered("URLRewrite", path={"type": "ReplaceFullPath", "replaceFullPath": "a"})]), "slash"),
+        (rule(filters=[{"type": "ExternalAuth"}]), "ExternalAuth"),
+        (rule(retry={"attempts": 3}), "retry"),
+    ],
+)
+def test_what_nginx_cannot_do_is_named(world: World, bad: JsonObject, named: str) -> None:
+    gateway, partly, wholly = world.gateway(), world.route("a", rule(), bad), world.route("b", bad)
+    assert world.faults(partly) == {"PartiallyInvalid": "True UnsupportedValue"}
+    assert world.faults(wholly) == {"Accepted": "False UnsupportedValue"}
+    said = world.status(partly)["parents"][0]["conditions"][-1]["message"]
+    assert said.startswith("Dropped Rule 1: ") and named in said
+    assert attached(world, gateway) == [1]
+
+
+def test_a_port_without_tls_serves_the_older_of_http_and_grpc(world: World) -> None:
+    world.secret("good")
+    gateway = world.gateway(listener(), listener("https", "HTTPS", 443, tls=terminating("good")))
+    world.route("older")
+    plain = world.route("plain", kind="GRPCRoute", parentRefs=[{"name": "front", "port": 80}])
+    both = world.route("both", kind="GRPCRoute")
+    assert (world.faults(plain), world.faults(both)) == ({"Accepted": "False UnsupportedProtocol"}, {})
+    assert "not on listener http" in world.status(both)["parents"][0]["conditions"][0]["message"]
+    assert attached(world, gateway) == [1, 2]
+
+
+# ---- policies
+
+BAD_REFERENCE = {"ResolvedRefs": "False InvalidCACertificateRef"}
+NO_AUTHORITY = {"Accepted": "False NoValidCACertificate"}
+
+
+@pytest.mark.parametrize(
+    ("validation", "faults"),
+    [
+        ({}, {}),
+        ({"caCertificateRefs": [config_map("ca"), config_map("no")]}, BAD_REFERENCE),
+        ({"caCertificateRefs": [config_map("empty")]}, NO_AUTHORITY | BAD_REFERENCE),
+        ({"caCertificateRefs": [PARAMETERS]}, {**NO_AUTHORITY, "ResolvedRefs": "False InvalidKind"}),
+        ({"caCertificateRefs": [], "wellKnownCACertificates": "System"}, {}),
+        ({"caCertificateRefs": [], "wellKnownCACertificates": "a.test/own"}, {"Accepted": "False Invalid"}),
+        ({"subjectAltNames": [{"type": "URI", "uri": "spiffe://a"}]}, {"Accepted": "False Invalid"}),
+    ],
+)
+def test_whom_a_policy_trusts(world: World, validation: JsonObject, faults: object) -> None:
+    world.machine = replace(world.machine, system_authority="/system")
+    world.authority("ca")
+    world.authority("empty", b"")
+    policy = world.policy("p", **validation)
+    world.gateway()
+    assert world.status(policy) == {"ancestors": []}
+    world.route("a")
+    assert world.faults(policy) == faults
+
+
+def test_of_two_policies_for_one_target_the_older_counts_and_that_of_a_port_comes_first(world: World) -> None:
+    world.authority("ca")
+    world.gateway()
+    world.route("a")
+    policies = [world.policy("z"), world.policy("y"), world.policy("x", section="main")]
+    assert [world.faults(each) for each in policies] == [{}, {"Accepted": "False Conflicted"}, {}]
+    (target,) = world.plan().routes[0].rules[0].targets
+    assert target.backend and target.backend.tls and target.backend.tls.obj is policies[2]

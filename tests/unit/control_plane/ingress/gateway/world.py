@@ -1,0 +1,154 @@
+"""Objects of the Gateway API as the API server would hold them, and what a plan of them says."""
+
+from __future__ import annotations
+
+import base64
+import copy
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from argosy.control_plane.apiserver.types.schema.structural import shape, structure
+from argosy.control_plane.ingress.gateway import definitions, plan, statuses
+from argosy.control_plane.ingress.gateway.addresses import Ranges
+from argosy.control_plane.ingress.gateway.names import CONTROLLER, GROUP
+from argosy.control_plane.ingress.gateway.plan import Machine, Plan
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+
+RANGE = "127.77.0.0/24"
+_SCHEMAS = {
+    each["spec"]["names"]["kind"]: structure.parse(each["spec"]["versions"][0]["schema"]["openAPIV3Schema"])
+    for each in definitions.ALL
+}
+
+
+def listener(name: str = "http", protocol: str = "HTTP", port: int = 80, **more: Any) -> JsonObject:
+    return {"name": name, "protocol": protocol, "port": port, **more}
+
+
+def terminating(secret: str, **more: Any) -> JsonObject:
+    return {"certificateRefs": [{"name": secret, **more}]}
+
+
+def backend(name: str, **more: Any) -> JsonObject:
+    return {"name": name, "port": 80, **more}
+
+
+def rule(service: str = "web", *matches: JsonObject, **more: Any) -> JsonObject:
+    to = {"backendRefs": [backend(service)]} if service else {}
+    return {**to, **({"matches": list(matches)} if matches else {}), **more}
+
+
+def path(value: str, kind: str = "PathPrefix", **more: Any) -> JsonObject:
+    return {"path": {"type": kind, "value": value}, **more}
+
+
+def pairs(kind: str = "", /, **values: str) -> list[JsonObject]:
+    """Headers or query parameters; `x_a` is `x-a`."""
+    typed = {"type": kind} if kind else {}
+    return [{"name": name.replace("_", "-"), "value": value, **typed} for name, value in values.items()]
+
+
+def filtered(kind: str, /, **settings: Any) -> JsonObject:
+    field = {"URLRewrite": "urlRewrite", "CORS": "cors"}.get(kind, kind[0].lower() + kind[1:])
+    return {"type": kind, field: settings}
+
+
+def config_map(name: str) -> JsonObject:
+    return {"group": "", "kind": "ConfigMap", "name": name}
+
+
+class World:
+    """Each object is younger than those added before it. It begins with the class `nginx` and the Service `web`."""
+
+    def __init__(self) -> None:
+        self.objects: dict[tuple[str, str], JsonObject] = {}
+        self.endpoints: dict[str, list[JsonObject]] = {}
+        self.machine = Machine(Ranges([RANGE]))
+        self.file: Callable[[str, bytes], str] = lambda kind, content: f"/{kind}" if b"BEGIN" in content else ""
+        self._added = 0
+        self.add("GatewayClass", "/nginx", controllerName=CONTROLLER)
+        self.service("web", "10.0.0.1:8080")
+
+    def add(self, kind: str, key: str, /, **spec: Any) -> JsonObject:
+        """`key` is `name` in the namespace default, `namespace/name` or `/name`."""
+        namespace, _, name = (key if "/" in key else f"default/{key}").partition("/")
+        self._added += 1
+        own = {"name": name, "uid": f"{kind}-{key}", "generation": 1, "creationTimestamp": f"{self._added:05}"}
+        own |= {"namespace": namespace} if namespace else {}
+        obj = {"kind": kind, "metadata": own, "spec": copy.deepcopy(spec)}
+        if kind in _SCHEMAS:
+            shape.default(obj, _SCHEMAS[kind])
+        self.objects[kind, meta.key(obj)] = obj
+        return obj
+
+    def service(self, key: str, address: str = "", **port: str) -> None:
+        """With port 80, called `main`."""
+        obj = self.add("Service", key, ports=[{"name": "main", "port": 80, **port}])
+        ip, _, number = address.partition(":")
+        piece = {"ports": [{"name": "main", "port": int(number or 0), **port}], "endpoints": [{"addresses": [ip]}]}
+        self.endpoints[meta.key(obj)] = [piece] if address else []
+
+    def secret(self, key: str, pair: tuple[bytes, bytes] = (b"BEGIN", b"")) -> None:
+        encoded = (base64.b64encode(each).decode() for each in pair)
+        self.add("Secret", key)["data"] = dict(zip(("tls.crt", "tls.key"), encoded, strict=True))
+
+    def authority(self, key: str, certificate: bytes = b"BEGIN") -> None:
+        self.add("ConfigMap", key)["data"] = {"ca.crt": certificate.decode()}
+
+    def gateway(self, *listeners: JsonObject, key: str = "front", **spec: Any) -> JsonObject:
+        return self.add(
+            "Gateway", key, **{"gatewayClassName": "nginx", **spec}, listeners=[*listeners] or [listener()]
+        )
+
+    def route(self, key: str, *rules: JsonObject, kind: str = "HTTPRoute", **spec: Any) -> JsonObject:
+        spec.setdefault("parentRefs", [{"name": "front", "namespace": "default"}])
+        return self.add(kind, key, rules=list(rules) or [rule()], **spec)
+
+    def grant(self, namespace: str, source: str, target: str, **name: str) -> None:
+        """To objects of the namespace default."""
+        whence = [{"group": GROUP, "kind": source, "namespace": "default"}]
+        self.add(
+            "ReferenceGrant", f"{namespace}/grant", **{"from": whence}, to=[{"group": "", "kind": target, **name}]
+        )
+
+    def policy(self, key: str, service: str = "web", section: str = "", **validation: Any) -> JsonObject:
+        target = {"group": "", "kind": "Service", "name": service, **({"sectionName": section} if section else {})}
+        validation = {"hostname": "pod.test", "caCertificateRefs": [config_map("ca")], **validation}
+        return self.add("BackendTLSPolicy", key, targetRefs=[target], validation=validation)
+
+    # ---- references.Objects
+
+    def all(self, kind: str, namespace: str = "") -> Sequence[JsonObject]:
+        found = [obj for (its, _), obj in self.objects.items() if its == kind]
+        return [obj for obj in reversed(found) if namespace in ("", meta.namespace(obj))]
+
+    def get(self, kind: str, key: str) -> JsonObject | None:
+        return self.objects.get((kind, key))
+
+    def slices(self, service: str) -> Sequence[JsonObject]:
+        return self.endpoints[service]
+
+    # ---- what comes of it
+
+    def plan(self) -> Plan:
+        return plan.build(self, self.machine)
+
+    def status(self, obj: JsonObject) -> JsonObject:
+        """Empty: it is none of ours."""
+        return next((each.status for each in statuses.of_plan(self.plan(), self.machine) if each.obj is obj), {})
+
+    def faults(self, obj: JsonObject, entry: int | None = None) -> dict[str, str]:
+        """The reasons of the conditions that are not as when all is well.
+
+        Of a route or a policy those of its first entry; with `entry` of that entry, or that listener.
+        """
+        status = self.status(obj)
+        if entry is not None or "conditions" not in status:
+            status = (status.get("listeners") or status.get("parents") or status["ancestors"])[entry or 0]
+        well = ("Accepted", "Programmed", "ResolvedRefs", "NoConflicts")
+        return {
+            each["type"]: f"{each['status']} {each['reason']}"
+            for each in status["conditions"]
+            if each["reason"] not in well
+        }
