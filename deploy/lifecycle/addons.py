@@ -73,7 +73,7 @@ def add(layout: Layout, wanted: Sequence[Addon]) -> ClusterConfig:
     if METRICS in wanted:
         asyncio.run(_await_metrics(layout, config))
     if GATEWAY in wanted:
-        asyncio.run(_await_gateway_class(layout, config))
+        asyncio.run(_await_gateways(layout, config))
     topology = topology_of(layout, config)
     for item in wanted:
         for group in topology.control if item.port else ():
@@ -124,11 +124,16 @@ async def _await_metrics(layout: Layout, config: ClusterConfig) -> None:
         )
 
 
-async def _await_gateway_class(layout: Layout, config: ClusterConfig) -> None:
+async def _await_gateways(layout: Layout, config: ClusterConfig) -> None:
     """Raises NotUp."""
     async with bring_up.client(layout, config) as api:
-        logs = f"`argosy logs ingress-1{which(layout.name)}`"
-        await bring_up.until(partial(gateway_api.is_served, api), f"Gateways are not served: see {logs}", READY_S)
+        await await_gateway_class(api, layout)
+
+
+async def await_gateway_class(api: Client, layout: Layout) -> None:
+    """Until its controller has answered. Raises NotUp."""
+    logs = f"`argosy logs ingress-1{which(layout.name)}`"
+    await bring_up.until(partial(gateway_api.is_served, api), f"Gateways are not served: see {logs}", READY_S)
 
 
 async def _is_served(api: Client, kind: str) -> bool | None:

@@ -154,7 +154,7 @@ async def _wait_supervised(layout: Layout, config: ClusterConfig, progress: Prog
 
 
 async def _wait_ready(layout: Layout, config: ClusterConfig, progress: Progress, ready_s: float) -> None:
-    from argosy.deploy.lifecycle import bring_up
+    from argosy.deploy.lifecycle import addons, bring_up
 
     names = _own_nodes(config)
     api = bring_up.client(layout, config)
@@ -172,6 +172,9 @@ async def _wait_ready(layout: Layout, config: ClusterConfig, progress: Progress,
         if config.hollow_nodes:
             with progress.step(f"{config.hollow_nodes} hollow nodes are Ready"):
                 await bring_up.wait_hollow_nodes(api, config.hollow_nodes, max(HOLLOW_TIMEOUT_S, ready_s))
+        if config.gateway:
+            with progress.step("Gateways are served"):
+                await addons.await_gateway_class(api, layout)
     finally:
         await api.close()
 

@@ -170,7 +170,7 @@ def definition(
 ) -> JsonObject:
     """With `beta` it is served as v1beta1 too."""
     parts = _given(apiVersion=TEXT, kind=TEXT, metadata={"type": "object"}, spec=spec, status=status)
-    versions = [
+    versions: list[JsonObject] = [
         {
             "name": name,
             "served": True,

@@ -13,6 +13,7 @@ from argosy.control_plane.autoscaler.registration.webhook_configuration import W
 from argosy.control_plane.autoscaler.vertical import admission_controller
 from argosy.control_plane.autoscaler.vertical import vpa_crds as vertical
 from argosy.control_plane.ingress.controller import LEASE_NAME
+from argosy.control_plane.ingress.gateway import definitions
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.addon_list import ALL, METRICS, Addon, named
 from argosy.deploy.spec.cluster import ClusterConfig
@@ -51,14 +52,14 @@ def test_names_are_taken_in_any_case_and_once() -> None:
     assert [item.name for item in named(["metrics-server", "metrics"])] == ["metrics"], "as minikube calls it"
     with pytest.raises(
         ValueError,
-        match="there is no add-on 'metallb'; there are: ingress, keda, load-balancer, metrics, registry, ",
+        match="there is no add-on 'metallb'; there are: gateway, ingress, keda, load-balancer, metrics, registry, ",
     ):
         named(["ingress", "metallb"])
 
 
 def test_what_processes_make_is_known_by_its_name() -> None:
     """They are other processes' modules, which what removes their objects does not import."""
-    made = (*keda_crds.ALL, event_driven.SCALED_OBJECT, *vertical.ALL)
+    made = (*keda_crds.ALL, event_driven.SCALED_OBJECT, *vertical.ALL, *definitions.ALL)
     assert {kind for item in ALL for kind in item.kinds} == {meta.name(item) for item in made}
     objects = {reference[3] for item in ALL for reference in item.objects}
     assert {LEASE_NAME, WEBHOOK, admission_controller.LEASE} < objects
