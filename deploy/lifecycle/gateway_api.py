@@ -52,21 +52,9 @@ async def withdraw(api: Client) -> bool:
     """Our Gateways wait for a controller again, and routes lose our entries. Raises ApiError."""
     from argosy.control_plane.ingress.gateway import statuses
 
-    found = {kind: await _all(api, kind) for kind in PLURALS}
-    classes = {meta.name(each) for each in found["GatewayClass"] if meta.spec(each)["controllerName"] == CONTROLLER}
-    gateways = {meta.key(each) for each in found["Gateway"] if meta.spec(each)["gatewayClassName"] in classes}
-    for kind, objects in found.items():
-        for obj in objects:
-            parent = meta.spec(obj).get("parentRef") or {}
-            key = f"{parent.get('namespace') or meta.namespace(obj)}/{parent.get('name') or meta.name(obj)}"
-            ours = (
-                meta.name(obj) in classes
-                if kind == "GatewayClass"
-                else kind in ("Gateway", "ListenerSet") and key in gateways
-            )
-            # Without a status, the definition gives it that of a new object.
-            change = dict.fromkeys(meta.status(obj)) if ours else statuses.change(obj, statuses.withdrawn(obj), "")
-            if change:
+    for kind in PLURALS:
+        for obj in await _all(api, kind):
+            if change := statuses.withdrawal(obj):
                 patch = {"metadata": {"resourceVersion": meta.resource_version(obj)}, "status": change}
                 resource = api.resource(GROUP, version(kind), PLURALS[kind])
                 await resource.patch(meta.name(obj), patch, namespace=meta.namespace(obj), subresource="status")

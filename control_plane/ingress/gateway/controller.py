@@ -194,8 +194,8 @@ class Gateways:
     async def _publish(self, obj: JsonObject, wanted: Wanted | None) -> None:
         if wanted and meta.generation(wanted.obj) != meta.generation(obj):
             return
-        status = wanted.status if wanted else statuses.withdrawn(obj)
-        change = statuses.change(obj, status, rfc3339(self._host.clock.now()))
+        now = rfc3339(self._host.clock.now())
+        change = statuses.change(obj, wanted.status, now) if wanted else statuses.withdrawal(obj)
         if not change:
             return
         # What somebody else has written meanwhile is not ours to overwrite: the informer will tell.

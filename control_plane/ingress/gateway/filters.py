@@ -47,6 +47,10 @@ class Filters:
     extension: str = ""
     """A filter of somebody else's: its requests must fail rather than pass unfiltered."""
 
+    @property
+    def replaces_prefix(self) -> bool:
+        return any(each and "replacePrefixMatch" in each for each in (self.path, (self.redirect or {}).get("path")))
+
 
 def read(filters: Sequence[JsonObject], mirrored: Callable[[JsonObject], Backend | None]) -> Filters:
     """In their order. `mirrored` finds a mirror's backend, or says elsewhere why not. Raises ProblemError."""

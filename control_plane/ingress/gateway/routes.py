@@ -6,7 +6,7 @@ lack its filters.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -20,7 +20,11 @@ from argosy.objects.types import JsonObject
 
 _KNOWN: Final = ("name", "matches", "filters", "backendRefs", "timeouts")
 """Of a rule; the definitions of the experimental channel have more."""
-_EVERYTHING: Final = {"path": {"type": "PathPrefix", "value": "/"}}
+_MATCHES: Final[dict[str, tuple[Callable[[JsonObject], Match], JsonObject]]] = {
+    "HTTPRoute": (matches.of_http, {"path": {"type": "PathPrefix", "value": "/"}}),
+    "GRPCRoute": (matches.of_grpc, {}),
+}
+"""By kind, what reads a match, and the one that a rule without any has."""
 
 
 @dataclass(frozen=True)
@@ -86,15 +90,30 @@ class _Reader:
 
     def fill(self, rule: Rule, spec: JsonObject) -> None:
         """Raises ProblemError; the rule then has the matches that could be read, and fails for them."""
-        if self._route.kind == "HTTPRoute":
-            rule.matches += map(matches.of_http, spec.get("matches") or [_EVERYTHING])
-        elif self._route.kind == "GRPCRoute":
-            rule.matches += map(matches.of_grpc, spec.get("matches") or [{}])
+        self._fill_matches(rule, spec)
         if unknown := [name for name in spec if name not in _KNOWN]:
             raise ProblemError(UNSUPPORTED, f"not supported: {', '.join(unknown)}")
         if timeouts := [durations.parse_go(text) for text in (spec.get("timeouts") or {}).values()]:
             rule.timeout_s = min(filter(None, timeouts), default=0.0)
-        rule.targets = [each for each in self._targets(spec) if each.weight] or rule.targets
+        targets = [each for each in self._targets(spec) if each.weight]
+        # The definition sees to this only while at most one backend has such a filter.
+        types = [each["path"]["type"] for each in spec.get("matches") or () if "path" in each]
+        if types != ["PathPrefix"] and any(each.filters.replaces_prefix for each in targets):
+            raise ProblemError(UNSUPPORTED, "ReplacePrefixMatch needs exactly one match, of type PathPrefix")
+        rule.targets = targets or rule.targets
+
+    def _fill_matches(self, rule: Rule, spec: JsonObject) -> None:
+        """Raises ProblemError, after all were tried."""
+        if self._route.kind not in _MATCHES:
+            return
+        (reading, everything), errors = _MATCHES[self._route.kind], []
+        for each in spec.get("matches") or [everything]:
+            try:
+                rule.matches.append(reading(each))
+            except ProblemError as error:
+                errors.append(error)
+        if errors:
+            raise errors[0]
 
     def _targets(self, spec: JsonObject) -> Iterator[Target]:
         for reference in spec.get("backendRefs") or [{}]:

@@ -11,6 +11,7 @@ from argosy.control_plane.ingress.gateway.names import CONTROLLER, GROUP
 from argosy.control_plane.ingress.gateway.plan import Gateway, ListenerSet, Machine, Plan
 from argosy.control_plane.ingress.gateway.problems import UNSUPPORTED, Problem
 from argosy.control_plane.ingress.gateway.routes import Route
+from argosy.control_plane.ingress.ingress_class import FIELD_MANAGER
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
@@ -145,9 +146,21 @@ def _of_route(route: Route, refused: Problem | None) -> list[JsonObject]:
 # ---- what is written
 
 
-def withdrawn(obj: JsonObject) -> JsonObject:
-    """What is wanted of a route or a policy that is none of our business any more."""
-    return {field: [] for field in SHARED if field in meta.status(obj)}
+def withdrawal(obj: JsonObject) -> JsonObject:
+    """As `change`, for what is none of our business (any more): only what we wrote goes.
+
+    Without its fields, the definition gives a status that of a new object.
+    """
+    present = meta.status(obj)
+    if "conditions" not in present:
+        return change(obj, {field: [] for field in SHARED if field in present}, "")
+    writers = {
+        entry.get("manager")
+        for entry in meta.metadata(obj).get("managedFields") or ()
+        if entry.get("subresource") == "status"
+    }
+    is_ours = writers == {FIELD_MANAGER} and any("observedGeneration" in each for each in present["conditions"])
+    return dict.fromkeys(present) if is_ours else {}
 
 
 def change(obj: JsonObject, wanted: JsonObject, now: str) -> JsonObject:

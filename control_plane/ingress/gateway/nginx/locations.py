@@ -57,7 +57,7 @@ class Locations:
     def _target(self, rule: Rule, target: Target) -> Iterator[str]:
         backend, filters = target.backend, target.filters
         module = "grpc" if backend and backend.http2 else "proxy"
-        # The definition sees to it that a rule whose prefix is replaced has one match.
+        # A rule whose prefix is replaced has one match.
         prefix = rule.matches[0].prefix
         yield from _response_headers(filters, module)
         if filters.cors is not None:

@@ -110,6 +110,13 @@ def test_statuses_follow_changes_leave_others_entries_and_come_to_rest(monkeypat
         assert (await scene.settled("HTTPRoute", "a"))["status"]["parents"] == [theirs]
         assert "a.test" not in scene.nginx[0].text
 
+        await scene.patch("Gateway", "front", spec={"gatewayClassName": "other"})
+        left = await scene.settled("Gateway", "front")
+        assert {each["reason"] for each in left["status"]["conditions"]} == {"Pending"}
+        assert "addresses" not in left["status"] and "10.0.1.1" not in scene.nginx[0].text
+        await scene.patch("Gateway", "front", status={"conditions": gateway["status"]["conditions"]})
+        assert (await scene.settled("Gateway", "front"))["status"]["conditions"] == gateway["status"]["conditions"]
+
     run(body)
 
 

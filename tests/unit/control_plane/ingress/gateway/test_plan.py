@@ -23,6 +23,7 @@ from tests.unit.control_plane.ingress.gateway.world import (
 )
 
 PARAMETERS = {"group": "a.test", "kind": "Settings", "name": "x"}
+CUT = filtered("URLRewrite", path={"type": "ReplacePrefixMatch", "replacePrefixMatch": "/"})
 UNSERVED = {"Programmed": "False Invalid"}
 
 
@@ -252,6 +253,7 @@ def test_backends_that_cannot_be_resolved(world: World, reference: JsonObject, r
         ),
         (rule(filters=[filtered("URLRewrite", path={"type": "ReplaceFullPath", "replaceFullPath": "a"})]), "slash"),
         (rule(filters=[{"type": "ExternalAuth"}]), "ExternalAuth"),
+        (rule("", path("/a"), path("/b"), backendRefs=[backend("web", filters=[CUT])] * 2), "exactly one match"),
         (rule(retry={"attempts": 3}), "retry"),
     ],
 )

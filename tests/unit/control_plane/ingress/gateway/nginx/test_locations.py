@@ -56,7 +56,7 @@ def test_what_cannot_be_served_fails_and_is_not_left_to_a_wider_rule(front: Fron
         rule("idle", path("/idle")),
         rule("", path("/zero"), backendRefs=[backend("web", weight=0)]),
         rule("web", path("/foreign"), filters=[filtered("ExtensionRef", group="a.test", kind="Login", name="x")]),
-        rule("web", path("/dropped"), filters=[{"type": "ExternalAuth"}]),
+        rule("web", path("/(", "RegularExpression"), path("/dropped")),
     )
     expected = {"/": "web", "/idle": 503} | dict.fromkeys(("/missing", "/none", "/zero", "/foreign", "/dropped"), 500)
     assert {each: front.ask(each).who for each in expected} == expected
