@@ -140,17 +140,22 @@ def _read_clients(objects: Objects, gateway: JsonObject, listener: Listener) -> 
 
 
 def mark_conflicts(own: Sequence[Listener], earlier: Sequence[Listener]) -> None:
-    """Of one owner's listeners that do not go together none is served; `earlier` ones, of other owners, stay."""
-    rivals: dict[tuple[int, bool], list[Listener]] = {}
-    for other in (*earlier, *own):
-        if other.protocol in KINDS and not other.conflict:
-            rivals.setdefault(other.socket, []).append(other)
-    for listener in own:
-        for other in rivals[listener.socket] if listener.protocol in KINDS else ():
-            whose = f"listener {other.spec['name']} of {references.shown(other.owner)} has port {other.port}"
-            if other.protocol != listener.protocol:
-                listener.conflict = Problem("ProtocolConflict", f"{whose} for {other.protocol}")
-                break
-            if other is not listener and other.hostname == listener.hostname:
-                listener.conflict = Problem("HostnameConflict", f"{whose} for the same hosts")
-                break
+    """`earlier` ones, of other owners, stay. Of the rest, listeners that do not go together are all left out."""
+    for others in (earlier, own):
+        rivals: dict[tuple[int, bool], list[Listener]] = {}
+        for other in others:
+            if other.protocol in KINDS and not other.conflict:
+                rivals.setdefault(other.socket, []).append(other)
+        for listener in own:
+            if listener.protocol in KINDS and not listener.conflict:
+                found = (_conflict(listener, other) for other in rivals.get(listener.socket, ()))
+                listener.conflict = next(filter(None, found), None)
+
+
+def _conflict(listener: Listener, other: Listener) -> Problem | None:
+    if other is listener or (other.protocol == listener.protocol and other.hostname != listener.hostname):
+        return None
+    whose = f"listener {other.spec['name']} of {references.shown(other.owner)} has port {other.port}"
+    if other.protocol != listener.protocol:
+        return Problem("ProtocolConflict", f"{whose} for {other.protocol}")
+    return Problem("HostnameConflict", f"{whose} for the same hosts")

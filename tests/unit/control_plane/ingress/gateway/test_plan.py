@@ -179,6 +179,13 @@ def test_listener_sets_add_to_a_gateway_that_allows_them_and_the_earlier_listene
     assert (attached(world, first), attached(world, gateway)) == ([1], [0])
 
 
+def test_a_listener_that_loses_to_the_gateways_takes_none_of_its_own_set_with_it(world: World) -> None:
+    world.gateway(allowedListeners={"namespaces": {"from": "Same"}})
+    listeners = [listener(hostname="a.test"), listener("tcp", "TCP")]
+    found = world.add("ListenerSet", "a", parentRef={"name": "front"}, listeners=listeners)
+    assert [world.faults(found, number).get("Conflicted") for number in (0, 1)] == [None, "True ProtocolConflict"]
+
+
 # ---- routes
 
 
