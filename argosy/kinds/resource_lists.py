@@ -90,6 +90,8 @@ def validate_name(name: str, path: str) -> list[FieldError]:
 
 
 def validate_container_name(name: str, path: str) -> list[FieldError]:
+    if name in STANDARD:
+        return []
     errors = validate_name(name, path)
     if "/" not in name:
         if name not in STANDARD and not name.startswith(HUGE_PAGES_PREFIX):
@@ -143,8 +145,8 @@ def _validate_pages(name: str, text: object, path: str) -> list[FieldError]:
 
 
 def _validate_huge_pages(limits: JsonObject, requests: JsonObject, path: str) -> list[FieldError]:
-    asked = {**limits, **requests}
-    if not any(name.startswith(HUGE_PAGES_PREFIX) for name in asked):
+    asked = limits.keys() | requests.keys()
+    if asked <= STANDARD or not any(name.startswith(HUGE_PAGES_PREFIX) for name in asked):
         return []
     errors = [
         error
@@ -172,4 +174,4 @@ def validate_requirements(
         where = f"{path}.requests[{name}]"
         errors += check_name(name, where) + validate_quantity(name, text, where)
         errors += _validate_request(name, text, limits, path)
-    return errors + _validate_huge_pages(limits, requests, path) if limits or requests else errors
+    return errors + _validate_huge_pages(limits, requests, path)

@@ -38,6 +38,10 @@ def _is_cost(text: str) -> bool:
     return len(text) < 100 and _COST.fullmatch(text) is not None and -(1 << 31) <= int(text) < 1 << 31
 
 
+def _name_profiles(annotations: Mapping[str, str]) -> bool:
+    return any(key.startswith((SECCOMP_POD, SECCOMP_CONTAINER, APPARMOR)) for key in annotations)
+
+
 def validate(annotations: Mapping[str, str], spec: JsonObject, path: str) -> list[FieldError]:
     errors: list[FieldError] = []
     for key, text in annotations.items():
@@ -70,7 +74,7 @@ def _validate_apparmor(name: str, text: str, spec: JsonObject, path: str) -> lis
 
 def validate_profiles(annotations: Mapping[str, str], spec: JsonObject, path: str) -> list[FieldError]:
     """Where an annotation and a field both name a profile, it is the same."""
-    if not annotations:
+    if not _name_profiles(annotations):
         return []
     shared = spec.get("securityContext") or {}
     errors = _compare("seccomp", annotations.get(SECCOMP_POD), shared.get("seccompProfile"), path)
@@ -111,7 +115,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 def adopt_apparmor(pod: JsonObject) -> None:
     """Nodes only read the field: a new pod's containers get it from their annotations, in place."""
     annotations, spec = meta.annotations(pod), meta.spec(pod)
-    if not annotations or (spec.get("os") or {}).get("name") == "windows":
+    if not _name_profiles(annotations) or (spec.get("os") or {}).get("name") == "windows":
         return
     shared = (spec.get("securityContext") or {}).get("appArmorProfile")
     for _, container in each_container(spec, ""):

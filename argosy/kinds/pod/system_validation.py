@@ -37,6 +37,8 @@ Contexts = list[tuple[str, JsonObject]]
 
 
 def validate(spec: JsonObject, path: str) -> list[FieldError]:
+    if spec.get("os") is None and not _has_options(spec):
+        return []
     contexts = [
         (where, holder.get("securityContext") or {}) for where, holder in ((path, spec), *each_container(spec, path))
     ]
@@ -44,9 +46,16 @@ def validate(spec: JsonObject, path: str) -> list[FieldError]:
     for where, context in contexts:
         if context.get("windowsOptions"):
             errors += _validate_options(context["windowsOptions"], f"{where}.securityContext.windowsOptions")
-    if any("windowsOptions" in context for _, context in contexts):
-        errors += _validate_host_process(spec, contexts, path)
+    errors += _validate_host_process(spec, contexts, path)
     return errors if spec.get("os") is None else errors + _validate_system(spec, contexts, path)
+
+
+def _has_options(spec: JsonObject) -> bool:
+    """Asked of every pod, so without making paths."""
+    holders = [spec]
+    for group in ("initContainers", "containers", "ephemeralContainers"):
+        holders += spec.get(group) or ()
+    return any("windowsOptions" in (holder.get("securityContext") or ()) for holder in holders)
 
 
 def _validate_system(spec: JsonObject, contexts: Contexts, path: str) -> list[FieldError]:
