@@ -47,7 +47,8 @@ unit: deps
 # simulation, of a leader's transfer and of rollouts that are disturbed: here are thousands and hundreds. It types an
 # everyday life into the oldest kubectl, and the pages of docs/ into the newest: here the former into every one that
 # this machine has. End-to-end tests marked `soak` repeat or vary others: load that pods and nodes follow, all in one;
-# which node group grows; an external etcd without TLS; stored formats after the oldest; wheels that pip builds; many
+# which node group grows, and groups that are served by externalgrpc;
+# an external etcd without TLS; stored formats after the oldest; wheels that pip builds; many
 # kills and power cuts of the store, what its clients see under many faults, a member with an empty folder, and one
 # whose disk lies; a machine that joins again; `up` after whatever ends a cluster, and with a process that cannot run;
 # each process killed by itself, where here all of a kind die at once; one that keeps dying; CronJobs over several

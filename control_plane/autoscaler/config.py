@@ -8,7 +8,7 @@ from argosy.control_plane.autoscaler.node_config import Settings
 from argosy.daemon.flags import option
 
 
-@dataclass(frozen=True, kw_only=True)
+@dataclass(frozen=True)
 class Config(Settings):
     """Those of the node autoscaler are in `Settings`."""
 
