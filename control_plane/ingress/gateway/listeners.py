@@ -40,7 +40,7 @@ class Listener:
     client_authority: str = ""
     """Path of a PEM file; empty: clients are not asked for certificates."""
     any_client: bool = False
-    """They are asked, and let in whatever they show."""
+    """They are asked, and let in without one, or with that of any authority."""
     routes: dict[str, tuple[Route, list[str]]] = field(default_factory=dict)
     """By uid, the oldest first, each with the host names that it has here."""
 

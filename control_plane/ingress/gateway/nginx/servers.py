@@ -85,10 +85,14 @@ def _tls(listener: Listener) -> Iterator[str]:
     if listener.certificate:
         yield f"ssl_certificate {listener.certificate};"
         yield f"ssl_certificate_key {listener.certificate};"
-    if listener.client_authority:
+    if listener.any_client:
+        # Told of the authority, nginx would refuse certificates of another that has the same name.
+        yield "ssl_verify_client optional_no_ca;"
+    elif listener.client_authority:
         yield f"ssl_client_certificate {listener.client_authority};"
-        yield f"ssl_verify_client {'optional_no_ca' if listener.any_client else 'on'};"
-        yield "ssl_verify_depth 5;"
+        yield "ssl_verify_client on; ssl_verify_depth 5;"
+        # nginx cannot fail the handshake; the nearest is to hang up without an answer.
+        yield "error_page 495 496 = @stranger; location @stranger { return 444; }"
 
 
 def _routing(locations: Locations, routes: Sequence[Sequence[Route]]) -> Iterator[str]:

@@ -109,7 +109,7 @@ def test_https_by_the_listeners_certificate_and_421_by_anothers_connection(front
         front.ask_tls("b.test", pems["include"])
 
 
-@pytest.mark.parametrize(("mode", "others"), [("AllowValidOnly", 400), ("AllowInsecureFallback", "web")])
+@pytest.mark.parametrize(("mode", "others"), [("AllowValidOnly", "hung up"), ("AllowInsecureFallback", "web")])
 def test_clients_certificates(front: Front, tmp_path: Path, mode: str, others: object) -> None:
     shown, known, unknown = certificate("a.test"), certificate("known"), certificate("unknown")
     front.secret("shown", shown)
@@ -120,8 +120,15 @@ def test_clients_certificates(front: Front, tmp_path: Path, mode: str, others: o
     front.serve()
     for name, pem in (("known", known), ("unknown", unknown)):
         (tmp_path / name).write_bytes(b"".join(pem))
+
+    def who(client: Path | None) -> object:
+        try:
+            return front.ask_tls("a.test", shown, client=client).who
+        except ConnectionError:
+            return "hung up"
+
     clients = (tmp_path / "known", tmp_path / "unknown", None)
-    assert [front.ask_tls("a.test", shown, client=each).who for each in clients] == ["web", others, others]
+    assert list(map(who, clients)) == ["web", others, others]
 
 
 @pytest.fixture
