@@ -1,0 +1,49 @@
+"""`argosy token create --start-script`; the cluster is not asked here."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from typer.testing import CliRunner
+
+from argosy.cli.app import app_of
+from argosy.cli.machines import token
+from argosy.deploy.spec.cluster import ClusterConfig
+
+
+@pytest.fixture
+def made(monkeypatch: pytest.MonkeyPatch) -> list[dict[str, Any]]:
+    asked: list[dict[str, Any]] = []
+    config = ClusterConfig("unit", stores=1, port=6443, address="192.0.2.10")
+    monkeypatch.setattr(token, "_server", lambda _name: (None, config))
+    monkeypatch.setattr(token, "make", lambda *_, **named: asked.append(named) or "id.secret.pin")
+    return asked
+
+
+def test_a_start_script_has_a_token_that_lasts(made: list[dict[str, Any]]) -> None:
+    flags = (
+        "--start-script gce --node-label pool=burst --node-taint spot:NoSchedule --metadata-url http://127.0.0.1:1"
+    )
+    printed = CliRunner().invoke(app_of(), ["token", "create", *flags.split()]).stdout
+    assert printed.startswith("#!/bin/sh\n") and made == [{"ttl_s": 0.0, "description": "start script for gce"}]
+    assert (
+        "argosy join 192.0.2.10:6443 --token id.secret.pin --cloud gce --metadata-url http://127.0.0.1:1 "
+        "--node-label pool=burst --node-taint spot:NoSchedule do"
+    ) in " ".join(printed.replace("\\", "").split())
+
+
+@pytest.mark.parametrize(
+    ("flags", "told"),
+    [
+        ("--start-script gcp", "there is no cloud 'gcp'; there are: aws, gce, azure"),
+        ("--start-script aws --server", "give one of them"),
+        ("--start-script aws --metadata-url 127.0.0.1", "a URL such as"),
+        ("--start-script aws --node-label node-role.kubernetes.io/worker=", "a node may not give itself"),
+        ("--start-script aws --node-taint spot", "KEY=VALUE:EFFECT"),
+        ("--node-label pool=burst", "need --start-script"),
+    ],
+)
+def test_what_would_fail_at_boot_is_told_now(made: list[dict[str, Any]], flags: str, told: str) -> None:
+    result = CliRunner().invoke(app_of(), ["token", "create", *flags.split()])
+    assert told in f"{result.exception} {result.output}" and not made

@@ -1,0 +1,31 @@
+"""Answers that are not the cloud's. The right ones are in the tests of the autoscaler's clouds."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+
+from argosy import instance_metadata
+from argosy.instance_metadata import MetadataError
+from argosy.wire.http import MemoryHttp, Request, Response
+
+
+@pytest.mark.parametrize(
+    ("cloud", "answer", "told"),
+    [
+        ("aws", None, "metadata service cannot be asked"),
+        ("aws", Response(200, {}, b"<html>"), "its answer has no instanceId; is this machine in another cloud?"),
+        ("gce", Response(404, {}, b""), "project-id has HTTP status 404; is this machine in another cloud?"),
+        ("azure", Response(200, {}, b"[]"), "its answer has no osProfile.computerName"),
+    ],
+)
+def test_another_service_is_told(cloud: str, answer: Response | None, told: str) -> None:
+    async def serve(_request: Request) -> Response | None:
+        return answer
+
+    http = MemoryHttp()
+    if answer is not None:
+        http.serve("metadata.test:80", serve)
+    with pytest.raises(MetadataError, match=told):
+        asyncio.run(instance_metadata.service(cloud, http, "http://metadata.test/").identity())
