@@ -55,6 +55,7 @@ unit: deps
 # minutes; an API server that is away for one; a rollout of the demo that is undone; a DaemonSet on a node that joins
 # and leaves; a database that shrinks and grows; the pages of two more faulty operators; and the SDK's examples once
 # more. Other seeds: make soak SEEDS=1000-3000
+# Nodes from a cloud are judged here alone: a spike on AWS' API and through externalgrpc, and a spot machine's end.
 SEEDS ?= 0-999
 soak: deps
 	SOAK=1 $(BIN)/pytest tests/unit --timeout=3600 -m "hypothesis or seeds or soak"

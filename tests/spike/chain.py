@@ -98,7 +98,8 @@ class Run:
 
     def _is_enough(self) -> bool:
         timeline, least = self._observer.timeline, self._least_requests
-        return 0 < least < sum(second.done for second in timeline.seconds) and timeline.has_risen()
+        is_spread = any(second.doing > 1 for second in timeline.seconds)
+        return 0 < least < sum(second.done for second in timeline.seconds) and timeline.has_risen() and is_spread
 
     def _read(self, lines: Sequence[str]) -> None:
         for line in lines:

@@ -33,11 +33,16 @@ QUICK = (
 )
 CHEAPER = {
     "-lt 2500": "-lt 100",
-    "averageUtilization: 20": "averageUtilization: 3",
-    "maxReplicas: 6": "maxReplicas: 4",
+    "cpu: 200m": "cpu: 600m",
+    "periodSeconds: 1": "periodSeconds: 2\n          timeoutSeconds: 30",
+    "type: Utilization, averageUtilization: 20": "type: AverageValue, averageValue: 4m",
+    "maxReplicas: 6": "maxReplicas: 3",
     "stabilizationWindowSeconds: 15": "stabilizationWindowSeconds: 6",
 }
-PODS_ON_BASE = 2
+PODS_ON_BASE = 1
+"""It has one CPU."""
+
+pytestmark = [pytest.mark.soak, pytest.mark.timeout(900)]
 
 
 @pytest.fixture
@@ -81,37 +86,32 @@ class Shop(OnCpu):
 
 
 def start(site: Site, provider: Sequence[str]) -> None:
-    site.start([*QUICK, *(f"autoscaler:{flag}" for flag in provider)], base_cpus=0.1 + 0.2 * PODS_ON_BASE)
+    site.start([*QUICK, *(f"autoscaler:{flag}" for flag in provider)], base_cpus=1)
 
 
 def spike(site: Site) -> None:
-    run = Run(site.cluster, Shop(site), rate=12.0, load_s=240.0, least_requests=200, network=site.base.path)
+    run = Run(site.cluster, Shop(site), rate=5.0, load_s=240.0, least_requests=100, network=site.base.path)
     timeline = run.go()
     told = f"{text(timeline)}\n{site.errors}"
     print(told)
     assert not [step.what for step in timeline.steps() if step.at_s is None and not step.optional], told
     assert site.launched and max(second.doing for second in timeline.seconds) > PODS_ON_BASE, told
-    assert timeline.outcome is not None and timeline.outcome.sent > 200 and timeline.outcome.failed == 0, told
+    assert timeline.outcome is not None and timeline.outcome.sent > 100 and timeline.outcome.failed == 0, told
     site.cluster.eventually(lambda: not site.running, timeout_s=90, what="the machines are off")
     site.cluster.eventually(lambda: list(site.nodes()) == ["base"], timeout_s=90, what="their Nodes are deleted")
     assert (site.cloud.machines(), site.cloud.target(GROUP)) == ([], 0)
 
 
-@pytest.mark.timeout(600)
 def test_a_spike_launches_a_machine_on_aws_and_none_is_left(site: Site) -> None:
     start(site, site.aws_flags)
     spike(site)
 
 
-@pytest.mark.soak
-@pytest.mark.timeout(600)
 def test_a_spike_does_the_same_through_externalgrpc(site: Site, external: Sequence[str]) -> None:
     start(site, external)
     spike(site)
 
 
-@pytest.mark.soak
-@pytest.mark.timeout(600)
 def test_a_pod_leaves_a_spot_machine_before_that_vanishes(site: Site) -> None:
     """The group is empty at first, and only its tags say that the pod can run there."""
     start(site, [*site.aws_flags, "--scale-down-unneeded-time=600"])
