@@ -35,7 +35,7 @@ TAKEN: Final = {
 
 def up(layout: Layout, options: Options, existing: ClusterConfig | None, default_port: int) -> None:
     """Raises ValueError naming the flag that cannot be, LaunchError."""
-    from argosy.deploy.lifecycle import audit, launch
+    from argosy.deploy.lifecycle import audit, cleanup, launch
     from argosy.deploy.lifecycle.api_only import Starting
     from argosy.deploy.lifecycle.credentials import kubeconfig, user_kubeconfigs
 
@@ -65,6 +65,8 @@ def up(layout: Layout, options: Options, existing: ClusterConfig | None, default
                 _await_nodes(layout, config)
     except BaseException:
         starting.cancel()
+        if not os.path.exists(layout.config_file):
+            cleanup.remove(layout)
         raise
     context, which = kubeconfig.context_name(layout.name), places.which(layout.name)
     print(f"Cluster {layout.name!r} is up after {progress.total_s():.1f} s; kubectl context {context!r}.")

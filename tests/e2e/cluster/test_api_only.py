@@ -140,6 +140,7 @@ def test_what_ctrl_c_leaves_runs_on(user: User) -> None:
         ("up --api-only --nodes 3", "--nodes is for a cluster with nodes"),
         ("up --api-only --ingress", "--ingress is for a cluster with nodes"),
         ("up --api-only --hollow-nodes -1", "--hollow-nodes -1: between 0 and"),
+        ("up --api-only --audit-policy /nowhere", "--audit-policy /nowhere: No such file"),
         ("up --in-memory", "--in-memory: only with --api-only"),
         ("status", "you have no cluster"),
         ("start", "you have no cluster"),
@@ -147,6 +148,7 @@ def test_what_ctrl_c_leaves_runs_on(user: User) -> None:
 )
 def test_what_cannot_be_is_refused_by_name(user: User, line: str, reason: str) -> None:
     assert user.refused(*line.split()).startswith(reason)
+    assert not [path for path in user.home.rglob(NAME) if "logs" not in path.parts], "nothing is left of it"
 
 
 def test_tests_without_root(user: User, tmp_path: Path) -> None:
