@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
 from argosy.node_agent.node.pressure import is_critical
-from argosy.node_agent.pod_spec.resources import pod_amount, resource_names
+from argosy.node_agent.pod_spec.resources import is_cluster_wide, pod_amount, resource_names
 from argosy.objects import meta, quantity
 from argosy.objects.pod_qos import BEST_EFFORT, BURSTABLE, GUARANTEED, qos_class
 from argosy.objects.types import JsonObject
@@ -43,7 +43,7 @@ def victims(pod: JsonObject, others: Sequence[JsonObject], allocatable: Mapping[
 def _lack(pod: JsonObject, others: Sequence[JsonObject], allocatable: Mapping[str, str]) -> Lack:
     found = {}
     for resource in ("pods", "cpu", "memory", *resource_names([pod])):
-        if _takes(pod, resource):
+        if _takes(pod, resource) and not is_cluster_wide(resource, allocatable):
             wanted = sum(_takes(each, resource) for each in (pod, *others))
             found[resource] = wanted - quantity.parse(allocatable.get(resource, "0")).nano
     return _without(found, ())

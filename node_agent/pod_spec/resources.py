@@ -140,6 +140,11 @@ def pod_limits(pod: JsonObject) -> PodLimits:
     return PodLimits(cpu_shares(milli), quota, memory)
 
 
+def is_cluster_wide(resource: str, allocatable: Mapping[str, str]) -> bool:
+    """An extended one that the node does not offer: a scheduler's extender keeps count of it."""
+    return resource not in allocatable and "/" in resource
+
+
 def shortage(pod: JsonObject, others: Iterable[JsonObject], allocatable: Mapping[str, str]) -> JsonObject | None:
     """Why `pod` does not fit beside `others`: {"resource", "requested", "used", "capacity"}, or None."""
     running = list(others)
@@ -148,8 +153,7 @@ def shortage(pod: JsonObject, others: Iterable[JsonObject], allocatable: Mapping
         return {"resource": "pods", "requested": 1, "used": len(running), "capacity": capacity}
     for resource in ("cpu", "memory", "ephemeral-storage", *resource_names([pod])):
         wanted = pod_amount(pod, resource)
-        # One that the node does not offer is the whole cluster's, and a scheduler's extender keeps count of it.
-        if wanted <= 0 or (resource not in allocatable and "/" in resource):
+        if wanted <= 0 or is_cluster_wide(resource, allocatable):
             continue
         unit = 10**6 if resource == "cpu" else 10**9
         limit = quantity.parse(allocatable.get(resource, "0")).nano

@@ -6,7 +6,7 @@ from argosy.daemon.exposition import text
 from argosy.node_agent.kubelet_api import metrics
 from argosy.node_agent.runtime.fake import FakeTimes
 from tests.scene import scene
-from tests.unit.node_agent.node_world import World, make_pod, play
+from tests.unit.node_agent.node_world import NODE, World, make_pod, play
 
 
 def samples(world: World, name: str) -> dict[str, float]:
@@ -19,6 +19,8 @@ def samples(world: World, name: str) -> dict[str, float]:
 
 @scene(play)
 async def test_refused_pods_are_counted_by_reasons_that_no_user_makes_up(world: World) -> None:
+    world.api.change("nodes", NODE, {"status": {"allocatable": {"example.com/gpu": "1"}}})
+    await asyncio.sleep(0.1)
     for name, resource in (("a", "cpu"), ("b", "cpu"), ("c", "example.com/gpu")):
         container = {"name": "main", "image": "busybox:1", "resources": {"limits": {resource: "1000000000000"}}}
         world.api.put("pods", make_pod(name, containers=[container]))

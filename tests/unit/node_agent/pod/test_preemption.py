@@ -80,3 +80,10 @@ async def test_nobody_goes_for_a_critical_pod_that_could_not_run_anyway(world: W
     await asyncio.sleep(40)
     phases = [world.status(f"default/{name}")["phase"] for name in ("large", "elsewhere", "huge")]
     assert phases == ["Running", "Failed", "Failed"]
+
+
+def test_a_resource_of_the_whole_cluster_is_not_lacking() -> None:
+    new = asking("new", "1", CRITICAL)
+    new["spec"]["containers"][0]["resources"]["requests"]["example.com/licence"] = "1"
+    other = asking("other", "1")
+    assert victims(new, [other], {"cpu": "1", "memory": "1Gi", "pods": "110"}) == [other]
