@@ -42,7 +42,7 @@ CHEAPER = {
 PODS_ON_BASE = 1
 """It has one CPU."""
 
-pytestmark = [pytest.mark.soak, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 
 
 @pytest.fixture
@@ -107,11 +107,13 @@ def test_a_spike_launches_a_machine_on_aws_and_none_is_left(site: Site) -> None:
     spike(site)
 
 
+@pytest.mark.soak
 def test_a_spike_does_the_same_through_externalgrpc(site: Site, external: Sequence[str]) -> None:
     start(site, external)
     spike(site)
 
 
+@pytest.mark.soak
 def test_a_pod_leaves_a_spot_machine_before_that_vanishes(site: Site) -> None:
     """The group is empty at first, and only its tags say that the pod can run there."""
     start(site, [*site.aws_flags, "--scale-down-unneeded-time=600"])
