@@ -21,6 +21,7 @@ from argosy.control_plane.apiserver.background.definitions import CustomResource
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.pipeline.admission import order
 from argosy.control_plane.apiserver.pipeline.admission.chain import Chain
+from argosy.control_plane.apiserver.pipeline.admission.metrics import AdmissionMetrics
 from argosy.control_plane.apiserver.pipeline.allocate.addresses import Addresses
 from argosy.control_plane.apiserver.pipeline.allocate.services import ServiceAllocator
 from argosy.control_plane.apiserver.pipeline.crd.conversion import Conversions
@@ -107,6 +108,7 @@ def assemble(config: Config, host: Host, network: Network, http: PooledHttp, kin
     endpoints = ServiceEndpoints(resources, host.rng)
     counted = CountedHttp(http, host.clock)
     webhooks = WebhookClient(counted, endpoints, host.clock)
+    admitted = AdmissionMetrics(host.clock)
     plugins = order.plugins(
         config,
         host,
@@ -116,6 +118,7 @@ def assemble(config: Config, host: Host, network: Network, http: PooledHttp, kin
         authorization=authorization,
         schemas=schemas,
         webhooks=webhooks,
+        metrics=admitted,
     )
     context = Context(
         host=host,
@@ -123,7 +126,7 @@ def assemble(config: Config, host: Host, network: Network, http: PooledHttp, kin
         feeder=feeder,
         resources=resources,
         schemas=schemas,
-        admission=Chain(plugins),
+        admission=Chain(plugins, admitted),
         allocator=allocator,
         authorization=authorization,
     )
@@ -133,7 +136,7 @@ def assemble(config: Config, host: Host, network: Network, http: PooledHttp, kin
     pipeline = Pipeline(context, authorization, _subresources(tokens), virtual, flows)
     aggregation = Aggregation.make(config, resources, counted, endpoints, host.clock)
     apis = resources.require(aggregated.GROUP, aggregated.PLURAL).cache
-    further = (counted.calls.families, aggregation.families, lambda: stored_objects(resources))
+    further = (counted.calls.families, aggregation.families, admitted.families, lambda: stored_objects(resources))
     metrics = Metrics(flows, pipeline.served, lambda: [entry.obj for entry in apis.entries()], further)
     return Parts(
         encryption=encryption,

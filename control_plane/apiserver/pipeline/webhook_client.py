@@ -47,6 +47,11 @@ _REFUSALS: Final = {
 class WebhookError(Exception):
     """No usable answer; the text says why, in upstream's words."""
 
+    def __init__(self, text: str, code: int = 503) -> None:
+        super().__init__(text)
+        self.code = code
+        """For metrics: the webhook's own where it answered with a failure, 500 where it could not be asked."""
+
 
 @dataclass(frozen=True)
 class _Place:
@@ -95,14 +100,14 @@ class WebhookClient:
         try:
             context = self._contexts.get(str(config.get("caBundle") or ""))
         except ValueError as error:
-            raise WebhookError(str(error)) from None
+            raise WebhookError(str(error), 500) from None
         try:
             place = self._place(config, url)
         except ApiError as error:
             raise WebhookError(f'Post "{url}": {error.message}') from None
         response = await self._ask(place, orjson.dumps(body), context, timeout_s, max_answer_bytes)
         if response.status < 200 or response.status > 206:
-            raise WebhookError(_refusal(response))
+            raise WebhookError(_refusal(response), min(response.status, 600))
         if len(response.body) > max_answer_bytes:
             raise WebhookError(f'Post "{url}": the answer is larger than {max_answer_bytes} bytes')
         try:

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from enum import Enum
 
 from argosy.control_plane.apiserver.access.audit.policy import AuditLevel
+from argosy.control_plane.apiserver.pipeline.admission.metrics import AdmissionMetrics
 from argosy.control_plane.apiserver.state.request import Request, User
 from argosy.kinds.kind import Kind
 from argosy.objects import errors, meta
@@ -155,7 +156,8 @@ class FieldRules(Plugin):
 
 
 class Chain:
-    def __init__(self, plugins: Sequence[Plugin]) -> None:
+    def __init__(self, plugins: Sequence[Plugin], metrics: AdmissionMetrics) -> None:
+        self._clock, self._steps = metrics.clock, metrics.steps
         self.plugins = tuple(plugins)
         self._any = self._concerned(None)
         named = frozenset[Resource]().union(*(one.about for one in plugins if one.about is not None))
@@ -176,17 +178,27 @@ class Chain:
     async def mutate(self, attributes: Attributes) -> None:
         """Every plug-in in order; once more when a webhook changed the object. Raises ApiError."""
         mutating, _ = self._plugins_for(attributes)
-        for plugin in mutating:
-            await plugin.mutate(attributes)
-        if attributes.wants_again:
-            attributes.reinvocation.again = True
+        begun_s, rejected = self._clock.monotonic(), "true"
+        try:
             for plugin in mutating:
                 await plugin.mutate(attributes)
+            if attributes.wants_again:
+                attributes.reinvocation.again = True
+                for plugin in mutating:
+                    await plugin.mutate(attributes)
+            rejected = "false"
+        finally:
+            self._steps.observe(self._clock.monotonic() - begun_s, "admit", attributes.operation.value, rejected)
 
     async def validate(self, attributes: Attributes) -> None:
         """Raises ApiError."""
-        for plugin in self._plugins_for(attributes)[1]:
-            await plugin.validate(attributes)
+        begun_s, rejected = self._clock.monotonic(), "true"
+        try:
+            for plugin in self._plugins_for(attributes)[1]:
+                await plugin.validate(attributes)
+            rejected = "false"
+        finally:
+            self._steps.observe(self._clock.monotonic() - begun_s, "validate", attributes.operation.value, rejected)
 
     async def refusal(self, attributes: Attributes, failures: list[FieldError]) -> errors.ApiError:
         """The 422 of an object that its kind refuses: with all that is wrong, not only what the kind finds."""

@@ -8,6 +8,7 @@ from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.pipeline.admission.chain import Plugin
 from argosy.control_plane.apiserver.pipeline.admission.enabled_plugins import switched
 from argosy.control_plane.apiserver.pipeline.admission.expressions import Expressions
+from argosy.control_plane.apiserver.pipeline.admission.metrics import AdmissionMetrics
 from argosy.control_plane.apiserver.pipeline.admission.plugins.certificate_requests import CertificateRequests
 from argosy.control_plane.apiserver.pipeline.admission.plugins.custom_resource_definitions import (
     CustomResourceDefinitions,
@@ -59,9 +60,10 @@ def plugins(
     authorization: Authorization,
     schemas: Schemas,
     webhooks: WebhookClient,
+    metrics: AdmissionMetrics,
 ) -> list[Plugin]:
     expressions = Expressions(authorization.decide)
-    asking = (resources, store, webhooks, expressions, schemas, host.rng)
+    asking = (resources, store, webhooks, expressions, schemas, host.rng, metrics)
     judging = (resources, store, expressions, schemas)
     found = [
         NamespaceLifecycle(resources, store),
@@ -91,7 +93,7 @@ def plugins(
         Devices(resources, store, host.clock),
         NotEnforced(),
         MutatingWebhooks(*asking),
-        ValidatingPolicies(*judging),
+        ValidatingPolicies(*judging, metrics),
         ValidatingWebhooks(*asking),
         # Last: whatever refuses must do so before anything is charged.
         ResourceQuotaAdmission(resources, store, host.clock),

@@ -28,6 +28,8 @@ class Failure:
     """Of the validation."""
     of_annotation: bool = False
     """No binding can do without these: the request is refused."""
+    ignored: bool = False
+    """An expression failed, and the policy lets such requests pass."""
 
 
 class Evaluation:
@@ -48,7 +50,7 @@ class Evaluation:
             return [*self._validations(), *self._annotations()] if self.meant() else []
         except (CelError, BudgetExhausted) as error:
             self.annotations.clear()
-            return [] if self._policy.ignores_failures else [Failure(str(error))]
+            return [Failure(str(error), ignored=self._policy.ignores_failures)]
 
     def meant(self) -> bool:
         """Whether the match conditions are met. Raises CelError, BudgetExhausted."""
@@ -100,15 +102,13 @@ class Evaluation:
             try:
                 holds = self._evaluate(str(validation.get("expression")))
             except CelError as error:
-                if not ignores:
-                    yield Failure(str(error), index=index)
+                yield Failure(str(error), index=index, ignored=ignores)
                 continue
             if holds is not True:
                 try:
                     yield Failure(self._message(validation), str(validation.get("reason") or "Invalid"), index)
                 except BudgetExhausted as error:
-                    if not ignores:
-                        yield Failure(f"failed messageExpression: {error}", index=index)
+                    yield Failure(f"failed messageExpression: {error}", index=index, ignored=ignores)
 
     def _message(self, validation: JsonObject) -> str:
         """Of its expression, where that gives one line of a sensible length; else as written. Raises

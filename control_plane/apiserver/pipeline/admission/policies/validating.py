@@ -11,11 +11,15 @@ from typing import Any, Final
 import orjson
 
 from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes
+from argosy.control_plane.apiserver.pipeline.admission.expressions import Expressions
+from argosy.control_plane.apiserver.pipeline.admission.metrics import AdmissionMetrics
 from argosy.control_plane.apiserver.pipeline.admission.policies.policy_evaluation import Evaluation, Failure
 from argosy.control_plane.apiserver.pipeline.admission.policies.policy_plugin import Invocation, PolicyPlugin, ignored
-from argosy.control_plane.apiserver.state.resources import ServedResource
+from argosy.control_plane.apiserver.state.resources import Resources, ServedResource
+from argosy.control_plane.apiserver.state.storage.store import Store
 from argosy.control_plane.apiserver.types.cel.budget import size
 from argosy.control_plane.apiserver.types.cel.environment import CelError, Data
+from argosy.control_plane.apiserver.types.schema.schemas import Schemas
 from argosy.kinds.admission.validating_admission_policy import POLICIES
 from argosy.kinds.admission.validating_admission_policy_binding import BINDINGS
 from argosy.objects import errors
@@ -33,6 +37,17 @@ BURST: Final = 20
 class ValidatingPolicies(PolicyPlugin):
     name = "ValidatingAdmissionPolicy"
     plurals = (POLICIES, BINDINGS)
+
+    def __init__(
+        self,
+        resources: Resources,
+        store: Store,
+        expressions: Expressions,
+        schemas: Schemas,
+        metrics: AdmissionMetrics,
+    ) -> None:
+        super().__init__(resources, store, expressions, schemas)
+        self.metrics = metrics
 
     async def validate(self, attributes: Attributes) -> None:
         """Raises ApiError: the first refusal."""
@@ -84,8 +99,14 @@ class _Case:
             self._misconfigured(invocation, f"failed to configure binding: {error}")
             return
         evaluation = Evaluation(self._plugin.expressions, invocation.policy, data, values)
-        for failure in evaluation.failures():
-            self._act(invocation, failure)
+        clock = self._plugin.metrics.clock
+        begun_s = clock.monotonic()
+        failures = evaluation.failures()
+        seconds = clock.monotonic() - begun_s
+        for failure in failures:
+            self._count(invocation, failure, seconds)
+            if not failure.ignored:
+                self._act(invocation, failure)
         for key, value in evaluation.annotations:
             found = self._annotations.setdefault(f"{invocation.policy.name}/{key}", {})
             found[value[:MAX_ANNOTATION]] = None
@@ -107,6 +128,14 @@ class _Case:
     def _misconfigured(self, invocation: Invocation, fault: str) -> None:
         if not ignored(invocation, fault):
             self._refuse(invocation, Failure(fault))
+
+    def _count(self, invocation: Invocation, failure: Failure, seconds: float) -> None:
+        """`seconds` are those of all the policy's expressions."""
+        assert invocation.binding is not None
+        actions = invocation.binding.spec.get("validationActions") or ()
+        names = invocation.policy.name, invocation.binding.name
+        for action in ("Allow",) if failure.ignored else ("Deny",) if failure.of_annotation else actions:
+            self._plugin.metrics.check(*names, failure.message, action.lower(), seconds)
 
     def _act(self, invocation: Invocation, failure: Failure) -> None:
         assert invocation.binding is not None

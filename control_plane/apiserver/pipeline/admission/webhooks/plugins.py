@@ -7,6 +7,8 @@ webhook does or fails to do ends in an answer to the client: a patch, a refusal,
 from __future__ import annotations
 
 import asyncio
+import contextlib
+from collections.abc import Iterator
 from typing import Final
 
 import orjson
@@ -16,6 +18,7 @@ from argosy.control_plane.apiserver.access.audit.policy import AuditLevel
 from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation, Plugin
 from argosy.control_plane.apiserver.pipeline.admission.expressions import Expressions
 from argosy.control_plane.apiserver.pipeline.admission.matching import Namespaces
+from argosy.control_plane.apiserver.pipeline.admission.metrics import AdmissionMetrics, CallOutcome
 from argosy.control_plane.apiserver.pipeline.admission.webhooks import review as reviews
 from argosy.control_plane.apiserver.pipeline.admission.webhooks.hooks import Hook, HookMatch, Hooks
 from argosy.control_plane.apiserver.pipeline.admission.webhooks.versioned_objects import VersionedObjects
@@ -42,6 +45,18 @@ log = logs.get("apiserver.pipeline.admission.webhooks.plugins")
 class CallFailed(Exception):
     """A webhook could not be asked, or answered nonsense: its failurePolicy decides."""
 
+    def __init__(self, text: str, code: int = 503) -> None:
+        super().__init__(text)
+        self.code = code
+
+
+class Denied(Exception):
+    """A webhook answered no."""
+
+    def __init__(self, refusal: ApiError) -> None:
+        super().__init__(refusal.message)
+        self.refusal = refusal
+
 
 class _Asking(Plugin):
     """What both have in common."""
@@ -57,6 +72,7 @@ class _Asking(Plugin):
         expressions: Expressions,
         schemas: Schemas,
         rng: Rng,
+        metrics: AdmissionMetrics,
     ) -> None:
         self._hooks = Hooks(resources, self.plural)
         self._namespaces = Namespaces(resources, store)
@@ -64,6 +80,7 @@ class _Asking(Plugin):
         self._expressions = expressions
         self._forms = VersionedObjects(schemas)
         self._rng = rng
+        self._metrics = metrics
 
     async def _review_for(self, wanted: HookMatch, attributes: Attributes) -> JsonObject | None:
         """The review to send; None when a condition is not met. Raises ApiError, CallFailed."""
@@ -84,27 +101,46 @@ class _Asking(Plugin):
             raise errors.bad_request(f'admission webhook "{hook.name}" does not support dry run')
         return body
 
-    async def _ask(self, hook: Hook, body: JsonObject, attributes: Attributes, call: str) -> reviews.Response | None:
-        """An answer that allows; None when the webhook's failure is to be ignored. Raises ApiError.
+    @contextlib.contextmanager
+    def _calling(self, hook: Hook, attributes: Attributes, call: str) -> Iterator[None]:
+        """Around a call and the use of its answer: counts it, and applies the failurePolicy. Raises ApiError.
 
-        `call` is this call's name in the audit log.
+        `call` is this call's name in the audit log. One that is cancelled is not counted.
         """
+        clock = self._metrics.clock
+        begun_s, outcome = clock.monotonic(), None
         try:
-            response = await self._call(hook, body)
+            yield
+            outcome = CallOutcome()
         except CallFailed as error:
-            text = f'failed calling webhook "{hook.name}": {error}'
-            if hook.ignores_failures:
-                log.warning("a webhook failed, failing open", webhook=hook.name, error=error)
-                attributes.note(f"failed-open.{call}", hook.name)
-                return None
-            log.warning("a webhook failed, failing closed", webhook=hook.name, error=error)
-            raise errors.internal(text) from None
+            if not hook.ignores_failures:
+                outcome = CallOutcome(error.code, "calling_webhook_error")
+                log.warning("a webhook failed, failing closed", webhook=hook.name, error=error)
+                raise errors.internal(f'failed calling webhook "{hook.name}": {error}') from None
+            outcome = CallOutcome(error.code, fails_open=True)
+            log.warning("a webhook failed, failing open", webhook=hook.name, error=error)
+            attributes.note(f"failed-open.{call}", hook.name)
+        except Denied as denied:
+            outcome = CallOutcome(denied.refusal.code, "no_error")
+            raise denied.refusal from None
+        except ApiError:
+            outcome = CallOutcome(0, "apiserver_internal_error")
+            raise
+        finally:
+            seconds = clock.monotonic() - begun_s
+            if outcome is not None:
+                step = "admit" if self.mutating else "validating"
+                self._metrics.webhook(hook.name, step, attributes.operation.value, outcome, seconds)
+
+    async def _ask(self, hook: Hook, body: JsonObject, attributes: Attributes) -> reviews.Response:
+        """An answer that allows. Raises CallFailed, Denied."""
+        response = await self._call(hook, body)
         for key, value in response.annotations.items():
             attributes.note(f"{hook.name}/{key}", value)
         for text in response.warnings:
             attributes.request.warn(text)
         if not response.allowed:
-            raise reviews.denial(hook.name, response.result)
+            raise Denied(reviews.denial(hook.name, response.result))
         return response
 
     async def _call(self, hook: Hook, body: JsonObject) -> reviews.Response:
@@ -113,7 +149,7 @@ class _Asking(Plugin):
         try:
             answer = await self._client.post(hook.spec["clientConfig"], body, timeout_s=timeout_s)
         except WebhookError as error:
-            raise CallFailed(f"failed to call webhook: {error}") from None
+            raise CallFailed(f"failed to call webhook: {error}", error.code) from None
         version = body["apiVersion"].rpartition("/")[2]
         try:
             return reviews.response_of(answer, body["request"]["uid"], version, mutating=self.mutating)
@@ -156,8 +192,8 @@ class MutatingWebhooks(_Asking):
         call = f"round_{int(attributes.reinvocation.again)}_index_{hook.index}"
         annotation = {"configuration": hook.configuration, "webhook": hook.name}
         try:
-            response = await self._ask(hook, body, attributes, MUTATION + call)
-            if response is not None and response.has_patch:
+            with self._calling(hook, attributes, MUTATION + call):
+                response = await self._ask(hook, body, attributes)
                 changed = await self._patch(wanted, body, response, attributes)
                 if response.patch and attributes.request.audit is not None:
                     patch = {**annotation, "patch": response.patch, "patchType": "JSONPatch"}
@@ -198,7 +234,7 @@ class ValidatingWebhooks(_Asking):
             if wanted is not None and (body := await self._review_for(wanted, attributes)) is not None:
                 asked.append((hook, body))
         calls = [
-            self._ask(hook, body, attributes, f"{VALIDATION}round_0_index_{index}")
+            self._consult(hook, body, attributes, f"{VALIDATION}round_0_index_{index}")
             for index, (hook, body) in enumerate(asked)
         ]
         if len(calls) == 1:
@@ -212,3 +248,8 @@ class ValidatingWebhooks(_Asking):
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
+
+    async def _consult(self, hook: Hook, body: JsonObject, attributes: Attributes, call: str) -> None:
+        """Raises ApiError."""
+        with self._calling(hook, attributes, call):
+            await self._ask(hook, body, attributes)

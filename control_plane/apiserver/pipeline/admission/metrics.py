@@ -1,0 +1,95 @@
+"""What admission counts for /metrics: its two steps, the calls of webhooks, and what validating policies found.
+
+Names, labels and bounds: k8s.io/apiserver `pkg/admission/metrics`, `pkg/admission/plugin/policy/validating/metrics`.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+from argosy.host import Clock
+from argosy.wire.histogram import Histogram
+
+if TYPE_CHECKING:
+    from argosy.daemon.exposition import Lines
+
+STEP_BUCKETS: Final = (0.005, 0.025, 0.1, 0.5, 1.0, 2.5)
+WEBHOOK_BUCKETS: Final = (*STEP_BUCKETS, 10.0, 25.0)
+POLICY_BUCKETS: Final = (0.0000005, 0.001, 0.01, 0.1, 1.0)
+MAX_NAMES: Final = 2000
+"""Of webhooks and bindings that ever had a row; further ones share one."""
+OTHER: Final = "other"
+
+
+@dataclass(frozen=True)
+class CallOutcome:
+    """How the call of a webhook ended."""
+
+    code: int = 200
+    rejection: str = ""
+    """Where it ends the request, whose fault that is: upstream's `error_type`."""
+    fails_open: bool = False
+
+
+class AdmissionMetrics:
+    def __init__(self, clock: Clock) -> None:
+        self.clock = clock
+        self.steps = Histogram(STEP_BUCKETS, ("type", "operation", "rejected"))
+        self._webhooks = Histogram(WEBHOOK_BUCKETS, ("name", "type", "operation", "rejected"))
+        self._requests: Counter[tuple[str, ...]] = Counter()
+        self._rejections: Counter[tuple[str, ...]] = Counter()
+        self._failed_open: Counter[tuple[str, ...]] = Counter()
+        self._checks = Histogram(POLICY_BUCKETS, ("policy", "policy_binding", "error_type", "enforcement_action"))
+        self._names: set[tuple[str, ...]] = set()
+
+    def webhook(self, name: str, step: str, operation: str, outcome: CallOutcome, seconds: float) -> None:
+        """`step` is `admit` or `validating`."""
+        (name,) = self._bounded(name)
+        code, rejected = str(outcome.code), "true" if outcome.rejection else "false"
+        self._webhooks.observe(seconds, name, step, operation, rejected)
+        self._requests[name, step, operation, code, rejected] += 1
+        if outcome.rejection:
+            self._rejections[name, step, operation, outcome.rejection, code] += 1
+        if outcome.fails_open:
+            self._failed_open[name, step] += 1
+
+    def check(self, policy: str, binding: str, message: str, action: str, seconds: float) -> None:
+        """Of a policy's expression that did not hold or failed, saying `message`. Those that hold are not counted."""
+        if message.startswith("compilation"):
+            error_type = "compile_error"
+        elif message.startswith("validation failed due to running out of cost budget"):
+            error_type = "out_of_budget"
+        else:
+            error_type = "invalid_error"
+        self._checks.observe(seconds, *self._bounded(policy, binding), error_type, action)
+
+    def _bounded(self, *names: str) -> tuple[str, ...]:
+        if len(self._names) < MAX_NAMES:
+            self._names.add(names)
+        return names if names in self._names else (OTHER,) * len(names)
+
+    def families(self) -> Iterator[Lines]:
+        from argosy.daemon.exposition import family, histogram
+
+        name, call = "apiserver_admission_", ("name", "type", "operation")
+        yield histogram(
+            f"{name}step_admission_duration_seconds", "Time of all that mutates, or validates", self.steps
+        )
+        yield histogram(f"{name}webhook_admission_duration_seconds", "Time of a webhook's call", self._webhooks)
+        for suffix, about, counts, labels in (
+            ("request_total", "Calls of webhooks", self._requests, (*call, "code", "rejected")),
+            (
+                "rejection_count",
+                "Calls that ended a request",
+                self._rejections,
+                (*call, "error_type", "rejection_code"),
+            ),
+            ("fail_open_count", "Calls whose failure was ignored", self._failed_open, ("name", "type")),
+        ):
+            yield family("counter", f"{name}webhook_{suffix}", about, counts, labels)
+        name, checks = "apiserver_validating_admission_policy_check_", self._checks
+        yield family("counter", f"{name}total", "Checks that were not passed", checks.counts(), checks.labels)
+        yield histogram(f"{name}duration_seconds", "Time of checks that were not passed", checks)

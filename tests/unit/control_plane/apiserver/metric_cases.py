@@ -1,0 +1,12 @@
+"""What /metrics of a server under test says."""
+
+from prometheus_client.parser import text_string_to_metric_families
+
+
+def samples(api, name, *labels):
+    """The values of one series' samples, by the values of these labels, which must tell them apart."""
+    lines = [line for line in api.server.parts.metrics.text().decode().splitlines() if line.startswith(name + "{")]
+    found = [sample for family in text_string_to_metric_families("\n".join(lines)) for sample in family.samples]
+    values = {tuple(sample.labels[label] for label in labels): sample.value for sample in found}
+    assert len(values) == len(found), lines
+    return values

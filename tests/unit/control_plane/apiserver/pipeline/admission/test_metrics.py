@@ -1,0 +1,90 @@
+"""What /metrics says of admission: of webhooks, of policies, and of its two steps."""
+
+import pytest
+
+from argosy.control_plane.apiserver.pipeline.admission.metrics import MAX_NAMES, AdmissionMetrics, CallOutcome
+from argosy.daemon.exposition import text
+from argosy.host import RealClock
+from tests.scene import scene
+from tests.unit.control_plane.apiserver.api_cases import config_map, refused
+from tests.unit.control_plane.apiserver.metric_cases import samples
+from tests.unit.control_plane.apiserver.policy_cases import binding, enforce, policy
+from tests.unit.control_plane.apiserver.webhook_cases import answer, configure, hook
+
+WEBHOOK = "apiserver_admission_webhook_"
+CHECK = "apiserver_validating_admission_policy_check_"
+KINDS = pytest.mark.parametrize(("kind", "step"), [("Mutating", "admit"), ("Validating", "validating")])
+
+
+@KINDS
+@scene("hooked")
+async def test_webhooks_rejections_are_counted_with_their_true_codes(api, server, *, kind, step):
+    await configure(api, kind, hook(server))
+    await api.configmaps.create(config_map("good"))
+    for answering, code in (
+        (lambda heard: answer(heard, False, status={"code": 409}), 409),
+        (lambda heard: (429, {}), 500),
+        (lambda heard: {"nonsense": 1}, 500),
+    ):
+        server.answer = answering
+        await refused(api.configmaps.create(config_map()), code)
+    calls = {("200", "false"): 1, ("409", "true"): 1, ("429", "true"): 1, ("503", "true"): 1}
+    assert samples(api, f"{WEBHOOK}request_total", "code", "rejected") == calls
+    assert samples(api, f"{WEBHOOK}rejection_count", "error_type", "rejection_code") == {
+        ("no_error", "409"): 1,
+        ("calling_webhook_error", "429"): 1,
+        ("calling_webhook_error", "503"): 1,
+    }
+    call = ("hook.example.org", step, "CREATE")
+    timed = samples(api, f"{WEBHOOK}admission_duration_seconds_count", "name", "type", "operation", "rejected")
+    assert timed == {(*call, "false"): 1, (*call, "true"): 3}
+    assert not samples(api, f"{WEBHOOK}fail_open_count")
+
+
+@KINDS
+@scene("hooked")
+async def test_only_an_ignored_failure_counts_as_failing_open(api, server, *, kind, step):
+    await configure(api, kind, hook(server, failurePolicy="Ignore"))
+    server.answer = lambda heard: (500, {})
+    await api.configmaps.create(config_map("passes"))
+    assert not samples(api, f"{WEBHOOK}rejection_count")
+    server.answer = lambda heard: answer(heard, False)
+    await refused(api.configmaps.create(config_map()), 400)
+    assert samples(api, f"{WEBHOOK}fail_open_count", "name", "type") == {("hook.example.org", step): 1}
+    assert samples(api, f"{WEBHOOK}request_total", "code", "rejected") == {("500", "false"): 1, ("400", "true"): 1}
+
+
+@scene("hooked")
+async def test_a_patch_that_does_not_apply_is_counted_as_the_servers_error(api, server):
+    await configure(api, "Mutating", hook(server, failurePolicy="Ignore"))
+    server.answer = lambda heard: answer(heard, patch=[{"op": "remove", "path": "/data/absent"}])
+    await refused(api.configmaps.create(config_map()), 500)
+    found = samples(api, f"{WEBHOOK}rejection_count", "error_type", "rejection_code")
+    assert found == {("apiserver_internal_error", "0"): 1}
+
+
+@scene("with_api")
+async def test_policies_checks_are_counted_by_action_with_the_time_they_took(api):
+    await enforce(
+        api,
+        *(policy("true", "false"), binding(actions=("Deny", "Audit")), binding(name="w", actions=("Warn",))),
+        *(policy("object.absent == 1", name="lax", failurePolicy="Ignore"), binding("lax", "l")),
+    )
+    await refused(api.configmaps.create(config_map()), 422)
+    rows = [("p", "b", "deny"), ("p", "b", "audit"), ("p", "w", "warn"), ("lax", "l", "allow")]
+    labels = ("policy", "policy_binding", "enforcement_action", "error_type")
+    assert samples(api, f"{CHECK}total", *labels) == {(*row, "invalid_error"): 1 for row in rows}
+    seconds = samples(api, f"{CHECK}duration_seconds_sum", *labels)
+    assert len(seconds) == len(rows) and min(seconds.values()) > 0
+    steps = samples(api, "apiserver_admission_step_admission_duration_seconds_count", "type", "operation", "rejected")
+    assert steps["validate", "CREATE", "true"] == 1
+    assert steps["admit", "CREATE", "false"] > 5
+
+
+def test_names_that_come_and_go_do_not_make_rows_without_end():
+    metrics = AdmissionMetrics(RealClock())
+    for number in (*range(MAX_NAMES + 5), 0):
+        metrics.webhook(f"h{number}", "admit", "CREATE", CallOutcome(fails_open=True), 0.1)
+    lines = text(metrics.families()).decode().splitlines()
+    assert f'{WEBHOOK}fail_open_count{{name="other",type="admit"}} 5' in lines
+    assert f'{WEBHOOK}fail_open_count{{name="h0",type="admit"}} 2' in lines
