@@ -14,7 +14,7 @@ from argosy.control_plane.apiserver.access.auth.bootstrap_tokens import Bootstra
 from argosy.control_plane.apiserver.access.auth.rbac import Rbac
 from argosy.control_plane.apiserver.access.auth.tokens import Tokens
 from argosy.control_plane.apiserver.access.flow.control import FlowControl
-from argosy.control_plane.apiserver.access.metrics import Metrics, stored_objects
+from argosy.control_plane.apiserver.access.metrics import Metrics, bookmarks, stored_objects
 from argosy.control_plane.apiserver.background.aggregation import api_services as aggregated
 from argosy.control_plane.apiserver.background.aggregation.manager import Aggregation
 from argosy.control_plane.apiserver.background.definitions import CustomResources
@@ -136,7 +136,13 @@ def assemble(config: Config, host: Host, network: Network, http: PooledHttp, kin
     pipeline = Pipeline(context, authorization, _subresources(tokens), virtual, flows)
     aggregation = Aggregation.make(config, resources, counted, endpoints, host.clock)
     apis = resources.require(aggregated.GROUP, aggregated.PLURAL).cache
-    further = (counted.calls.families, aggregation.families, admitted.families, lambda: stored_objects(resources))
+    further = (
+        counted.calls.families,
+        aggregation.families,
+        admitted.families,
+        lambda: stored_objects(resources),
+        lambda: bookmarks(feeder),
+    )
     metrics = Metrics(flows, pipeline.served, lambda: [entry.obj for entry in apis.entries()], further)
     return Parts(
         encryption=encryption,

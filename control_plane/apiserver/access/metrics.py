@@ -13,6 +13,7 @@ from argosy.wire.histogram import Histogram
 
 if TYPE_CHECKING:
     from argosy.control_plane.apiserver.access.flow.control import FlowControl
+    from argosy.control_plane.apiserver.state.cache.feeder import Feeder
     from argosy.control_plane.apiserver.state.request import Request
     from argosy.control_plane.apiserver.state.resources import Resources
     from argosy.daemon.exposition import Lines
@@ -30,6 +31,8 @@ CERTIFICATE_BUCKETS: Final = (
     *(2592000, 7776000, 15552000, 31104000),
 )
 """Upstream's (k8s.io/apiserver `pkg/authentication/request/x509`)."""
+FILTER_BUCKETS: Final = (0.0001, 0.0003, 0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 5.0, 10.0, 15.0, 30.0)
+EVENT_BUCKETS: Final = tuple(1024 << power for power in range(8))
 VERBS: Final = {"create": "POST", "update": "PUT"}
 """Where upstream tells another word than the verb itself."""
 KNOWN: Final = ("get", "list", "watch", "patch", "delete", "deletecollection")
@@ -53,6 +56,21 @@ class ServedRequests:
         """Their sizes, in bytes."""
         self.refused: dict[tuple[str, ...], int] = {}
         """Of `codes` those that got no seat, and those for which no aggregated API was there."""
+        self.filters = Histogram(FILTER_BUCKETS, ("filter",))
+        """The time of what comes before the verb."""
+        self.events = Histogram(EVENT_BUCKETS, ("group", "version", "resource"))
+        """The sizes of those that watches sent, in bytes."""
+
+    def event_counter(self, request: Request) -> Callable[[bytes], bytes]:
+        """For one watch: counts an event as it is sent, and gives it back."""
+        observe, served = self.events.observe, request.served
+        group, version, plural = served.group, served.version, served.plural
+
+        def counted(event: bytes) -> bytes:
+            observe(len(event), group, version, plural)
+            return event
+
+        return counted
 
     def refuse(self, request: Request, code: int) -> None:
         key = (*self._row(request), str(code))
@@ -86,7 +104,7 @@ class ServedRequests:
 
         codes = {("apiserver", "", "", "", "", verb, "", str(code)): count for (verb, code), count in others.items()}
         labels = (*self.labels, "code")
-        name = "apiserver_request_sli_duration_seconds"
+        name, events = "apiserver_request_sli_duration_seconds", self.events
         return [
             family(
                 "counter",
@@ -97,6 +115,13 @@ class ServedRequests:
             ),
             histogram(name, "Time to answer, without the wait for a seat", self.seconds),
             histogram("apiserver_request_body_size_bytes", "Sizes of requests' bodies", self.bodies),
+            histogram(
+                "apiserver_request_filter_duration_seconds", "Time of what comes before the verb", self.filters
+            ),
+            family(
+                "counter", "apiserver_watch_events_total", "Events sent to watches", events.counts(), events.labels
+            ),
+            histogram("apiserver_watch_events_sizes", "Their sizes, in bytes", events),
             family(
                 "counter",
                 "apiserver_request_terminations_total",
@@ -117,6 +142,24 @@ def stored_objects(resources: Resources) -> Iterator[Lines]:
     yield family("gauge", "apiserver_resource_objects", about, counts, ("group", "resource"))
     by_name = {(f"{plural}.{group}" if group else plural,): count for (group, plural), count in counts.items()}
     yield family("gauge", "apiserver_storage_objects", about, by_name, ("resource",))
+
+
+def bookmarks(feeder: Feeder) -> Iterator[Lines]:
+    """One watch of the store feeds all resources, so the count has no resource."""
+    from argosy.daemon.exposition import family
+
+    about = "Progress notifications of the store"
+    yield family("counter", "etcd_bookmark_total", about, {("", ""): feeder.bookmarks}, ("group", "resource"))
+
+
+def _waits(flows: FlowControl) -> Lines:
+    from argosy.daemon.exposition import head, histogram
+
+    name = "apiserver_flowcontrol_request_wait_duration_seconds"
+    lines = head(name, "histogram", "Time in a queue, of requests at levels that have queues")
+    for schema in flows.schemas:
+        lines += histogram(name, "", schema.waits, {"flow_schema": schema.name})[2:]
+    return lines
 
 
 class Metrics:
@@ -179,5 +222,5 @@ class Metrics:
         lives = histogram("apiserver_client_certificate_expiration_seconds", about, self.certificates)
         further = [lines for families in self._further for lines in families()]
         return generate_latest(registry) + text(
-            [*self.served.families(self.others), apis, lives, *further, *process()]
+            [*self.served.families(self.others), apis, lives, _waits(self.flows), *further, *process()]
         )

@@ -70,7 +70,9 @@ class Pipeline:
             except ApiError as error:
                 self.served.refuse(request, error.code)
                 raise
-            begun_s = clock.monotonic()
+            finally:
+                asked_s, begun_s = begun_s, clock.monotonic()
+                self.served.filters.observe(begun_s - asked_s, "priorityandfairness")
             try:
                 answering = self._call(request, action)
                 result = await (answering if self.witness is None else self.witness(request, answering))
@@ -90,7 +92,7 @@ class Pipeline:
                 self.served.add(request, code, clock.monotonic() - begun_s)
 
     async def _call(self, request: Request, action: Action) -> Result:
-        self.authorization.check(action, request.audit)
+        self._authorize(request, action)
         check_supported(request)
         if request.read_body is not None:
             request.body = await request.read_body()
@@ -109,6 +111,16 @@ class Pipeline:
             if handled is not None:
                 return handled
         return await _VERBS[request.verb](self.context, request)
+
+    def _authorize(self, request: Request, action: Action) -> None:
+        """Raises ApiError 403."""
+        clock = self.context.host.clock
+        begun_s = clock.monotonic()
+        try:
+            self.authorization.check(action, request.audit)
+        finally:
+            seconds = clock.monotonic() - begun_s
+            self.served.filters.observe(seconds, "authorization")
 
     async def trusted(self, request: Request) -> Result:
         """A call of the server itself: no authorisation, everything else as for everyone."""

@@ -130,6 +130,8 @@ class FlowControl:
         level = flow.level
         if level.is_exempt or (not level.queues and self._has_seat(level)):
             self._seat(flow)
+            if level.queues.count:
+                flow.schema.waits.observe(0.0, level.name, "true")
         else:
             await self._wait(flow)
 
@@ -155,14 +157,17 @@ class FlowControl:
         level = flow.level
         if not level.queues.count:
             raise self._rejection(flow, "concurrency-limit")
-        waiter = Waiter(flow, asyncio.get_running_loop().create_future())
+        loop = asyncio.get_running_loop()
+        waiter, begun_s, executes = Waiter(flow, loop.create_future()), loop.time(), "false"
         if not level.queues.put(waiter):
+            flow.schema.waits.observe(0.0, level.name, executes)
             raise self._rejection(flow, "queue-full")
         self._waiting[level] = None
         flow.schema.waiting += 1
         try:
             async with asyncio.timeout(PATIENCE_S):
                 await waiter.seated
+            executes = "true"
         except (TimeoutError, asyncio.CancelledError) as error:
             if waiter.seated.cancelled():
                 level.queues.drop(waiter)
@@ -176,6 +181,7 @@ class FlowControl:
             raise
         finally:
             flow.schema.waiting -= 1
+            flow.schema.waits.observe(loop.time() - begun_s, level.name, executes)
 
     def _seat_waiting(self) -> None:
         for level in list(self._waiting):

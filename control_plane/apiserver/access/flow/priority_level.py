@@ -10,14 +10,16 @@ import asyncio
 import hashlib
 import math
 from collections import deque
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
+from argosy.wire.histogram import Histogram
 
 SCHEMA_HEADER: Final = "X-Kubernetes-PF-FlowSchema-UID"
 LEVEL_HEADER: Final = "X-Kubernetes-PF-PriorityLevel-UID"
+WAIT_BUCKETS: Final = (0.0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 15.0, 30.0)
 
 
 @dataclass(eq=False)
@@ -30,6 +32,7 @@ class Schema:
     executing: int = 0
     waiting: int = 0
     dispatched: int = 0
+    waits: Histogram = field(default_factory=lambda: Histogram(WAIT_BUCKETS, ("priority_level", "execute")))
 
 
 @dataclass(frozen=True, eq=False)

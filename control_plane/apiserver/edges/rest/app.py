@@ -116,6 +116,7 @@ class Rest:
         record: Record | None = None
         try:
             user = self._user(http)
+            self._pipeline.served.filters.observe(self._clock.monotonic() - started, "authentication")
             if self._audit is not None:
                 record = self._audit.begin(http, user)
             user = self._acting(http, user, record)
@@ -184,7 +185,8 @@ class Rest:
                     http[FLOW] = request.flow
             if isinstance(result, WatchAnswer):
                 connections.lasts(http)
-                return await watches.stream(http, request, result, wanted, self._clock)
+                counted = self._pipeline.served.event_counter(request)
+                return await watches.stream(http, request, result, wanted, self._clock, counted)
             if isinstance(result, ListAnswer):
                 self._metrics.listed(len(result.entries))
             return await rendering.render(http, request, result, wanted, self._clock)

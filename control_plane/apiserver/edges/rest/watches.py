@@ -4,7 +4,7 @@ for its end."""
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 
 import orjson
 from aiohttp import web
@@ -23,9 +23,14 @@ from argosy.objects.types import JsonObject
 
 
 async def stream(
-    http: web.BaseRequest, request: Request, result: WatchAnswer, wanted: MediaChoice, clock: Clock
+    http: web.BaseRequest,
+    request: Request,
+    result: WatchAnswer,
+    wanted: MediaChoice,
+    clock: Clock,
+    counted: Callable[[bytes], bytes],
 ) -> web.StreamResponse:
-    """Send events until the watch or the client ends."""
+    """Send events until the watch or the client ends; each passes through `counted`."""
     media = f"{PROTOBUF};stream=watch" if wanted.media == PROTOBUF else responses.JSON
     headers = {"Content-Type": media, "Cache-Control": "no-cache, private", **identifying_headers(http)}
     response = web.StreamResponse(headers=headers)
@@ -44,6 +49,7 @@ async def stream(
                     lines = await _frames(request, batch, wanted.version)
                 else:
                     lines = map(encoder.line, batch)
+                lines = map(counted, lines)
                 if len(batch) == 1 or writer is None:
                     # The very bytes that all watchers of a change are sent.
                     await response.write(b"".join(lines))

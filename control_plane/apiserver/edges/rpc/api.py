@@ -342,9 +342,10 @@ class GrpcApi:
         assert isinstance(result, WatchAnswer)
         if record is not None:
             record.starts(200)
+        counted = self._pipeline.served.event_counter(request)
         async with contextlib.aclosing(result.batches) as batches:  # type: ignore[type-var]
             async for batch in batches:
-                for events in _messages(request, batch):
+                for events in _messages(request, batch, counted):
                     yield events
 
     def _stream(self, name: str) -> Streaming:
@@ -380,7 +381,7 @@ def _within_message(result: ListAnswer) -> ListAnswer:
     return replace(result, entries=result.entries[:count], remaining=left) if left else result
 
 
-def _messages(request: Request, batch: Sequence[WatchItem]) -> Iterator[bytes]:
+def _messages(request: Request, batch: Sequence[WatchItem], counted: Callable[[bytes], bytes]) -> Iterator[bytes]:
     """A batch of events, in one message unless it is large."""
     message, size = pb.WatchEvents(), 0
     for item in batch:
@@ -391,7 +392,7 @@ def _messages(request: Request, batch: Sequence[WatchItem]) -> Iterator[bytes]:
         if size and size + len(json) > MESSAGE_BYTES:
             yield message.SerializeToString()
             message, size = pb.WatchEvents(), 0
-        message.events.add(type=_EVENTS[kind], json=json)
+        message.events.add(type=_EVENTS[kind], json=counted(json))
         size += len(json)
     yield message.SerializeToString()
 

@@ -93,6 +93,8 @@ class Feeder:
         """By prefix, what changed since the read of one more cache began: its revision is known only afterwards."""
         self._loads = 0
         """Counted up when what is being read for a single cache has to be read anew."""
+        self.bookmarks = 0
+        """How often the watch told its progress."""
         self._dependable = False
         """Progress answers never run ahead of events; see `EtcdClient.dependable_progress`."""
         self._progress_asked = False
@@ -392,6 +394,7 @@ class Feeder:
         if response.created:
             return
         if not response.events:
+            self.bookmarks += 1
             if self._dependable:
                 self._reached(response.header.revision)
             return

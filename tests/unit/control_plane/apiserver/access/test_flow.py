@@ -16,6 +16,7 @@ from argosy.control_plane.apiserver.access.flow import control as flow_control
 from argosy.control_plane.apiserver.access.flow.control import PATIENCE_S, FlowControl
 from argosy.control_plane.apiserver.access.flow.flow_schemas import matches
 from argosy.control_plane.apiserver.access.flow.priority_level import Flow, deal
+from argosy.control_plane.apiserver.access.metrics import Metrics
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.state.resources import Resources
 from argosy.kinds.flowcontrol import flow_defaults
@@ -132,6 +133,22 @@ async def test_a_level_borrows_what_others_lend_and_leaves_them_their_own(flows:
             await flows.enter(taken[0])
     async with asyncio.timeout(1):
         await flows.enter(flows.flow(Action(MASTER, "list", "", "pods")))
+
+
+@scene(play)
+async def test_waits_for_a_seat_are_counted_with_a_bound_of_15_seconds(flows: FlowControl) -> None:
+    taken = await fill(flows, SOMEBODY)
+    asyncio.get_running_loop().call_later(12, flows.leave, taken[0])
+    await flows.enter(taken[0])
+    await refused(flows.enter(taken[0]), 429)
+    await flows.enter(flows.flow(Action(MASTER, "list", "", "pods")))
+    name = "apiserver_flowcontrol_request_wait_duration_seconds"
+    lines = [line for line in Metrics(flows).text().decode().splitlines() if line.startswith(name)]
+    labels = 'flow_schema="global-default",priority_level="global-default",execute='
+    for bound, count in (("0", len(taken)), ("10", len(taken)), ("15", len(taken) + 1)):
+        assert f'{name}_bucket{{{labels}"true",le="{bound}"}} {count}' in lines
+    assert f'{name}_count{{{labels}"false"}} 1' in lines
+    assert not [line for line in lines if "exempt" in line]
 
 
 @scene(play)

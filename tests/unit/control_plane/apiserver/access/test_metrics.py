@@ -1,5 +1,6 @@
 """What Prometheus reads of the API server."""
 
+import asyncio
 from datetime import UTC, datetime
 from types import SimpleNamespace
 
@@ -8,6 +9,9 @@ from argosy.control_plane.apiserver.access.metrics import Metrics
 from argosy.host import real_host
 from argosy.pki import Authority
 from tests.scene import scene
+from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, config_map
+from tests.unit.control_plane.apiserver.crd_cases import until
+from tests.unit.control_plane.apiserver.metric_cases import samples
 
 
 def test_durations_are_counted_up_to_each_bound():
@@ -69,3 +73,38 @@ async def test_stored_objects_and_the_sizes_of_bodies_are_counted_by_resource(ap
     assert float(values['apiserver_request_body_size_bytes_sum{group="",resource="secrets",verb="create"}']) == len(
         body
     )
+
+
+@scene("with_rest")
+async def test_the_sizes_of_watch_events_add_up_to_what_was_sent(api, http):
+    def counted(name):
+        return samples(api, f"apiserver_watch_events_{name}", "group", "version", "resource")["", "v1", "configmaps"]
+
+    await api.configmaps.create(config_map("small"))
+    await api.configmaps.create(config_map("large", a="x" * 5000))
+    async with http.open("GET", f"{CONFIG_MAPS}?watch=true", headers={"Accept-Encoding": "identity"}) as response:
+        sent = [await response.content.readline() for _ in range(2)]
+    assert (counted("total"), counted("sizes_sum")) == (2, len(b"".join(sent)))
+    async for _ in api.configmaps.watch(namespace="default"):
+        break
+    assert counted("total") == counted("sizes_count") == 4
+
+
+@scene("with_rest")
+async def test_filters_are_timed_with_bounds_up_to_30_seconds(api, http):
+    await http.call("GET", CONFIG_MAPS)
+    found = samples(api, "apiserver_request_filter_duration_seconds_bucket", "filter", "le")
+    for name in ("authentication", "authorization", "priorityandfairness"):
+        assert [bound for each, bound in found if each == name][-4:] == ["10", "15", "30", "+Inf"]
+        assert found[name, "+Inf"] == 1
+
+
+@scene("with_api")
+async def test_the_stores_progress_notifications_are_counted_as_bookmarks(api):
+    before = samples(api, "etcd_bookmark_total")[()]
+    feeder = api.server.parts.feeder
+    waiting = asyncio.create_task(feeder.wait_for(feeder.revision + 1000, 60.0))
+    try:
+        await until(lambda: asyncio.sleep(0, samples(api, "etcd_bookmark_total")[()] > before))
+    finally:
+        waiting.cancel()
