@@ -9,7 +9,7 @@ _APPLIED = r"^\S+/web (created)$"
 
 LEEWAY: dict[str, tuple[str, ...]] = {
     "addons": (r"^(?:registry|scaled-objects|vpa) +(no)",),  # the shared cluster may have them
-    "audit": (r'"requestURI":"[^"?]*([^"]*)".*"userAgent":"([^"]*)"',),
+    "audit": (r'"requestURI":"[^"?]*([^"]*)".*"userAgent":"([^"]*)".*/reason":("")',),  # a slow one says more
     "autoscaling": (
         r"CPU(\(%\)).*MEMORY(\(%\))",  # `CPU%` in older kubectls
         r"cpu: (\d+)%/",

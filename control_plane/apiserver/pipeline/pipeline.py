@@ -20,6 +20,7 @@ from argosy.control_plane.apiserver.pipeline.verbs.context import Context
 from argosy.control_plane.apiserver.pipeline.verbs.create import create
 from argosy.control_plane.apiserver.pipeline.virtual.virtual_kinds import VirtualKinds
 from argosy.control_plane.apiserver.state.request import ListAnswer, ObjectAnswer, Request, WatchAnswer
+from argosy.control_plane.apiserver.state.storage.etcd import ON_WAIT
 from argosy.control_plane.apiserver.types import offload
 from argosy.objects import errors
 from argosy.objects.errors import ApiError
@@ -62,7 +63,7 @@ class Pipeline:
         offload.begin(request.user.name)
         action = action_of(request)
         flow = request.flow = self.flows.flow(action)
-        clock, code = self.context.host.clock, 0
+        clock, code, record = self.context.host.clock, 0, request.audit
         begun_s = clock.monotonic()
         try:
             try:
@@ -73,11 +74,16 @@ class Pipeline:
             finally:
                 asked_s, begun_s = begun_s, clock.monotonic()
                 self.served.filters.observe(begun_s - asked_s, "priorityandfairness")
+                if record is not None:
+                    record.spends("apf-queue-wait", begun_s - asked_s)
+            timing = None if record is None else ON_WAIT.set(partial(record.spends, "etcd"))
             try:
                 answering = self._call(request, action)
                 result = await (answering if self.witness is None else self.witness(request, answering))
             finally:
                 self.flows.leave(flow)
+                if timing is not None:
+                    ON_WAIT.reset(timing)
             code = 201 if request.verb == "create" else 200
             return result
         except ApiError as error:
@@ -121,6 +127,8 @@ class Pipeline:
         finally:
             seconds = clock.monotonic() - begun_s
             self.served.filters.observe(seconds, "authorization")
+            if request.audit is not None:
+                request.audit.spends("authorization", seconds)
 
     async def trusted(self, request: Request) -> Result:
         """A call of the server itself: no authorisation, everything else as for everyone."""

@@ -19,6 +19,7 @@ from argosy.control_plane.apiserver.access.audit.policy import LEVEL_NAMES, Audi
 from argosy.control_plane.apiserver.access.auth.attributes import Action, Decision
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.types.decode import yaml_body
+from argosy.control_plane.apiserver.types.protobuf.scalars import duration_text
 from argosy.host import Clock
 from argosy.objects import names
 from argosy.objects.errors import ApiError
@@ -28,6 +29,9 @@ from argosy.objects.types import JsonObject
 HEADER: Final = "Audit-Id"
 """By which clients and servers tell each other a request's id."""
 MAX_AGENT: Final = 1024
+SLOW_S: Final = 0.5
+"""Of a request that takes longer, the last event says where the time went."""
+LATENCY: Final = "apiserver.latency.k8s.io/"
 _STATUS: Final = ("status", "message", "reason", "details")
 log = logs.get("apiserver.access.audit.record")
 
@@ -54,6 +58,8 @@ class Record:
     def __init__(self, rule: AuditRule, action: Action, origin: Origin, clock: Clock, sink: Sink) -> None:
         self._rule, self._action, self._origin, self._clock, self._sink = rule, action, origin, clock, sink
         self._received = rfc3339_micro(clock.now())
+        self._begun_s = clock.monotonic()
+        self._spent_s: dict[str, float] = {}
         self._reference = _reference(action, origin.version)
         self._impersonated: User | None = None
         self._constraint = ""
@@ -88,6 +94,11 @@ class Record:
             log.warning("an audit annotation has no valid key", key=key, audit_id=self._origin.audit_id)
         else:
             self.annotate(key, value, level)
+
+    def spends(self, part: str, seconds: float, *, side_by_side: bool = False) -> None:
+        """Time that went into `part`, by upstream's name of it. Of what runs side by side, the longest counts."""
+        before_s = self._spent_s.get(part, 0.0)
+        self._spent_s[part] = max(before_s, seconds) if side_by_side else before_s + seconds
 
     def asks(self, obj: JsonObject) -> None:
         """The object in the request's body, as it was sent."""
@@ -163,6 +174,11 @@ class Record:
             self._status = {"status": "Success", "message": "Connection closed early"}
         self.starts(code or 200)
         self._status["code"] = code or 200
+        total_s = self._clock.monotonic() - self._begun_s
+        if total_s > SLOW_S:
+            for part, seconds in {**self._spent_s, "total": total_s}.items():
+                if nanoseconds := round(seconds * 1e9):
+                    self.annotate(LATENCY + part, duration_text(nanoseconds))
         self._emit(Stage.RESPONSE_COMPLETE)
 
     def panics(self, failure: BaseException) -> None:

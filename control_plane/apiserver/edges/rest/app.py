@@ -116,9 +116,10 @@ class Rest:
         record: Record | None = None
         try:
             user = self._user(http)
-            self._pipeline.served.filters.observe(self._clock.monotonic() - started, "authentication")
-            if self._audit is not None:
-                record = self._audit.begin(http, user)
+            seconds = self._clock.monotonic() - started
+            self._pipeline.served.filters.observe(seconds, "authentication")
+            if self._audit is not None and (record := self._audit.begin(http, user)) is not None:
+                record.spends("authentication", seconds)
             user = self._acting(http, user, record)
             http[backpressure.USER] = user.name
             response = await self._handle(http, user, record)

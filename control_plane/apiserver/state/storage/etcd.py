@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Final
 
@@ -25,6 +26,8 @@ FENCE: Final = b"/argosy/fence"
 """Moved (written) before a creation is sent once more; no key of objects."""
 REQUIRE_LEADER: Final = {"hasleader": "true"}
 """Ends a stream when its member has lost the leader, and so would say nothing more (clientv3.WithRequireLeader)."""
+ON_WAIT: Final = ContextVar[Callable[[float], None] | None]("on_wait", default=None)
+"""Is told the seconds of each call to the store; set for requests that are audited."""
 _TXN: Final = "/etcdserverpb.KV/Txn"
 _AWAY: Final = (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.CANCELLED, Code.UNKNOWN)
 
@@ -97,7 +100,7 @@ class EtcdClient:
             endpoint = self.endpoints.current
             guarded = request.SerializeToString()
             try:
-                body = await endpoint.channel.unary(_TXN, guarded, timeout_s=ATTEMPT_TIMEOUT_S)
+                body = await _attempt(endpoint.channel, _TXN, guarded)
             except RpcError as error:
                 _raise_known(error)
                 self.endpoints.failed(endpoint)
@@ -174,7 +177,7 @@ class EtcdClient:
         while True:
             endpoint = self.endpoints.current
             try:
-                body = await endpoint.channel.unary(method, request, timeout_s=ATTEMPT_TIMEOUT_S)
+                body = await _attempt(endpoint.channel, method, request)
             except RpcError as error:
                 _raise_known(error)
                 self.endpoints.failed(endpoint)
@@ -183,6 +186,20 @@ class EtcdClient:
                 await patience.spend(error, len(self.endpoints.all))
             else:
                 return body, patience.spent > 0
+
+
+def _attempt(channel: Channel, method: str, request: bytes) -> Awaitable[bytes]:
+    call, tell = channel.unary(method, request, timeout_s=ATTEMPT_TIMEOUT_S), ON_WAIT.get()
+    return call if tell is None else _timed(call, tell)
+
+
+async def _timed(call: Awaitable[bytes], tell: Callable[[float], None]) -> bytes:
+    clock = asyncio.get_running_loop().time
+    begun_s = clock()
+    try:
+        return await call
+    finally:
+        tell(clock() - begun_s)
 
 
 class _Patience:

@@ -9,6 +9,12 @@ from pathlib import Path
 import yaml
 
 EVERYTHING = ({"level": "RequestResponse"},)
+LATENCY = "apiserver.latency.k8s.io/"
+
+
+def steady(event):
+    """Its annotations, without those that any request has on a slow machine."""
+    return {key: value for key, value in event["annotations"].items() if not key.startswith(LATENCY)}
 
 
 @dataclass

@@ -131,6 +131,9 @@ class _Asking(Plugin):
             if outcome is not None:
                 step = "admit" if self.mutating else "validating"
                 self._metrics.webhook(hook.name, step, attributes.operation.value, outcome, seconds)
+            if attributes.request.audit is not None:
+                part = "mutating-webhook" if self.mutating else "validating-webhook"
+                attributes.request.audit.spends(part, seconds, side_by_side=not self.mutating)
 
     async def _ask(self, hook: Hook, body: JsonObject, attributes: Attributes) -> reviews.Response:
         """An answer that allows. Raises CallFailed, Denied."""

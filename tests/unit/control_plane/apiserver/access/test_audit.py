@@ -7,9 +7,11 @@ import asyncio
 import pytest
 
 from argosy.client import EventType
+from argosy.host import RealClock
+from argosy.objects.durations import parse_go
 from argosy.objects.errors import ApiError
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, config_map
-from tests.unit.control_plane.apiserver.audit_cases import EVERYTHING, Log
+from tests.unit.control_plane.apiserver.audit_cases import EVERYTHING, LATENCY, Log, steady
 from tests.unit.control_plane.apiserver.policy_cases import binding, enforce, policy
 from tests.unit.control_plane.apiserver.webhook_cases import answer, configure, hook
 
@@ -177,7 +179,7 @@ def test_who_where_from_and_as_whom(with_rest, log):
     assert event["impersonatedUser"] == jane
     assert event["sourceIPs"] == ["192.0.2.7", "2001:db8::1", "192.0.2.8", "127.0.0.1"]
     assert event["userAgent"] == "a" * 1024 + "...TRUNCATED"
-    assert event["annotations"] == {"authorization.k8s.io/decision": "forbid", "authorization.k8s.io/reason": ""}
+    assert steady(event) == {"authorization.k8s.io/decision": "forbid", "authorization.k8s.io/reason": ""}
     assert event["responseStatus"]["reason"] == event["responseObject"]["reason"] == "Forbidden"
     assert "impersonatedUser" not in log.only(auditID="mine", stage="RequestReceived")
 
@@ -264,7 +266,7 @@ def test_what_admission_has_to_say(hooked, log):
 
     rule = {"level": "Request", "resources": [{"resources": ["configmaps"]}]}
     hooked(body, answering, **log.options(rule))
-    said = log.only()["annotations"]
+    said = steady(log.only())
     failure = '[{"message":"wants x","policy":"p","binding":"b","expressionIndex":1,"validationActions":["Audit"]}]'
     hooks = '{"configuration":"hooks","webhook":"m.example.org",'
     patch = '"patch":[{"op":"add","path":"/data/b","value":"2"}],"patchType":"JSONPatch"}'
@@ -278,6 +280,39 @@ def test_what_admission_has_to_say(hooked, log):
         "validation.policy.admission.k8s.io/validation_failure": failure,
         "p/size": "2",
     }
+
+
+class StillClock(RealClock):
+    """For durations: only the test moves it."""
+
+    now_s = 0.0
+
+    def monotonic(self):
+        return self.now_s
+
+
+def test_a_request_of_more_than_500_ms_says_where_its_time_went(hooked, log):
+    clock = StillClock()
+
+    def answering(heard):
+        clock.now_s += float(heard.json["request"]["object"]["data"]["takes"])
+        return answer(heard)
+
+    async def body(api, server):
+        await configure(api, "Mutating", hook(server, "a.example.org"), hook(server, "b.example.org"))
+        await configure(api, "Validating", hook(server))
+        await api.configmaps.create(config_map("quick", takes="0.125"))
+        await api.configmaps.create(config_map("slow", takes="0.625"))
+
+    rule = {"level": "Metadata", "resources": [{"resources": ["configmaps"]}]}
+    hooked(body, answering, clock=clock, **log.options(rule))
+    quick, slow = (
+        {key.removeprefix(LATENCY): value for key, value in event["annotations"].items() if LATENCY in key}
+        for event in log.events()
+    )
+    assert quick == {}
+    assert parse_go(slow.pop("etcd")) > 0
+    assert slow == {"mutating-webhook": "1.25s", "validating-webhook": "625ms", "total": "1.875s"}
 
 
 def test_a_webhook_that_fails_open_leaves_a_trace(hooked, log):
