@@ -66,6 +66,7 @@ def real_machine(config: Config, host: Host, network: Http2Network) -> tuple[Mac
         metrics=metrics,
         local_path_dir=config.local_path_dir,
         pulls=FileStore(os.path.join(config.root_dir, "image_manager")),
+        stops=FileStore(config.root_dir),
         logs=LogRotator(config.container_log_max_bytes, config.container_log_max_files),
     )
     return machine, runtime, cgroups

@@ -55,6 +55,7 @@ class NodeAgent:
     ) -> None:
         """`informers` is given by who runs many of these in one process. Raises ValueError for impossible flags."""
         self._stop_periods_s = shutdown.periods(config)
+        shutdown.recall_times(machine.stops, machine.metrics)
         self.config = config
         self.machine = machine
         self._host = host
@@ -115,6 +116,8 @@ class NodeAgent:
         """The node is about to stop: its pods end, while `run` goes on. No grace period: nothing is done."""
         if not any(self._stop_periods_s):
             return
+        machine, start_s = self.machine, self._host.clock.now()
+        shutdown.note_times(machine.stops, machine.metrics, start_s)
         try:
             async with asyncio.timeout(TELL_S):
                 await self.registration.shut_down()
@@ -122,6 +125,7 @@ class NodeAgent:
             log.warning("nobody hears that the node stops", error=error)
         hands_over = self.config.shutdown_hands_over
         await shutdown.end_pods(self.pods.workers, self._stop_periods_s, hands_over=hands_over)
+        shutdown.note_times(machine.stops, machine.metrics, start_s, self._host.clock.now())
 
     # What the pods' workers see
 

@@ -53,6 +53,9 @@ def work(metrics: AgentMetrics) -> Iterator[Lines]:
     yield family("counter", "kubelet_admission_rejections_total", about, metrics.rejections, ("reason",))
     about, labels = "Container terminations.", ("container_type", "exit_code", "reason")
     yield family("counter", "kubelet_terminated_containers_total", about, metrics.terminations, labels)
+    for edge, at_s in (("start", metrics.shutdown_start_s), ("end", metrics.shutdown_end_s)):
+        about = f"Last graceful shutdown {edge} time since unix epoch in seconds"
+        yield family("gauge", f"kubelet_graceful_shutdown_{edge}_time_seconds", about, at_s)
     yield histogram("storage_operation_duration_seconds", "Storage operation duration.", metrics.volumes)
 
 

@@ -50,6 +50,8 @@ class Machine:
     boots: Boots
     pulls: Store = field(default_factory=MemoryStore)
     """Remembers who may use which image."""
+    stops: Store = field(default_factory=MemoryStore)
+    """Remembers when the node last stopped in order."""
     metrics: AgentMetrics = field(default_factory=AgentMetrics)
     logs: Logs | None = None
     local_path_dir: str = ""

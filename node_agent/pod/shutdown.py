@@ -15,7 +15,9 @@ from typing import TYPE_CHECKING, Final
 
 from argosy import logs
 from argosy.node_agent.config import Config
+from argosy.node_agent.pod.images.pull_records import Store
 from argosy.node_agent.pod_spec.resources import SYSTEM_CRITICAL_PRIORITY
+from argosy.node_agent.runtime.agent_metrics import AgentMetrics
 from argosy.objects import durations, meta
 from argosy.objects.types import JsonObject
 
@@ -29,6 +31,8 @@ KILL_S: Final = 2.0
 """After the grace period: for what did not end, to be killed and told of."""
 STAYING: Final = ("DaemonSet", "Node")
 """Controllers whose pods belong to the node: elsewhere there are others."""
+RECORD: Final = ("graceful_shutdown", "last")
+"""Kind and name of the last stop's times in a `Store`."""
 
 log = logs.get("node_agent.pod.shutdown")
 
@@ -40,6 +44,23 @@ class NodeStop:
     grace_s: int
     for_good: bool
     """It has Failed; else it runs again when the node does."""
+
+
+def recall_times(store: Store, metrics: AgentMetrics) -> None:
+    """Of the last stop: mostly it is the agent after it that is asked."""
+    kind, name = RECORD
+    match store.load(kind).get(name):
+        case {"start_s": int(start_s) | float(start_s), "end_s": int(end_s) | float(end_s)}:
+            metrics.shutdown_start_s, metrics.shutdown_end_s = start_s, end_s
+
+
+def note_times(store: Store, metrics: AgentMetrics, start_s: float, end_s: float = 0.0) -> None:
+    """A disk that fails does not hold up the stop."""
+    metrics.shutdown_start_s, metrics.shutdown_end_s = start_s, end_s
+    try:
+        store.keep(*RECORD, {"start_s": start_s, "end_s": end_s})
+    except OSError as error:
+        log.warning("the times of the node's stop cannot be kept", error=error)
 
 
 def periods(config: Config) -> tuple[float, float]:

@@ -51,6 +51,8 @@ class AgentMetrics:
         """Of pods, by reason."""
         self.terminations: Counter[tuple[str, str, str]] = Counter()
         """Of containers, by their type, exit code and reason."""
+        self.shutdown_start_s = self.shutdown_end_s = 0.0
+        """Unix times of the node's last orderly stop; 0 for what has not happened."""
 
     def rejected(self, reason: str) -> None:
         if reason not in REJECTIONS:

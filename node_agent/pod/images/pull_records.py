@@ -64,7 +64,7 @@ class FileStore:
                     content = json.load(file)
                 found[content["of"]] = content
             except (OSError, ValueError, KeyError, TypeError) as error:
-                log.warning("a record of an image cannot be read", file=entry, error=error)
+                log.warning("a record cannot be read", kind=kind, file=entry, error=error)
                 found[unquote(entry)] = {}
         return found
 

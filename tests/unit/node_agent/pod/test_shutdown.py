@@ -1,10 +1,15 @@
 """An orderly stop of a node: its pods end in time, in order, and what becomes of them."""
 
 import asyncio
+from dataclasses import replace
 
 import pytest
 
+from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.config import Config
+from argosy.node_agent.kubelet_api.metrics import work
+from argosy.node_agent.pod.images.pull_records import FileStore
+from argosy.node_agent.runtime.agent_metrics import AgentMetrics
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
 from tests.scene import scene
@@ -130,6 +135,34 @@ async def test_without_a_grace_period_nothing_is_waited_for(world: World) -> Non
     world.api.put("pods", stubborn("web", 5))
     await world.running("default/web")
     assert await shut_down(world) == 0
+
+
+def times(agent: NodeAgent) -> list[float]:
+    """Start and end, as /metrics has them."""
+    lines = [line for family in work(agent.machine.metrics) for line in family]
+    return [float(line.split()[1]) for line in lines if line.startswith("kubelet_graceful_shutdown_")]
+
+
+@scene(play)
+async def test_the_times_of_a_stop_are_metrics_also_of_the_next_agent(world: World, *, tmp_path) -> None:
+    agent = world.agent
+    assert agent is not None
+    agent.machine = replace(agent.machine, stops=FileStore(str(tmp_path)))
+
+    def successor() -> NodeAgent:
+        return NodeAgent(agent.config, world.host, world.client, replace(agent.machine, metrics=AgentMetrics()))
+
+    world.api.put("pods", stubborn("web", 5))
+    await world.running("default/web")
+    assert times(successor()) == [0, 0]
+    start_s = world.host.clock.now()
+    task = asyncio.ensure_future(shut_down(world))
+    await asyncio.sleep(2)
+    assert times(agent) == times(successor()) == [start_s, 0]
+    await task
+    assert times(agent) == times(successor()) == [start_s, world.host.clock.now()]
+    (tmp_path / "graceful_shutdown" / "last").write_text("{")
+    assert times(successor()) == [0, 0]
 
 
 def test_impossible_periods_are_refused() -> None:
