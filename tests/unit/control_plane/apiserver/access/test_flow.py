@@ -174,6 +174,18 @@ async def test_a_quiet_user_does_not_wait_for_a_loud_one(flows: FlowControl) -> 
 
 
 @scene(play)
+async def test_a_hand_of_large_requests_does_not_take_all_seats_of_a_level(flows: FlowControl) -> None:
+    """As it would with up to ten seats each, and six queues to a hand."""
+    level = flows.flow(Action(SOMEBODY, "list", "", "pods")).level
+    level.borrowable = 0
+    async with asyncio.timeout(1):
+        for verb in ("list", "watch") * level.queues.hand_size:
+            await flows.enter(flows.flow(Action(SOMEBODY, verb, "", "pods")))
+        await flows.enter(flows.flow(Action(User("quiet", SOMEBODY.groups), "get", **PODS)))
+    assert level.executing == 2 * level.queues.hand_size + 1 < level.seats
+
+
+@scene(play)
 async def test_who_finds_no_place_or_waits_too_long_is_told_to_come_again(flows: FlowControl) -> None:
     (flow, *_) = await fill(flows, SOMEBODY)
     places = flow.level.queues.hand_size * flow.level.queues.max_length
