@@ -11,14 +11,15 @@ from typing import Any, Final
 
 from argosy.control_plane.apiserver.access.auth.attributes import Action, Decision
 from argosy.control_plane.apiserver.state.request import User
+from argosy.control_plane.apiserver.types.cel.costs import metering
 from argosy.control_plane.apiserver.types.cel.environment import ABSTRACT
 from argosy.control_plane.apiserver.types.cel.functions import plain
 from argosy.objects import names
 
 Json = Any
 Decide = Callable[[Action], Decision]
-MOST_CHECKS: Final = 2
-"""Of one expression: upstream counts a check as 350,000 of the million that it may cost."""
+CHECK_COST: Final = 350_000
+"""Upstream's: an expression may ask twice."""
 ACCOUNTS: Final = "system:serviceaccounts"
 AUTHORIZER: Final = ABSTRACT + "Authorizer"
 RESOURCE_CHECK: Final = ABSTRACT + "ResourceCheck"
@@ -79,6 +80,7 @@ def declarations(cel: Any, decide: Decide | None) -> list[Any]:
 
     def check(value: Json, verb: str) -> Json:
         assert decide is not None
+        metering.charge(CHECK_COST)
         decision = decide(_action(plain(value), verb))
         return {"allowed": decision.allowed, "reason": decision.reason}
 

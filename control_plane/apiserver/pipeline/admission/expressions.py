@@ -7,15 +7,16 @@ is one program: nothing is evaluated that does not matter. Upstream: k8s.io/apis
 
 from __future__ import annotations
 
+import contextlib
 import re
 from collections import OrderedDict
 from collections.abc import Mapping, Sequence
 from functools import cache
 from typing import Any, Final
 
-from argosy.control_plane.apiserver.access.auth.attributes import Action, Decision
 from argosy.control_plane.apiserver.pipeline.admission import authorizer
 from argosy.control_plane.apiserver.types.cel import patch_types
+from argosy.control_plane.apiserver.types.cel.costs import metering
 from argosy.control_plane.apiserver.types.cel.environment import CelError, Data, Environment, Expression
 from argosy.control_plane.apiserver.types.cel.schema_types import Types, convert
 from argosy.control_plane.apiserver.types.schema.structural.structure import Node, parse
@@ -32,6 +33,9 @@ _TOKENS: Final = re.compile(
     r"""|\bhas\(\s*variables\s*\.\s*(?P<asked>[A-Za-z_]\w*)\s*\)"""
     r"""|\bvariables\s*\.\s*(?P<used>[A-Za-z_]\w*)|\w+"""
 )
+_OPENING: Final = re.compile(r"\s*\(")
+_UNMETERED: Final = re.compile(r"\\(?:000|[xX]00|u0000|U00000000)|\x00|\bdecode\b")
+"""What may make a NUL, at which a string that comes back from a toll would end."""
 
 _BUILTIN: Final = re.compile(r"\b[A-Z]+\b")
 _TEXT: Final = {"type": "string"}
@@ -206,8 +210,6 @@ class Expressions:
 
     def __init__(self, decide: authorizer.Decide) -> None:
         self._decide = decide
-        self.checks = 0
-        """How often `authorizer` was asked."""
         self._environment: Environment | None = None
         self._compiled: OrderedDict[tuple[str, bool], Expression] = OrderedDict()
 
@@ -223,7 +225,7 @@ class Expressions:
         found = self._compiled.get((whole, makes))
         if found is None:
             environment = self._making(whole) if makes else self._environment_now()
-            found = self._compiled[whole, makes] = environment.compile(whole)
+            found = self._compiled[whole, makes] = _compile_metered(environment, whole)
             if len(self._compiled) > COMPILED_MAX:
                 self._compiled.popitem(last=False)
         else:
@@ -249,11 +251,22 @@ class Expressions:
         )
 
     def _declarations(self, cel: Any) -> list[Any]:
-        return authorizer.declarations(cel, self._check)
+        return [*authorizer.declarations(cel, self._decide), *metering.declarations(cel)]
 
-    def _check(self, action: Action) -> Decision:
-        self.checks += 1
-        return self._decide(action)
+
+def _compile_metered(environment: Environment, text: str) -> Expression:
+    """With a toll before each of the library's own string functions. Raises CelError."""
+
+    def replaced(match: re.Match[str]) -> str:
+        name = match[0][1:].strip() if match[0].startswith(".") else ""
+        is_called = name in metering.TOLLS and _OPENING.match(text, match.end())
+        return f".{name}{metering.TOLL}(){match[0]}" if is_called else match[0]
+
+    if not _UNMETERED.search(text):
+        # Tolls may make it too long or too deep; and faults are to be shown in what its author wrote.
+        with contextlib.suppress(CelError):
+            return environment.compile(_TOKENS.sub(replaced, text))
+    return environment.compile(text)
 
 
 def variables_in(text: str, variables: Variables) -> list[str]:

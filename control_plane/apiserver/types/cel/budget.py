@@ -24,8 +24,8 @@ class BudgetExhausted(Exception):
 
 
 class Budget:
-    def __init__(self) -> None:
-        self._left = BUDGET
+    def __init__(self, amount: int = BUDGET) -> None:
+        self._left = amount
 
     def spend(self, cost: int) -> None:
         """Raises BudgetExhausted."""

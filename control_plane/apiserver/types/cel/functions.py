@@ -15,6 +15,7 @@ from fractions import Fraction
 from typing import Any, Final
 
 from argosy.control_plane.apiserver.types.cel import named_formats, semver
+from argosy.control_plane.apiserver.types.cel.costs import metering
 from argosy.control_plane.apiserver.types.schema import uris
 from argosy.control_plane.apiserver.types.schema.patterns import Pattern, PatternError, compile_pattern
 from argosy.objects import quantity as quantities
@@ -325,6 +326,7 @@ def declarations(cel: Any) -> tuple[Any, ...]:
     for index, (name, is_member, result, parameters, implementation) in enumerate(
         (*_value_rows(cel), *_address_rows(cel))
     ):
-        overload = cel.Overload(f"kubernetes_{index}", result, parameters, is_member, implementation)
+        metered = metering.metered(name, implementation, plain)
+        overload = cel.Overload(f"kubernetes_{index}", result, parameters, is_member, metered)
         overloads.setdefault(name, []).append(overload)
     return tuple(cel.FunctionDecl(name, listed) for name, listed in overloads.items())

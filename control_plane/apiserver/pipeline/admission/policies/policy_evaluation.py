@@ -10,12 +10,12 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from argosy.control_plane.apiserver.pipeline.admission.authorizer import MOST_CHECKS
 from argosy.control_plane.apiserver.pipeline.admission.expressions import Expressions, variables_in
 from argosy.control_plane.apiserver.pipeline.admission.match_conditions import conditions_hold, evaluation_failed
 from argosy.control_plane.apiserver.pipeline.admission.policies.policy_source import AdmissionPolicy
 from argosy.control_plane.apiserver.types.cel import error_messages
 from argosy.control_plane.apiserver.types.cel.budget import EVALUATION, Budget, BudgetExhausted
+from argosy.control_plane.apiserver.types.cel.costs.metering import CONDITIONS_BUDGET, POLICY_BUDGET, Account
 from argosy.control_plane.apiserver.types.cel.environment import CelError, Data
 from argosy.objects.types import JsonObject
 
@@ -41,6 +41,7 @@ class Evaluation:
         self._data = data
         self._cost = EVALUATION + size
         self._budget = Budget()
+        self._conditions = Account(CONDITIONS_BUDGET)
         self.annotations: list[tuple[str, str]] = []
         """What the policy has to say in the audit log, once `failures` was asked."""
 
@@ -58,30 +59,28 @@ class Evaluation:
 
     def evaluate_mutation(self, text: str, values: Mapping[str, Any]) -> Any:
         """What the expression of a mutation makes of the same values. Raises CelError, BudgetExhausted."""
-        return self._result(text, self._policy.variables, values)
+        return self._result(text, self._policy.variables, Account(POLICY_BUDGET), values)
 
-    def _evaluate(self, text: str) -> Any:
+    def _evaluate(self, text: str, account: Account) -> Any:
         """Raises CelError, BudgetExhausted."""
-        return self._result(text, self._policy.variables)
+        return self._result(text, self._policy.variables, account)
 
     def _condition(self, text: str) -> Any:
-        return self._result(text, {})
+        return self._result(text, {}, self._conditions)
 
-    def _result(self, text: str, variables: Mapping[str, str], values: Mapping[str, Any] | None = None) -> Any:
+    def _result(
+        self, text: str, variables: Mapping[str, str], account: Account, values: Mapping[str, Any] | None = None
+    ) -> Any:
         self._budget.spend(self._cost)
         try:
             expression = self._expressions.compile(text, variables, makes=values is not None)
         except CelError as error:
             raise CelError(f"compilation error: compilation failed: {error}") from None
-        before = self._expressions.checks
         try:
-            result = expression.evaluate(self._data if values is None else values)
+            with account.metering(len(variables) if variables_in(text, variables) else 0):
+                return expression.evaluate(self._data if values is None else values)
         except CelError as error:
             raise evaluation_failed(text, self._explain(text, error)) from None
-        # Variables are evaluated within the expression here, and each has a limit of its own.
-        if self._expressions.checks - before > MOST_CHECKS * (1 + len(variables)):
-            raise evaluation_failed(text, CelError(error_messages.TOO_MANY_STEPS))
-        return result
 
     def _explain(self, text: str, error: CelError) -> CelError:
         """An error that comes from a variable names it."""
@@ -89,7 +88,8 @@ class Evaluation:
         for name in variables_in(text, variables):
             self._budget.spend(self._cost)
             try:
-                self._expressions.compile(variables[name], variables).evaluate(self._data)
+                with Account(POLICY_BUDGET).metering(len(variables)):
+                    self._expressions.compile(variables[name], variables).evaluate(self._data)
             except CelError as inner:
                 if str(inner) == str(error):
                     cause = self._explain(variables[name], inner)
@@ -97,35 +97,38 @@ class Evaluation:
         return error
 
     def _validations(self) -> Iterator[Failure]:
-        ignores = self._policy.ignores_failures
+        ignores, account = self._policy.ignores_failures, Account(POLICY_BUDGET)
         for index, validation in enumerate(self._policy.spec.get("validations") or ()):
             try:
-                holds = self._evaluate(str(validation.get("expression")))
+                holds = self._evaluate(str(validation.get("expression")), account)
             except CelError as error:
                 yield Failure(str(error), index=index, ignored=ignores)
                 continue
             if holds is not True:
                 try:
-                    yield Failure(self._message(validation), str(validation.get("reason") or "Invalid"), index)
+                    yield Failure(
+                        self._message(validation, account), str(validation.get("reason") or "Invalid"), index
+                    )
                 except BudgetExhausted as error:
                     yield Failure(f"failed messageExpression: {error}", index=index, ignored=ignores)
 
-    def _message(self, validation: JsonObject) -> str:
+    def _message(self, validation: JsonObject, account: Account) -> str:
         """Of its expression, where that gives one line of a sensible length; else as written. Raises
         BudgetExhausted."""
         written = str(validation.get("messageExpression") or "")
         if written:
             with contextlib.suppress(CelError):
-                if text := error_messages.message_line(self._evaluate(written)):
+                if text := error_messages.message_line(self._evaluate(written, account)):
                     return text
         expression = str(validation.get("expression")).strip()
         return str(validation.get("message") or "").strip() or f"failed expression: {expression}"
 
     def _annotations(self) -> Iterator[Failure]:
         """One whose value cannot be had is a failure, also where there is no audit log."""
+        account = Account(POLICY_BUDGET)
         for annotation in self._policy.spec.get("auditAnnotations") or ():
             try:
-                value = self._evaluate(str(annotation.get("valueExpression")))
+                value = self._evaluate(str(annotation.get("valueExpression")), account)
                 if isinstance(value, str) and value.strip():
                     self.annotations.append((str(annotation.get("key")), value.strip()))
             except CelError as error:

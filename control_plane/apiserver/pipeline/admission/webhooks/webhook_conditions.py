@@ -14,6 +14,8 @@ from argosy.control_plane.apiserver.pipeline.admission.match_conditions import (
     evaluation_failed,
     values_of,
 )
+from argosy.control_plane.apiserver.types.cel.budget import BudgetExhausted
+from argosy.control_plane.apiserver.types.cel.costs.metering import CONDITIONS_BUDGET, Account
 from argosy.control_plane.apiserver.types.cel.environment import CelError
 from argosy.kinds.admission.admission_rules import GROUP
 from argosy.kinds.admission.webhook_configuration import MUTATING, VALIDATING
@@ -27,14 +29,19 @@ def match(expressions: Expressions, hook: JsonObject, request: JsonObject, attri
     if not conditions:
         return True
     data = expressions.data(values_of(request, attributes))
+    account = Account(CONDITIONS_BUDGET)
 
     def evaluate(text: str) -> Any:
         try:
-            return expressions.compile(text).evaluate(data)
+            with account.metering():
+                return expressions.compile(text).evaluate(data)
         except CelError as error:
             raise evaluation_failed(text, error) from None
 
-    return conditions_hold(conditions, evaluate)
+    try:
+        return conditions_hold(conditions, evaluate)
+    except BudgetExhausted as error:
+        raise CelError(str(error)) from None
 
 
 class WebhookConfigurations(FieldRules):

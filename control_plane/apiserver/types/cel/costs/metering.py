@@ -1,0 +1,140 @@
+"""What calls of functions cost while admission's expressions run, by upstream's strict count.
+
+The library counts nothing but loops, so what is written in Python charges for itself. The library's own string
+functions get a toll before them: `text.trim()` runs as `text.trim_toll().trim()`.
+Figures: k8s.io/apiserver `pkg/cel/library/cost.go`, `pkg/apis/cel/config.go`; cel-go `ext/sets.go`.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Iterator
+from contextvars import ContextVar
+from dataclasses import dataclass
+from math import ceil
+from typing import Any, Final
+
+from argosy.control_plane.apiserver.types.cel.budget import Budget
+from argosy.control_plane.apiserver.types.cel.environment import CelError
+from argosy.control_plane.apiserver.types.cel.error_messages import TOO_MANY_STEPS
+
+EXPRESSION_LIMIT: Final = 1_000_000
+CONDITIONS_BUDGET: Final = 2_500_000
+POLICY_BUDGET: Final = 10_000_000
+TOLL: Final = "_toll"
+
+
+@dataclass
+class _Meter:
+    limit: int
+    spent: int = 0
+
+
+_METER: Final = ContextVar[_Meter | None]("meter", default=None)
+
+
+class Account:
+    """Of expressions that share a budget."""
+
+    def __init__(self, amount: int) -> None:
+        self._budget = Budget(amount)
+        self._dearest = 0
+        """Of the expressions with variables."""
+
+    @contextlib.contextmanager
+    def metering(self, variables: int = 0) -> Iterator[None]:
+        """Around one evaluation. Raises CelError, BudgetExhausted.
+
+        Upstream evaluates each of the `variables` once, with a limit of its own. Here they are part of every
+        expression that uses them, so that only the dearest of those is paid for.
+        """
+        meter, failure = _Meter(EXPRESSION_LIMIT * (1 + variables)), None
+        token = _METER.set(meter)
+        try:
+            yield
+        except CelError as error:
+            failure = CelError(str(error).replace(f"{TOLL}()", "()"))
+        finally:
+            _METER.reset(token)
+        cost = min(meter.spent, meter.limit)
+        if variables:
+            cost, self._dearest = max(cost - self._dearest, 0), max(cost, self._dearest)
+        self._budget.spend(cost)
+        # `||` and `exists` swallow the error of a call.
+        if meter.spent > meter.limit:
+            raise CelError(TOO_MANY_STEPS)
+        if failure is not None:
+            raise failure
+
+
+def charge(cost: int) -> None:
+    """Before the work is done. Raises ValueError beyond the expression's limit; free where nobody meters."""
+    meter = _METER.get()
+    if meter is not None:
+        meter.spent += cost
+        if meter.spent > meter.limit:
+            raise ValueError(TOO_MANY_STEPS)
+
+
+def _once(text: Any, *_rest: Any) -> int:
+    return ceil(len(text) / 10)
+
+
+def _twice(text: str) -> int:
+    return ceil(len(text) / 5)
+
+
+def _traversal(value: Any) -> int:
+    if isinstance(value, str | bytes):
+        return len(value) // 10
+    if isinstance(value, dict):
+        return sum(_traversal(key) + _traversal(item) for key, item in value.items())
+    return sum(map(_traversal, value)) if isinstance(value, list) else 1
+
+
+def _search(text: str, pattern: str, *_rest: Any) -> int:
+    return ceil((1 + len(text)) / 10) * ceil(len(pattern) / 4)
+
+
+_COSTS: Final[dict[str, Callable[..., int]]] = {
+    **dict.fromkeys(("isSorted", "sum", "min", "max"), _traversal),
+    **dict.fromkeys(("find", "findAll"), _search),
+    **dict.fromkeys(("url", "quantity", "isQuantity", "semver", "isSemver", "ip", "isIP", "cidr", "isCIDR"), _once),
+    **dict.fromkeys(("sets.contains", "sets.intersects"), lambda left, right: 1 + len(left) * len(right)),
+    "sets.equivalent": lambda left, right: 1 + 2 * len(left) * len(right),
+    "ip.isCanonical": _twice,
+}
+TOLLS: Final[dict[str, Callable[[str], int]]] = {
+    **dict.fromkeys(("lowerAscii", "upperAscii", "substring", "trim", "matches"), _once),
+    **dict.fromkeys(("replace", "split"), _twice),
+    **dict.fromkeys(("indexOf", "lastIndexOf"), _traversal),
+}
+"""A toll sees only the string that the function is called on."""
+
+
+def metered(name: str, function: Callable[..., Any], plain: Callable[[Any], Any]) -> Callable[..., Any]:
+    """One of Kubernetes' functions, paying for its calls. `plain` makes Python's values of its arguments."""
+    cost = _COSTS.get(name)
+    if cost is None:
+        return function
+
+    def paying(*arguments: Any) -> Any:
+        if _METER.get() is not None:
+            charge(cost(*map(plain, arguments)))
+        return function(*arguments)
+
+    return paying
+
+
+def declarations(cel: Any) -> list[Any]:
+    """Of the tolls, for `cel.NewEnv`."""
+
+    def toll(name: str) -> Any:
+        def paying(text: str) -> str:
+            charge(TOLLS[name](text))
+            return text
+
+        string = cel.Type.STRING
+        return cel.FunctionDecl(name + TOLL, [cel.Overload(name + TOLL, string, [string], True, paying)])
+
+    return [toll(name) for name in TOLLS]

@@ -1,0 +1,88 @@
+"""What calls of functions may cost in policies and in webhooks' conditions."""
+
+import pytest
+
+from argosy.control_plane.apiserver.access.auth.attributes import NO_OPINION
+from argosy.control_plane.apiserver.pipeline.admission.expressions import Expressions
+from argosy.control_plane.apiserver.types.cel.budget import EXHAUSTED
+from argosy.control_plane.apiserver.types.cel.costs.metering import POLICY_BUDGET, Account
+from argosy.control_plane.apiserver.types.cel.environment import CelError
+from argosy.control_plane.apiserver.types.cel.error_messages import TOO_MANY_STEPS
+from tests.scene import scene
+from tests.unit.control_plane.apiserver.api_cases import config_map
+from tests.unit.control_plane.apiserver.policy_cases import binding, enforce, policy, refused
+from tests.unit.control_plane.apiserver.webhook_cases import configure, hook
+
+CHECK = "authorizer.requestResource.check('create').allowed()"
+EXPRESSIONS = Expressions(lambda action: NO_OPINION)
+LONG = "a" * 999_999
+
+
+def evaluate(text, /, **obj):
+    with Account(POLICY_BUDGET).metering():
+        return EXPRESSIONS.compile(text).evaluate({"object": obj})
+
+
+@pytest.mark.parametrize(
+    ("call", "most"),
+    [
+        ("object.text.lowerAscii() != ''", 10),
+        ("object.text . trim () != ''", 10),
+        ("object.text.matches('^a')", 10),
+        ("object.text.split(',').size() == 1", 5),
+        ("object.text.find('^a|bcdef') == 'a'", 5),
+        ("[object.text, object.text].isSorted()", 5),
+        ("sets.intersects(object.numbers, object.numbers)", 3),
+    ],
+)
+def test_functions_cost_by_the_size_of_their_arguments(call, most):
+    given = {"text": LONG, "numbers": list(range(500))}
+    assert evaluate(f"object.times.all(i, {call})", times=[0] * most, **given) is True
+    with pytest.raises(CelError, match=TOO_MANY_STEPS):
+        evaluate(f"object.times.all(i, {call}) || true", times=[0] * (most + 1), **given)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "'a.trim()'.upperAscii() == 'A.TRIM()' // .trim(",
+        "object.trim == ' É😀 ' && object.trim.trim().substring(1) == '😀'",
+        r"'a\x00B'.lowerAscii().size() == 3",
+        "string(base64.decode('YQBC')).lowerAscii().size() == 3",
+        "object.?trim.orValue('').trim() != ''",
+        "'a'" + ".trim()" * 20 + " == 'a'",
+    ],
+)
+def test_counting_changes_no_result(text):
+    assert evaluate(text, trim=" É😀 ") is True
+
+
+def test_counting_does_not_show_in_errors():
+    with pytest.raises(CelError, match=r"^no such overload: \(int64\).trim\(\)$"):
+        evaluate("object.number.trim()", number=1)
+
+
+@scene("with_api")
+async def test_a_policys_validations_share_a_budget(api):
+    await enforce(api, policy(*[f"object.metadata.name == 'cheap' || {CHECK}"] * 29), binding())
+    await api.configmaps.create(config_map("cheap"))
+    assert (await refused(api.configmaps.create(config_map()))).message.endswith(EXHAUSTED)
+
+
+@scene("with_api")
+async def test_a_variable_is_paid_for_once(api):
+    variables = [{"name": "may", "expression": f"{CHECK} && {CHECK}"}]
+    await enforce(api, policy(*["variables.may"] * 29, f"variables.may && {CHECK}", variables=variables), binding())
+    await api.configmaps.create(config_map())
+
+
+@scene("hooked")
+async def test_a_webhooks_conditions_have_a_limit_each_and_a_budget_together(api, server):
+    texts = [f"request.name != 'dear' || {CHECK} && {CHECK} && {CHECK}"]
+    texts += [f"request.name == 'dear' || {CHECK}"] * 7 + [f"request.name != 'many' || {CHECK}"]
+    conditions = [{"name": f"c{index}", "expression": text} for index, text in enumerate(texts)]
+    await configure(api, "Validating", hook(server, matchConditions=conditions))
+    await api.configmaps.create(config_map())
+    assert (await refused(api.configmaps.create(config_map("dear")), 403)).message.endswith(TOO_MANY_STEPS)
+    assert (await refused(api.configmaps.create(config_map("many")), 403)).message.endswith(EXHAUSTED)
+    assert len(server.heard) == 1
