@@ -135,15 +135,7 @@ def assemble(config: Config, host: Host, network: Network, http: PooledHttp, kin
     flows = FlowControl(resources, config.max_requests_inflight + config.max_mutating_requests_inflight)
     pipeline = Pipeline(context, authorization, _subresources(tokens), virtual, flows)
     aggregation = Aggregation.make(config, resources, counted, endpoints, host.clock)
-    apis = resources.require(aggregated.GROUP, aggregated.PLURAL).cache
-    further = (
-        counted.calls.families,
-        aggregation.families,
-        admitted.families,
-        lambda: stored_objects(resources),
-        lambda: bookmarks(feeder),
-    )
-    metrics = Metrics(flows, pipeline.served, lambda: [entry.obj for entry in apis.entries()], further)
+    metrics = _metrics(pipeline, counted, aggregation, admitted)
     return Parts(
         encryption=encryption,
         store=store,
@@ -163,6 +155,21 @@ def assemble(config: Config, host: Host, network: Network, http: PooledHttp, kin
         http=http,
         auditor=auditors.make(config, host, metrics.audit),
     )
+
+
+def _metrics(
+    pipeline: Pipeline, counted: CountedHttp, aggregation: Aggregation, admitted: AdmissionMetrics
+) -> Metrics:
+    resources, feeder = pipeline.context.resources, pipeline.context.feeder
+    apis = resources.require(aggregated.GROUP, aggregated.PLURAL).cache
+    further = (
+        counted.calls.families,
+        aggregation.families,
+        admitted.families,
+        lambda: stored_objects(resources),
+        lambda: bookmarks(feeder),
+    )
+    return Metrics(pipeline.flows, pipeline.served, lambda: [entry.obj for entry in apis.entries()], further)
 
 
 def _members(config: Config, store: Store) -> Members:
