@@ -47,15 +47,14 @@ unit: deps
 # simulation, of a leader's transfer and of rollouts that are disturbed: here are thousands and hundreds. It types an
 # everyday life into the oldest kubectl, and the pages of docs/ into the newest: here the former into every one that
 # this machine has. End-to-end tests marked `soak` repeat or vary others: load that pods and nodes follow, all in one;
-# which node group grows, and groups that are served by externalgrpc;
-# an external etcd without TLS; stored formats after the oldest; wheels that pip builds; many
-# kills and power cuts of the store, what its clients see under many faults, a member with an empty folder, and one
-# whose disk lies; a machine that joins again; `up` after whatever ends a cluster, and with a process that cannot run;
-# each process killed by itself, where here all of a kind die at once; one that keeps dying; CronJobs over several
-# minutes; an API server that is away for one; a rollout of the demo that is undone; a DaemonSet on a node that joins
-# and leaves; a database that shrinks and grows; the pages of two more faulty operators; and the SDK's examples once
-# more. Other seeds: make soak SEEDS=1000-3000
-# Nodes from a cloud are judged here alone: a spike on AWS' API and through externalgrpc, and a spot machine's end.
+# which node group grows, and groups that are served by externalgrpc; a spike through that, and a spot machine's end;
+# an external etcd without TLS; stored formats after the oldest; wheels that pip builds; many kills and power cuts of
+# the store, what its clients see under many faults, a member with an empty folder, and one whose disk lies; a machine
+# that joins again; `up` after whatever ends a cluster, and with a process that cannot run; each process killed by
+# itself, where here all of a kind die at once; one that keeps dying; CronJobs over several minutes; an API server
+# that is away for one; a rollout of the demo that is undone; a DaemonSet on a node that joins and leaves; a database
+# that shrinks and grows; the pages of two more faulty operators; and the SDK's examples once more. Other seeds: make
+# soak SEEDS=1000-3000
 SEEDS ?= 0-999
 soak: deps
 	SOAK=1 $(BIN)/pytest tests/unit --timeout=3600 -m "hypothesis or seeds or soak"
