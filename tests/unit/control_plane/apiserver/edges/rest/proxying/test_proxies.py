@@ -250,7 +250,7 @@ async def test_what_cannot_be_reached_is_said(api, http, port) -> None:
 
 @scene("proxied")
 async def test_no_way_around_the_clusters_borders(api, http, port) -> None:
-    for index, ip in enumerate(("127.0.0.1", "169.254.169.254")):
+    for index, ip in enumerate(("127.0.0.1", "169.254.0.7")):
         await run_pod(api, port, f"sly-{index}", ip)
         response, status = await http.call("GET", f"{POD}/sly-{index}/proxy/")
         assert (response.status, status["message"]) == (400, "address not allowed")
