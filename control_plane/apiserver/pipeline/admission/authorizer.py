@@ -14,6 +14,7 @@ from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.types.cel.costs import metering
 from argosy.control_plane.apiserver.types.cel.environment import ABSTRACT
 from argosy.control_plane.apiserver.types.cel.functions import plain
+from argosy.control_plane.apiserver.types.cel.nul_strings import giving_whole
 from argosy.objects import names
 
 Json = Any
@@ -115,5 +116,5 @@ def declarations(cel: Any, decide: Decide | None) -> list[Any]:
         elif name not in overloads:
             gives = table if isinstance(result, str) else result
             parameters = [table, *[text] * texts]
-            overloads[name] = [cel.Overload(f"authz_{number}", gives, parameters, True, implementation)]
+            overloads[name] = [cel.Overload(f"authz_{number}", gives, parameters, True, giving_whole(implementation))]
     return [cel.FunctionDecl(name, declaration) for name, declaration in overloads.items()]

@@ -34,8 +34,6 @@ _TOKENS: Final = re.compile(
     r"""|\bvariables\s*\.\s*(?P<used>[A-Za-z_]\w*)|\w+"""
 )
 _OPENING: Final = re.compile(r"\s*\(")
-_UNMETERED: Final = re.compile(r"\\(?:000|[xX]00|u0000|U00000000)|\x00|\bdecode\b")
-"""What may make a NUL, at which a string that comes back from a toll would end."""
 
 _BUILTIN: Final = re.compile(r"\b[A-Z]+\b")
 _TEXT: Final = {"type": "string"}
@@ -262,10 +260,9 @@ def _compile_metered(environment: Environment, text: str) -> Expression:
         is_called = name in metering.TOLLS and _OPENING.match(text, match.end())
         return f".{name}{metering.TOLL}(){match[0]}" if is_called else match[0]
 
-    if not _UNMETERED.search(text):
-        # Tolls may make it too long or too deep; and faults are to be shown in what its author wrote.
-        with contextlib.suppress(CelError):
-            return environment.compile(_TOKENS.sub(replaced, text))
+    # Tolls may make it too long or too deep; and faults are to be shown in what its author wrote.
+    with contextlib.suppress(CelError):
+        return environment.compile(_TOKENS.sub(replaced, text))
     return environment.compile(text)
 
 

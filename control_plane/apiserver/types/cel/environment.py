@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import cache, partial
 from typing import Any, Final
 
-from argosy.control_plane.apiserver.types.cel import error_messages, mixed_numbers, named_formats
+from argosy.control_plane.apiserver.types.cel import error_messages, mixed_numbers, named_formats, nul_strings
 from argosy.pb import checked_pb2
 
 MAX_EXPRESSION_CHARS: Final = 64 << 10
@@ -78,9 +78,9 @@ class Expression:
             if isinstance(data, Data):
                 result = self._compiled.eval(data.activation)
             else:
-                result = self._compiled.eval(data=data)
+                result = self._compiled.eval(data=nul_strings.whole(data))
             value = result.value()
-        except RuntimeError as error:
+        except (RuntimeError, ValueError) as error:
             raise CelError(error_messages.of_evaluation(str(error))) from None
         if result.type().name() == "ERROR":
             nulls = data.nulls if isinstance(data, Data) else ()
@@ -109,7 +109,7 @@ class Environment:
         """Raises CelError for what CEL has no values for."""
         try:
             nulls = frozenset(name for name, value in values.items() if value is None)
-            return Data(self._environment.Activation(values), nulls)
+            return Data(self._environment.Activation(nul_strings.whole(values)), nulls)
         except (RuntimeError, ValueError, OverflowError) as error:
             raise CelError(error_messages.of_evaluation(str(error))) from None
 

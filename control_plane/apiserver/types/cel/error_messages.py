@@ -54,6 +54,8 @@ def of_evaluation(text: str, expression: str = "", nulls: Collection[str] = ()) 
     if match := _NO_CONVERSION.fullmatch(text):
         wanted = match[2] or f"google.protobuf.{match[3]}"
         return f"type conversion error from '{match[1] or 'string'}' to '{wanted}'"
+    if "StringValue. (Expected STRING)" in text:
+        return "a function's result with a NUL character is not supported"
     if text.startswith("Iteration budget exceeded"):
         return TOO_MANY_STEPS
     if text.startswith("No matching overloads found"):

@@ -16,6 +16,7 @@ from typing import Any, Final
 
 from argosy.control_plane.apiserver.types.cel import named_formats, semver
 from argosy.control_plane.apiserver.types.cel.costs import metering
+from argosy.control_plane.apiserver.types.cel.nul_strings import giving_whole
 from argosy.control_plane.apiserver.types.schema import uris
 from argosy.control_plane.apiserver.types.schema.patterns import Pattern, PatternError, compile_pattern
 from argosy.objects import quantity as quantities
@@ -327,6 +328,6 @@ def declarations(cel: Any) -> tuple[Any, ...]:
         (*_value_rows(cel), *_address_rows(cel))
     ):
         metered = metering.metered(name, implementation, plain)
-        overload = cel.Overload(f"kubernetes_{index}", result, parameters, is_member, metered)
+        overload = cel.Overload(f"kubernetes_{index}", result, parameters, is_member, giving_whole(metered))
         overloads.setdefault(name, []).append(overload)
     return tuple(cel.FunctionDecl(name, listed) for name, listed in overloads.items())

@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from argosy.control_plane.apiserver.types.cel.environment import CelError
 from argosy.control_plane.apiserver.types.cel.functions import plain
+from argosy.control_plane.apiserver.types.cel.nul_strings import giving_whole
 
 OBJECT: Final = ("Object",)
 PATCHES: Final = ("LIST<JSONPatch>",)
@@ -66,7 +67,7 @@ def add_types(pool: Any, text: str) -> None:
 def declarations(cel: Any) -> list[Any]:
     """`jsonpatch.escapeKey`: a key as a step of a path."""
     text = cel.Type.STRING
-    overload = cel.Overload("jsonpatch_escape_key", text, [text], False, _escape)
+    overload = cel.Overload("jsonpatch_escape_key", text, [text], False, giving_whole(_escape))
     return [cel.FunctionDecl("jsonpatch.escapeKey", [overload])]
 
 

@@ -17,6 +17,7 @@ from typing import Any, Final
 from argosy.control_plane.apiserver.types.cel.budget import Budget
 from argosy.control_plane.apiserver.types.cel.environment import CelError
 from argosy.control_plane.apiserver.types.cel.error_messages import TOO_MANY_STEPS
+from argosy.control_plane.apiserver.types.cel.nul_strings import giving_whole
 
 EXPRESSION_LIMIT: Final = 1_000_000
 CONDITIONS_BUDGET: Final = 2_500_000
@@ -134,7 +135,8 @@ def declarations(cel: Any) -> list[Any]:
             charge(TOLLS[name](text))
             return text
 
-        string = cel.Type.STRING
-        return cel.FunctionDecl(name + TOLL, [cel.Overload(name + TOLL, string, [string], True, paying)])
+        # A function of the type string could not give back one with a NUL.
+        overload = cel.Overload(name + TOLL, cel.Type.DYN, [cel.Type.STRING], True, giving_whole(paying))
+        return cel.FunctionDecl(name + TOLL, [overload])
 
     return [toll(name) for name in TOLLS]

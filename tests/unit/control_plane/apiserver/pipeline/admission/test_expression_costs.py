@@ -57,6 +57,11 @@ def test_counting_changes_no_result(text):
     assert evaluate(text, trim=" É😀 ") is True
 
 
+def test_counted_functions_see_what_follows_a_nul():
+    text = "object.a.lowerAscii().endsWith('evil') && object.a.indexOf('E') == 2"
+    assert evaluate(text, a="x\0EVIL") is True
+
+
 def test_counting_does_not_show_in_errors():
     with pytest.raises(CelError, match=r"^no such overload: \(int64\).trim\(\)$"):
         evaluate("object.number.trim()", number=1)
