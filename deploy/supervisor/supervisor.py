@@ -55,7 +55,7 @@ REMOVE_GRACE_S: Final = 1.0
 HOUSEKEEPING_S: Final = 30.0
 NODE_STOP_ORDER: Final = 1
 """After the controllers, which would evict pods from a node that says it is not ready; before DNS, API and store."""
-CHANGING: Final = ("relay", "autoscaler", "controllers", "registry")
+CHANGING: Final = ("relay", "autoscaler", "controllers", "ingress", "registry")
 """Kinds of processes that are started again when they are to have other flags or ports, while the cluster runs."""
 STAGE_S: Final = 10.0
 STAGE_POLL_S: Final = 0.03

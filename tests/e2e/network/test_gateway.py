@@ -45,6 +45,10 @@ def test_gateways_keep_their_addresses_through_all_but_the_add_ons_removal(small
     answers(small, first)
     assert small.get("ingressclasses")["items"] == []
     small.argosy("addons add", "ingress")
+    small.kubectl("create", "ingress", "shop", "--rule=/=shop-new:80")
+    small.eventually(
+        lambda: small.get("ingress", "shop")["status"]["loadBalancer"].get("ingress"), what="it is served"
+    )
     small.argosy("addons remove", "ingress")
     small.get("endpointslice", "ingress-nginx-argosy", "-n", "kube-system")
     answers(small, first)
