@@ -158,7 +158,10 @@ def _load(body: bytes) -> JsonObject:
 
 def _resources_in(body: bytes, remote: Remote) -> list[JsonObject] | None:
     """The resources in an APIGroupDiscoveryList; None when it is none, or knows nothing of the group."""
-    found = _load(body)
+    try:
+        found = _load(body)
+    except Unusable:
+        return None  # a server may answer `/apis` with any page, whatever was accepted
     if found.get("kind") != "APIGroupDiscoveryList":
         return None
     for group in _dicts(found.get("items")):

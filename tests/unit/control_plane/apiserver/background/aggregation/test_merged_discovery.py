@@ -2,8 +2,21 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.aggregation_cases import AGGREGATED, FLAVOURS, GROUP, PATH, VERSION
+from tests.unit.control_plane.apiserver.aggregation_cases import (
+    AGGREGATED,
+    FLAVOURS,
+    GROUP,
+    PATH,
+    VERSION,
+    api_service,
+    api_services,
+    serve_at,
+    until,
+)
+from tests.unit.control_plane.apiserver.https_server import https_server
 
 
 @scene("aggregated")
@@ -33,3 +46,22 @@ async def test_discovery_is_of_everything(api, http, shelf) -> None:
         "GET", "/apis", headers={"Accept": AGGREGATED, "If-None-Match": response.headers["ETag"]}
     )
     assert again.status == 304
+
+
+@pytest.mark.parametrize("front_page", [b'{"kind": "APIGroupList", "groups": []}', b"<h1>ok</h1>"])
+@scene("aggregated", register=False)
+async def test_a_server_that_ignores_what_is_accepted_is_asked_for_its_version(api, http, shelf, *, front_page):
+    def answer(heard):
+        if heard.path == PATH:
+            return {"kind": "APIResourceList", "resources": [{"name": "flavours", "kind": "Flavour"}]}
+        return b"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%b" % (len(front_page), front_page)
+
+    async def discovered():
+        _, found = await http.call("GET", "/apis", headers={"Accept": AGGREGATED})
+        versions = [item["versions"][0] for item in found["items"] if item["metadata"]["name"] == GROUP]
+        return versions and versions[0].get("resources")
+
+    async with https_server(shelf.folder, answer) as server:
+        await serve_at(api, server.port)
+        await api_services(api).create(api_service(insecureSkipTLSVerify=True))
+        assert [item["resource"] for item in await until(discovered, "discovery")] == ["flavours"]
