@@ -23,6 +23,7 @@ from contextvars import ContextVar
 from functools import partial
 from itertools import count
 from typing import Any, Final, TypeVar
+from weakref import WeakValueDictionary
 
 LARGE_BYTES: Final = 32 << 10
 """What is smaller takes less long than it would have to wait."""
@@ -97,3 +98,14 @@ async def run(size: int, work: Callable[[], T]) -> T:
         return work()
     turns = _SHORT if size < HUGE_BYTES else _LONG
     return await asyncio.wrap_future(turns.submit(*_request.get(), work))
+
+
+_lines: Final[WeakValueDictionary[tuple[asyncio.AbstractEventLoop, str], asyncio.Lock]] = WeakValueDictionary()
+"""By caller, as long as one of their tasks waits."""
+
+
+async def turn(caller: str) -> None:
+    """Wait before a piece of work that is done on the loop itself: of a caller's tasks one goes on in a round of the
+    loop, however many wait. Nothing is held afterwards, so a client that reads slowly keeps nobody waiting."""
+    async with _lines.setdefault((asyncio.get_running_loop(), caller), asyncio.Lock()):
+        await asyncio.sleep(0)

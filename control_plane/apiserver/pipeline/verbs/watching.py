@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Iterator, Sequence
+from itertools import islice
 from typing import Final
 
 from argosy.control_plane.apiserver.pipeline.verbs import list_options
@@ -15,6 +16,7 @@ from argosy.control_plane.apiserver.state.cache.events import CachedEvent, Event
 from argosy.control_plane.apiserver.state.cache.resource_cache import TooOld
 from argosy.control_plane.apiserver.state.cache.watcher import Watcher
 from argosy.control_plane.apiserver.state.request import Request, WatchAnswer, WatchItem
+from argosy.control_plane.apiserver.types import offload
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
 from argosy.wire.rpc import count_within
@@ -25,6 +27,8 @@ BOOKMARK_BEFORE_END_S: Final = 2.0
 BATCH_ITEMS: Final = 500
 BATCH_BYTES: Final = 4 << 20
 """The state that a watch begins with is as large as the cache: it is sent in batches of these sizes."""
+FEW_ITEMS: Final = 100
+"""A watch that begins with more waits for its user's turn before each batch."""
 INITIAL_END: Final = "k8s.io/initial-events-end"
 
 
@@ -79,7 +83,10 @@ async def _batches(
     bookmark_at = clock.monotonic() + min(BOOKMARK_EVERY_S, max(timeout_s - BOOKMARK_BEFORE_END_S, 0.0))
     last = start
     try:
-        for batch in _in_batches(watcher.take()):
+        takes_turns = watcher.pending > FEW_ITEMS
+        for batch in _in_batches(watcher.take_first()):
+            if takes_turns:
+                await offload.turn(request.user.name)
             seen, failed = await _client_view(request, selection, batch)
             if seen:
                 yield seen
@@ -111,13 +118,12 @@ async def _batches(
         request.served.cache.unwatch(watcher)
 
 
-def _in_batches(items: Sequence[CachedEvent]) -> Iterator[Sequence[CachedEvent]]:
-    start = 0
-    while start < len(items):
-        following = items[start : start + BATCH_ITEMS]
+def _in_batches(items: Iterator[CachedEvent]) -> Iterator[Sequence[CachedEvent]]:
+    following: list[CachedEvent] = []
+    while following := [*following, *islice(items, BATCH_ITEMS - len(following))]:
         count = count_within((len(item.entry.raw) for item in following), BATCH_BYTES)
         yield following[:count]
-        start += count
+        following = following[count:]
 
 
 async def _client_view(

@@ -7,7 +7,8 @@ resourceVersion (upstream does the same).
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from itertools import chain
 from typing import Final
 
 from argosy.control_plane.apiserver.state.cache.entry import Entry
@@ -28,6 +29,7 @@ class Watcher:
         self._match = match
         self._namespace = namespace
         self._capacity = capacity
+        self._initial: list[Entry] = []
         self._pending: list[CachedEvent] = []
         self._pending_bytes = 0
         self._wake: asyncio.Future[None] | None = None
@@ -42,7 +44,7 @@ class Watcher:
 
     def push_initial(self, entries: list[Entry]) -> None:
         """The state at the start; not counted against the buffer, it is bounded by the cache itself."""
-        self._pending.extend(CachedEvent(EventType.ADDED, entry) for entry in entries)
+        self._initial = entries
         self._capacity += len(entries)
 
     def push(self, change: Change) -> None:
@@ -74,8 +76,14 @@ class Watcher:
         self._notify()
 
     @property
-    def pending(self) -> bool:
-        return bool(self._pending)
+    def pending(self) -> int:
+        """How many events wait."""
+        return len(self._initial) + len(self._pending)
+
+    def take_first(self) -> Iterator[CachedEvent]:
+        """The state at the start, then what is pending. The state's events are made as they are asked for."""
+        entries, self._initial = self._initial, []
+        return chain((CachedEvent(EventType.ADDED, entry) for entry in entries), self.take())
 
     def take(self) -> list[CachedEvent]:
         """What is pending; empties the buffer."""

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 
 import pytest
 
 from argosy.client import EventType
 from argosy.control_plane.apiserver.pipeline.verbs import watching
 from argosy.control_plane.apiserver.state.cache import resource_cache as resource_cache
+from argosy.control_plane.apiserver.state.request import ListOptions, Request, User
 from argosy.objects.errors import ApiError
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import config_map, names, take
@@ -139,3 +141,29 @@ async def test_bookmarks_tell_the_progress_of_a_quiet_watch(api, *, monkeypatch)
         if int(event.object["metadata"]["resourceVersion"]) >= int(later["metadata"]["resourceVersion"]):
             break
     await watch.aclose()
+
+
+@scene("with_api")
+async def test_many_watches_that_begin_with_all_objects_let_others_have_their_turn(api, *, monkeypatch) -> None:
+    monkeypatch.setattr(watching, "BATCH_ITEMS", 2)
+    monkeypatch.setattr(watching, "FEW_ITEMS", 2)
+    for number in range(10):
+        await api.configmaps.create(config_map(f"cm-{number}"))
+    pipeline = api.server.pipeline
+    served = pipeline.context.resources.require("", "configmaps")
+    sent = []
+
+    async def begin(user):
+        options = ListOptions(resource_version="0")
+        request = Request(User(user), "watch", served, "default", options=options)
+        return (await watching.watch(pipeline.context, request)).batches
+
+    async def read(user, batches):
+        async with contextlib.aclosing(batches):
+            for _ in range(5):
+                assert len(await anext(batches)) == 2
+                sent.append(user)
+
+    watches = [(user, await begin(user)) for user in ["loud"] * 20 + ["quiet"]]
+    await asyncio.gather(*(read(*watch) for watch in watches))
+    assert sent[:15].count("quiet") == 5
