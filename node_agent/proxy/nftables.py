@@ -5,6 +5,7 @@ The same `Applier` as iptables.py has. `nftables_rules.py` says what the rules a
 
 from __future__ import annotations
 
+import contextlib
 import json
 from collections.abc import Mapping, Sequence
 from typing import Final
@@ -47,17 +48,18 @@ class Nftables:
     async def _present(self) -> list[Mapping[str, Mapping[str, object]]]:
         """The table's chains, maps and sets by name; nothing when it is not there.
 
-        Asked for one by one: to list the table, nft would read all of its rules.
+        Asked for one by one: to list the table, nft would read all of its rules. But so it reads others' tables, too,
+        and an old nft crashes on sets that 1.1.3 has made there: then the table is listed after all.
         """
         family, table = self._table
-        found: list[Mapping[str, Mapping[str, object]]] = []
-        try:
-            for kind in ("chains", "maps", "sets"):
-                listed = json.loads(await run([*self._nft, "-j", "-t", "list", kind, family]))["nftables"]
-                found += [item for item in listed if item.get(kind[:-1], {}).get("table") == table]
-        except (CommandError, ValueError, KeyError):
-            return []
-        return found
+        for questions in ([(kind, family) for kind in ("chains", "maps", "sets")], [("table", family, table)]):
+            found: list[Mapping[str, Mapping[str, object]]] = []
+            with contextlib.suppress(CommandError, ValueError, KeyError):
+                for question in questions:
+                    found += json.loads(await run([*self._nft, "-j", "-t", "list", *question]))["nftables"]
+                kinds = ("chain", "map", "set")
+                return [item for item in found if any(item.get(kind, {}).get("table") == table for kind in kinds)]
+        return []
 
     async def sync(self, changed: Services, node: NodeFacts) -> None:
         lines = self._held.change({key: self._piece(ports, node) for key, ports in changed.items()})

@@ -236,6 +236,18 @@ def test_session_affinity_outlasts_full_syncs(lan: Any, kernel: Kernel, pods: di
     assert len({lan.ask(lan.node, VIP, 80)[0] for _ in range(40)}) == len(PODS)
 
 
+def test_session_affinity_outlasts_an_nft_that_cannot_read_others_sets(lan: Any, pods: dict[str, str]) -> None:
+    """An old nft crashes on sets that version 1.1.3 has made, in whichever table they are."""
+    crashing = ("sh", "-c", 'case "$*" in *"list sets"*|*"list maps"*) exit 139;; esac; exec "$@"', "sh")
+    applier = Nftables(prefix=(*lan.enter, *crashing))
+    services = {"production/web": ports(PODS, sessionAffinity="ClientIP")}
+    asyncio.run(applier.sync_all(services, NODE))
+    lan.ask(lan.node, VIP, 80)
+    assert "expires" in lan.run("nft", "list", "ruleset")
+    asyncio.run(applier.sync_all(services, NODE))
+    assert "expires" in lan.run("nft", "list", "ruleset"), "the client is still remembered"
+
+
 def test_external_policy_local_keeps_the_client_address(lan: Any, kernel: Kernel, pods: dict[str, str]) -> None:
     kernel.all(ports(PODS, externalTrafficPolicy="Local"))
     assert lan.ask(lan.client, NODE_IP, 30080)[1] == CLIENT_IP
