@@ -252,6 +252,10 @@ class Informer:
     def by_index(self, name: str, value: str) -> Objects:
         return self._cache.by_index(name, value)
 
+    def is_indexed(self, name: str, value: str) -> bool:
+        """Whether `by_index` gives anything, without the cost of listing it."""
+        return self._cache.count(name, value) > 0
+
     def index_values(self, name: str) -> Keys:
         """The values under which at least one object is found."""
         return self._cache.index_values(name)

@@ -7,6 +7,7 @@ Shared by the EndpointSlice and the Endpoints controller. Rules: upstream `stagi
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from itertools import accumulate
 from typing import NamedTuple
 
 from argosy.control_plane.controllers.base import LABEL_INDEX, by_labels
@@ -43,8 +44,9 @@ def selector_pairs(service: JsonObject) -> list[str]:
 
 
 def by_selector(service: JsonObject) -> Iterable[str]:
-    """One pair is enough to find the Services that may select a pod."""
-    return selector_pairs(service)[:1]
+    """The whole selector, and each beginning of it with a comma at its end: many Services may share a label."""
+    pairs = selector_pairs(service)
+    return [*accumulate(f"{pair}," for pair in pairs[:-1]), ",".join(pairs)] if pairs else []
 
 
 def selects(service: JsonObject, pod: JsonObject) -> bool:
@@ -56,12 +58,14 @@ def selects(service: JsonObject, pod: JsonObject) -> bool:
 def services_of(pod: JsonObject, services: Informer) -> list[JsonObject]:
     """Needs `by_selector` as SELECTOR_INDEX of the services."""
     space = meta.namespace(pod)
-    return [
-        service
-        for key, value in meta.labels(pod).items()
-        for service in services.by_index(SELECTOR_INDEX, f"{space}/{key}={value}")
-        if selects(service, pod)
-    ]
+    found: list[JsonObject] = []
+    beginnings = [""]
+    for key, value in sorted(meta.labels(pod).items()):
+        for selector in [f"{beginning}{space}/{key}={value}" for beginning in beginnings]:
+            found += services.by_index(SELECTOR_INDEX, selector)
+            if services.is_indexed(SELECTOR_INDEX, f"{selector},"):
+                beginnings.append(f"{selector},")
+    return found
 
 
 class SelectedPods:

@@ -6,7 +6,9 @@ from typing import Any
 import pytest
 
 from argosy.control_plane.controllers.service import endpoints, endpointslice
+from argosy.control_plane.controllers.service import pods as service_pods
 from argosy.control_plane.controllers.service.endpoints import build
+from argosy.informer import Informer
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from tests.scene import scene
@@ -326,3 +328,27 @@ async def test_a_slice_that_somebody_takes_away_by_its_label_is_replaced(world: 
     await world.settle()
     names = [meta.labels(each).get(endpointslice.SERVICE_LABEL) for each in world.api.all("endpointslices")]
     assert names.count("web") == 1
+
+
+@scene(run)
+async def test_a_pods_change_costs_nothing_for_services_that_share_only_a_label(world: World, *, monkeypatch) -> None:
+    looked_at = []
+    by_index = Informer.by_index
+
+    def noting(informer: Informer, name: str, value: str) -> Any:
+        found = by_index(informer, name, value)
+        if name == service_pods.SELECTOR_INDEX:
+            looked_at.extend(map(meta.name, found))
+        return found
+
+    monkeypatch.setattr(Informer, "by_index", noting)
+    for number in range(20):
+        world.api.put("services", service(f"part-{number}", selector={"app": "shop", "part": str(number)}))
+    world.api.put("services", service("all", selector={"app": "shop"}))
+    world.api.put("services", service("narrow", selector={"app": "shop", "part": "7", "track": "canary"}))
+    controllers(world)
+    await world.settle()
+    world.api.put("pods", web_pod(world, "p", "10.244.0.5", labels={"part": "7", "hash": "x", "app": "shop"}))
+    await world.settle()
+    assert {meta.name(each) for each in world.api.all("endpoints") if each.get("subsets")} == {"all", "part-7"}
+    assert set(looked_at) == {"all", "part-7"}
