@@ -243,13 +243,13 @@ async def test_an_agent_ends_at_once_while_a_slow_call_holds_up_a_deleted_pod(
     called = asyncio.Event()
 
     @finish_despite_cancel
-    async def set_up(_pod: object, _around: object) -> None:
+    async def set_up(_pod: object, _around: object, _warn: object) -> None:
         called.set()
         await asyncio.sleep(2)
 
     monkeypatch.setattr(world.agent.context.volumes, "set_up", set_up)
     world.agent.pods.wake_all()
-    await called.wait()
+    await world.until(called.is_set)
     await world.delete("web")
     await asyncio.sleep(0.5)
     begun_s = asyncio.get_running_loop().time()
