@@ -22,7 +22,7 @@ HOST_NETWORK_HEADER = "# Kubernetes-managed hosts file (host network).\n"
 def parse_resolv_conf(text: str) -> Dns:
     servers: list[str] = []
     searches: list[str] = []
-    options: list[str] = []
+    options: dict[str, str] = {}
     for line in text.splitlines():
         words = line.split("#")[0].split(";")[0].split()
         if len(words) < 2:
@@ -30,10 +30,10 @@ def parse_resolv_conf(text: str) -> Dns:
         if words[0] == "nameserver":
             servers.append(words[1])
         elif words[0] == "search":
-            searches = [word if word == "." else word.removesuffix(".") for word in words[1:]]
+            searches = [word.removesuffix(".") for word in words[1:] if word != "."]
         elif words[0] == "options":
-            options = words[1:]
-    return Dns(tuple(servers), tuple(searches), tuple(options))
+            options |= {_option(word)[0]: word for word in words[1:]}
+    return Dns(tuple(servers), tuple(searches), tuple(options.values()))
 
 
 def pod_dns(pod: JsonObject, node: Dns, cluster_dns: Sequence[str], cluster_domain: str) -> tuple[Dns, list[str]]:

@@ -29,7 +29,7 @@ def test_search_domains_are_as_many_as_resolvers_take() -> None:
     assert len(searches(*(f"a{number}.b" for number in range(40)))) == 32
     assert searches("a." * 127, "b.c") == ("b.c",)
     assert len(searches(*(f"{number:02}{'x' * 200}" for number in range(12)))) == 10
-    assert dns.parse_resolv_conf("search a.b. .\n").searches == ("a.b", ".")
+    assert dns.parse_resolv_conf("search a.b. .\n").searches == ("a.b",)
 
 
 def test_what_a_resolver_does_not_take_is_told() -> None:
@@ -60,3 +60,15 @@ def test_hosts_and_hostnames() -> None:
     renamed = make_pod(hostname="h", subdomain="s", hostnameOverride="other.example")
     assert dns.sandbox_hostname(renamed, "cluster.local") == "other.example"
     assert "10.244.1.2\tother.example\n" in dns.hosts_file(renamed, ("10.244.1.2",), "cluster.local", "")
+
+
+def test_the_options_of_a_nodes_lines_add_up() -> None:
+    node = dns.parse_resolv_conf("options ndots:1 edns0\noptions trust-ad ndots:2\n")
+    assert node.options == ("ndots:2", "edns0", "trust-ad")
+
+
+def test_the_root_is_no_search_domain_to_inherit() -> None:
+    """systemd-resolved writes `search .` where there is none; after other domains it breaks lookups of musl."""
+    node = dns.parse_resolv_conf("search old.example\nsearch .\n")
+    found, _ = dns.pod_dns(make_pod(), node, ("10.96.0.10",), "cluster.local")
+    assert found.searches == ("default.svc.cluster.local", "svc.cluster.local", "cluster.local")
