@@ -7,7 +7,7 @@ needs no clock.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from heapq import heappop, heappush
 
 from argosy.etcd import errors
@@ -35,7 +35,7 @@ class Leases:
     def get(self, lease_id: int) -> Lease | None:
         return self._leases.get(lease_id)
 
-    def all(self) -> Iterable[Lease]:
+    def all(self) -> Collection[Lease]:
         return self._leases.values()
 
     def require(self, lease_id: int) -> Lease:
@@ -133,5 +133,6 @@ class LeaseClock:
         deadline = now + lease.ttl_s
         self._deadlines[lease.id] = deadline
         heappush(self._queue, (deadline, lease.id))
-        if len(self._queue) > 64 + 4 * len(self._deadlines):
+        if len(self._queue) > 64 + 4 * len(self._leases.all()):
+            self._deadlines = {each: at for each, at in self._deadlines.items() if self._leases.get(each) is not None}
             self._queue = sorted((when, lease_id) for lease_id, when in self._deadlines.items())

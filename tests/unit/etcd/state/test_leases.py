@@ -22,3 +22,16 @@ def test_the_lease_clock() -> None:
     assert len(clock._queue) < 100
     clock.promote(300.0)
     assert clock.left_s(1, 300.0) == 10 and clock.take_expired(310.0) == [1, 2]
+
+
+def test_long_leases_that_were_revoked_are_not_remembered_until_their_time() -> None:
+    leases = Leases()
+    clock = LeaseClock(leases)
+    leases.grant(1, 10)
+    clock.touch(1, 100.0)
+    for lease in range(2, 1000):
+        leases.grant(lease, 86_400)
+        clock.touch(lease, 100.0)
+        leases.remove(lease)
+    assert len(clock._queue) < 100 and len(clock._deadlines) < 100
+    assert clock.take_expired(110.0) == [1]
