@@ -126,6 +126,8 @@ def _container(
         "imageID": "",
         "started": False,
     }
+    if container.get("volumeMounts"):
+        result["volumeMounts"] = [_mount(entry) for entry in container["volumeMounts"]]
     waiting = inputs.waiting.get(name)
     if history:
         _from_history(result, container, history, inputs, old, default)
@@ -146,6 +148,14 @@ def _container(
     if init and not is_sidecar(container):
         ended = result["state"].get("terminated")
         result["ready"] = bool(ended and ended["exitCode"] == 0)
+    return result
+
+
+def _mount(entry: JsonObject) -> JsonObject:
+    """Who asks for `recursiveReadOnly: IfPossible` learns here that it was not."""
+    result: JsonObject = {"name": entry["name"], "mountPath": entry["mountPath"]}
+    if entry.get("readOnly"):
+        result |= {"readOnly": True, "recursiveReadOnly": "Disabled"}
     return result
 
 

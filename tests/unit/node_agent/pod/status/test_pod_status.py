@@ -88,3 +88,13 @@ def test_a_terminal_phase_never_goes_back() -> None:
     pod = make_pod()
     pod["status"]["phase"] = "Failed"
     assert pod_status(pod, inputs(seen(container("a", State.RUNNING))))["phase"] == "Failed"
+
+
+@pytest.mark.parametrize("shown", [seen(), seen(container("c", State.RUNNING))], ids=["waiting", "running"])
+def test_a_container_tells_its_mounts_and_that_none_is_read_only_recursively(shown: PodState) -> None:
+    data, token = {"name": "data", "mountPath": "/data"}, {"name": "token", "mountPath": "/token", "readOnly": True}
+    mounts = [{**data, "readOnly": False, "subPath": "a"}, {**token, "recursiveReadOnly": "IfPossible"}]
+    pod = make_pod(containers=[{"name": "main", "volumeMounts": mounts}, {"name": "bare"}])
+    main, bare = pod_status(pod, inputs(shown))["containerStatuses"]
+    assert main["volumeMounts"] == [data, {**token, "recursiveReadOnly": "Disabled"}]
+    assert "volumeMounts" not in bare
