@@ -20,6 +20,8 @@ from argosy.scheduling.taints import parse_taint
 KUBELET_VERSION = f"v{RELEASE[0]}.{RELEASE[1]}.0"
 """Of the API that is spoken."""
 MAX_IMAGES = 50
+DECLARED_FEATURES = ("RestartAllContainersOnContainerExits",)
+"""Sorted. kube-scheduler keeps pods that need such a feature off nodes that do not name it (KEP-5328)."""
 
 
 @dataclass(frozen=True)
@@ -170,6 +172,7 @@ def node_status(
             for image in sorted(present.images, key=lambda item: (-item.size_bytes, item.id))[:MAX_IMAGES]
         ],
         "conditions": _conditions(old, present),
+        "declaredFeatures": list(DECLARED_FEATURES),
     }
     port = config.listen.rpartition(":")[2]
     if port.isdecimal():

@@ -38,3 +38,13 @@ def test_an_agent_that_hears_late_does_not_take_back_what_it_wrote():
         assert int(meta.resource_version(world.api.one("nodes", NODE))) - before < 10
 
     play(scene, start=False)
+
+
+def test_a_node_declares_that_it_restarts_all_containers_of_a_pod():
+    """kube-scheduler gives pods with such a rule to no other."""
+
+    async def scene(world):
+        declared = meta.status(world.api.one("nodes", NODE))["declaredFeatures"]
+        assert declared == ["RestartAllContainersOnContainerExits"]
+
+    play(scene)
