@@ -140,6 +140,7 @@ class NodeAgent:
             memory_bytes=config.node_memory_bytes or machine.facts.capacity().memory_bytes,
             allocatable=self.registration.capacity,
             allowed_sysctls=allowlist(config.allowed_unsafe_sysctls),
+            masked_paths=machine.facts.masked_paths(),
         )
         return PodContext(
             host=self._host,

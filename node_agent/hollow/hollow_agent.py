@@ -163,6 +163,9 @@ class HollowFacts:
     def has_apparmor(self) -> bool:
         return True
 
+    def masked_paths(self) -> Sequence[str]:
+        return ()
+
 
 class HollowNetwork:
     """Every pod address is reachable; the pod range goes to the fake runtime."""

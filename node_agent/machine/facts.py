@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import glob
 import os
 import platform
 
@@ -52,6 +53,11 @@ def meminfo() -> dict[str, int]:
     return result
 
 
+def throttle_counters(processors: str = "/sys/devices/system/cpu") -> list[str]:
+    """The folders that tell how often processors ran hot, and so what others compute: a side channel."""
+    return sorted(glob.glob(f"{glob.escape(processors)}/cpu[0-9]*/thermal_throttle"))
+
+
 class MachineFacts:
     def __init__(self, config: Config, cgroups: NodeCgroups) -> None:
         self._config = config
@@ -97,6 +103,9 @@ class MachineFacts:
         """As runtimes tell it."""
         is_enabled = _read("/sys/module/apparmor/parameters/enabled").startswith("Y")
         return is_enabled and os.path.exists("/sys/kernel/security/apparmor")
+
+    def masked_paths(self) -> list[str]:
+        return throttle_counters()
 
     def _existing(self, path: str) -> str:
         while path != "/" and not os.path.exists(path):

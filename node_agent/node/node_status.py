@@ -86,6 +86,9 @@ class Facts(Protocol):
 
     def has_apparmor(self) -> bool: ...
 
+    def masked_paths(self) -> Sequence[str]:
+        """What only some machines have, and containers must not see."""
+
 
 @dataclass(frozen=True)
 class Present:

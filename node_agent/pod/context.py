@@ -37,6 +37,8 @@ class PodSettings:
     """Of the node, for OOM scores."""
     allocatable: Mapping[str, str] = field(default_factory=dict)
     allowed_sysctls: Mapping[str, str] = field(default_factory=lambda: SAFE)
+    masked_paths: Sequence[str] = ()
+    """Hidden from containers, beside what is hidden on every machine."""
     runtime_name: str = "containerd"
     dead_containers_kept: int = 1
     """Per container name, for `logs --previous` and lastState."""

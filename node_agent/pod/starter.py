@@ -205,6 +205,7 @@ class Starter:
         lifetime = meta.metadata(pod).get("deletionGracePeriodSeconds")
         if lifetime is None:
             lifetime = meta.spec(pod).get("terminationGracePeriodSeconds", 30)
+        security = container_security(pod, container, image, self._context.settings.masked_paths)
         return rt.ContainerConfig(
             name=name,
             attempt=attempt,
@@ -235,7 +236,7 @@ class Starter:
             stdin_once=bool(container.get("stdinOnce")),
             tty=bool(container.get("tty")),
             resources=container_resources(pod, container, self._context.settings.memory_bytes),
-            security=share_target(container_security(pod, container, image), container, seen),
+            security=share_target(security, container, seen),
         )
 
     async def _post_start(

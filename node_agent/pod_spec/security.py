@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import posixpath
+from collections.abc import Sequence
 from dataclasses import replace
 
 from argosy.node_agent.pod_spec.containers import named_containers
@@ -108,8 +109,8 @@ def sandbox_security(pod: JsonObject) -> Security:
     )
 
 
-def container_security(pod: JsonObject, container: JsonObject, image: Image) -> Security:
-    """Raises ConfigError, also when runAsNonRoot forbids the image's user."""
+def container_security(pod: JsonObject, container: JsonObject, image: Image, masked: Sequence[str] = ()) -> Security:
+    """`masked`: this machine's further paths. Raises ConfigError, also when runAsNonRoot forbids the image's user."""
     outer = meta.spec(pod).get("securityContext") or {}
     inner = container.get("securityContext") or {}
     _refuse(inner, f"container {container['name']}")
@@ -145,7 +146,7 @@ def container_security(pod: JsonObject, container: JsonObject, image: Image) -> 
         seccomp=seccomp or SecurityProfile(Profile.UNCONFINED),
         apparmor=apparmor(pod, container),
         selinux=_selinux(inner.get("seLinuxOptions") or outer.get("seLinuxOptions")),
-        masked_paths=() if bare else MASKED_PATHS,
+        masked_paths=() if bare else (*MASKED_PATHS, *masked),
         readonly_paths=() if bare else READONLY_PATHS,
         network=network,
         pid=pid,

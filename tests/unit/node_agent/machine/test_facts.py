@@ -7,7 +7,7 @@ from pathlib import Path
 
 from argosy.node_agent.hollow.hollow_agent import hollow_config
 from argosy.node_agent.machine.cgroups import NodeCgroups
-from argosy.node_agent.machine.facts import MachineFacts
+from argosy.node_agent.machine.facts import MachineFacts, throttle_counters
 from argosy.node_agent.node.node_status import Level
 from argosy.node_agent.node.pressure import IMAGEFS, MEMORY, NODEFS, PIDS
 from tests.unit.node_agent.node_world import NODE
@@ -34,3 +34,9 @@ def test_what_a_machine_has(tmp_path: Path) -> None:
     assert 0 < found[PIDS].available < found[PIDS].capacity
     nothing = MachineFacts(config, NodeCgroups("/", f"1 1 0:1 / {tmp_path / 'none'} rw - cgroup cgroup rw,memory"))
     assert nothing.signals()[MEMORY].available > 0, "then the kernel is asked"
+
+
+def test_the_counters_of_throttling_are_found_for_each_processor_that_has_them(tmp_path: Path) -> None:
+    for folder in ("cpu0/thermal_throttle", "cpu1/topology", "cpu12/thermal_throttle", "cpufreq/thermal_throttle"):
+        (tmp_path / folder).mkdir(parents=True)
+    assert throttle_counters(str(tmp_path)) == [f"{tmp_path}/cpu{number}/thermal_throttle" for number in (0, 12)]

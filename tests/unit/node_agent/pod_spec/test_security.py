@@ -120,3 +120,10 @@ def test_a_seccomp_profile_of_the_node_needs_a_name() -> None:
     pod = make_pod(securityContext={"seccompProfile": {"type": "Localhost", "localhostProfile": ""}})
     with pytest.raises(ConfigError, match="localhostProfile must be set if seccompProfile type is Localhost"):
         container_security(pod, {"name": "main"}, Image("i", (), (), 1))
+
+
+def test_what_only_this_machine_has_is_masked_too_unless_nothing_is() -> None:
+    own, image = "/sys/devices/system/cpu/cpu0/thermal_throttle", Image("i", (), (), 1)
+    assert {own, "/proc/kcore"} <= set(container_security(make_pod(), {"name": "main"}, image, [own]).masked_paths)
+    privileged = {"name": "main", "securityContext": {"privileged": True}}
+    assert container_security(make_pod(), privileged, image, [own]).masked_paths == ()
