@@ -313,9 +313,10 @@ class WatchStream:
         self._wake()
 
     def progress_tick(self) -> None:
+        is_idle = not self._out  # now: what one watcher is told must not count against the next
         for watcher in self._watchers.values():
             if watcher.progress_notify:
-                if watcher.quiet and watcher.group is not None and not self._out and not self._is_ahead(watcher):
+                if watcher.quiet and watcher.group is not None and is_idle and not self._is_ahead(watcher):
                     self._respond(pb.WatchResponse(watch_id=watcher.id))
                 watcher.quiet = True
 

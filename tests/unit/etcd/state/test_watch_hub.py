@@ -168,3 +168,17 @@ async def test_a_watch_that_is_cancelled_twice_and_closed_leaves_nothing() -> No
     stream.cancel(1)
     assert not stream.watchers and not store.hub.streams and not store.hub._groups
     store.close()
+
+
+@scene(virtual_time)
+async def test_every_watch_of_a_stream_is_told_of_progress_though_it_never_had_an_event() -> None:
+    store = LocalStore(real_host())
+    write(store, b"other", 3)
+    stream = store.hub.stream()
+    for start in (0, 2):
+        stream.create(pb.WatchCreateRequest(key=b"k", start_revision=start, progress_notify=True))
+    await told(stream)
+    for _ in range(2):
+        store.hub.progress_tick()
+    assert [(answer.watch_id, answer.header.revision) for answer in await told(stream)] == [(0, 4), (1, 4)]
+    store.close()
