@@ -2,11 +2,17 @@
 
 from __future__ import annotations
 
+import asyncio
+
+import pytest
+
 from argosy.etcd.state import tokens
 from argosy.etcd.state.machine import Kind
 from argosy.pb import etcd_pb2 as pb
 from argosy.pb import users_pb2
+from argosy.wire.rpc import RpcError
 from tests.scene import scene, virtual_time
+from tests.unit.etcd.changing_cluster import CLUSTER, Changing, Operator
 from tests.unit.etcd.sim_cluster import Cluster, settled
 from tests.unit.etcd.users import SWITCH_ON
 
@@ -36,3 +42,28 @@ async def test_a_token_counts_at_once_at_members_that_hear_of_it_later() -> None
 
 def cluster_revision(cluster: Cluster) -> int:
     return cluster.members["m1"].machine.users.revision
+
+
+@scene(virtual_time)
+async def test_root_promotes_a_learner_through_a_follower() -> None:
+    cluster = Changing(1, ("m1", "m2"))
+    await cluster.until_agreed(2)
+    await asyncio.sleep(6)
+    operator = Operator(cluster, "operator")
+    learner = pb.MemberAddRequest(peerURLs=["http://m3:2380"], isLearner=True)
+    assert not await operator.ask("MemberAdd", learner.SerializeToString())
+    promotion = pb.MemberPromoteRequest(ID=(await operator.members())["m3"].ID).SerializeToString()
+    cluster.known["m3"] = ("m1", "m2", "m3")
+    cluster.boot("m3")
+    await cluster.until_agreed(3)
+    for kind, request in SWITCH_ON:
+        await cluster.members["m1"].propose(kind, request.SerializeToString())
+    login = users_pb2.Login(name="root", token=tokens.digest("t"), revision=cluster_revision(cluster))
+    await cluster.members["m1"].propose(Kind.LOGIN, login.SerializeToString())
+    await asyncio.sleep(6)
+    follower = operator.channel("m2" if cluster.leader() == "m1" else "m1")
+    with pytest.raises(RpcError, match="user name is empty"):
+        await follower.unary(f"{CLUSTER}/MemberPromote", promotion, timeout_s=20)
+    answer = await follower.unary(f"{CLUSTER}/MemberPromote", promotion, timeout_s=20, metadata={"token": "t"})
+    assert [member.isLearner for member in pb.MemberPromoteResponse.FromString(answer).members] == [False] * 3
+    await cluster.close()
