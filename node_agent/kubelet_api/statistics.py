@@ -130,7 +130,7 @@ class Statistics:
         spent_s = max(WINDOW_S, now - at)
         if spent_s > FRESH_S:
             self._last = now, after
-        return found, {group: round((ns - before[group]) / spent_s) for group, ns in after.items() if group in before}
+        return found, rates(before, after, spent_s)
 
     async def _storage(self) -> Storage:
         context, workers = self._context, [worker for worker in self._workers() if worker.is_active]
@@ -173,6 +173,12 @@ class Statistics:
                     # It shares a file system with others.
                     found = replace(found, used_bytes=sizes.get(place.name), inodes_used=None)
                 yield VolumeSpace(place.name, found, claim)
+
+
+def rates(before: Mapping[str, int], after: Mapping[str, int], spent_s: float) -> dict[str, int]:
+    """A second, by group; none of a group that is new, or whose counter began anew."""
+    spent = {group: ns - before[group] for group, ns in after.items() if group in before}
+    return {group: round(ns / spent_s) for group, ns in spent.items() if ns >= 0}
 
 
 def _processor_time(found: Usages) -> tuple[float, dict[str, int]]:
