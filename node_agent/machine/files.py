@@ -128,6 +128,8 @@ class NodeFiles:
         return os.path.join(self._pods, uid, "allocation.json")
 
     def node_dns(self) -> Dns:
+        if not self._resolv_conf:
+            return Dns(("127.0.0.1",))  # as the kubelet: without any, the runtime would copy the node's own
         try:
             with open(self._resolv_conf, encoding="utf-8", errors="replace") as file:
                 return parse_resolv_conf(file.read(64 << 10))

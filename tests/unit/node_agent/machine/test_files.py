@@ -86,3 +86,9 @@ def test_everybody_may_read_the_hosts_file_whatever_the_umask(tmp_path: Path) ->
     finally:
         os.umask(before)
     assert (hosts.container_path, os.stat(hosts.host_path).st_mode & 0o777) == ("/etc/hosts", 0o644)
+
+
+def test_a_node_that_is_told_of_no_resolver_file_gives_pods_none_of_its_servers(tmp_path: Path) -> None:
+    """For a configuration without anything in it, containerd copies the node's /etc/resolv.conf."""
+    files = NodeFiles(str(tmp_path / "root"), str(tmp_path / "logs"), "cluster.local", "")
+    assert files.node_dns().servers == ("127.0.0.1",)
