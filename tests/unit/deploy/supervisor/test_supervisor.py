@@ -64,6 +64,7 @@ def checkout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     (packages / "control_plane" / "dns" / "__main__.py").write_text(
         "if __name__ == '__main__':\n    raise SystemExit(3)"
     )
+    (packages / "control_plane" / "ingress").symlink_to(f"{argosy.__path__[0]}/control_plane/ingress")
     for name in ("etcd", "control_plane"):
         (packages / name / "__init__.py").touch()
     (packages / "__init__.py").write_text(f"__path__.append({argosy.__path__[0]!r})")
