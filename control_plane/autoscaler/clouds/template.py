@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from argosy.control_plane.autoscaler.nodes.provider import GroupOptions
 from argosy.instance_metadata import Placement
-from argosy.objects import durations, quantity
+from argosy.objects import booleans, durations, quantity
 from argosy.objects.types import JsonObject
 
 TAG_PREFIX: Final = "k8s.io/cluster-autoscaler/node-template/"
@@ -109,13 +109,15 @@ def _share(text: str) -> float:
 
 
 def _seconds(text: str) -> float:
-    if durations.parse_go(text) < 0:
+    if (seconds := durations.parse_go(text)) < 0:
         raise ValueError(text)
-    return durations.parse_go(text)
+    return seconds
 
 
 def _switch(text: str) -> bool:
-    return bool(("false", "true", "f", "t", "0", "1").index(text) % 2)
+    if text not in (*booleans.TRUE, *booleans.FALSE):
+        raise ValueError(text)
+    return text in booleans.TRUE
 
 
 _WANTED: Final[dict[Callable[[str], Any], str]] = {
