@@ -33,6 +33,7 @@ from argosy.node_agent.machine.log_rotator import LogRotator
 from argosy.node_agent.machine.machine import Machine
 from argosy.node_agent.network.node_network import CniNetwork
 from argosy.node_agent.node.certificates import NodeCertificates
+from argosy.node_agent.plugins.registry import PluginRegistry
 from argosy.node_agent.pod.images.pull_records import FileStore
 from argosy.node_agent.pod.probes.prober import NodeProber
 from argosy.node_agent.runtime.agent_metrics import AgentMetrics
@@ -65,6 +66,7 @@ def real_machine(config: Config, host: Host, network: Http2Network) -> tuple[Mac
         boots=BootMark(config.root_dir),
         metrics=metrics,
         local_path_dir=config.local_path_dir,
+        plugins=PluginRegistry(config.root_dir, network),
         pulls=FileStore(os.path.join(config.root_dir, "image_manager")),
         stops=FileStore(config.root_dir),
         logs=LogRotator(config.container_log_max_bytes, config.container_log_max_files),

@@ -23,6 +23,7 @@ from argosy.node_agent.node.informers import AnyInformer, Informers, OwnInformer
 from argosy.node_agent.node.interruption import Interruption
 from argosy.node_agent.node.node_status import pod_cidrs
 from argosy.node_agent.node.registration import Registration, StatusSources
+from argosy.node_agent.plugins.registry import PluginRegistry
 from argosy.node_agent.pod import shutdown
 from argosy.node_agent.pod.context import PodContext, PodSettings
 from argosy.node_agent.pod.images.image_manager import ImageManager
@@ -96,6 +97,8 @@ class NodeAgent:
         ]
         if self.machine.local_path_dir:
             jobs.append(("local volumes", self._run_local_path()))
+        if self.machine.plugins is not None:
+            jobs.append(("plug-ins", self._once_registered(self.machine.plugins)))
         if self.config.cloud:
             jobs.append(("spot notices", self._run_interruption()))
         loop = asyncio.get_running_loop()
@@ -185,10 +188,10 @@ class NodeAgent:
 
     # Jobs
 
-    async def _once_registered(self, informer: AnyInformer) -> None:
-        """Lists before the API server answers would only make the informer wait longer for its next try."""
+    async def _once_registered(self, part: AnyInformer | PluginRegistry) -> None:
+        """Lists before the API server answers would only make an informer wait longer for its next try."""
         await self.registration.registered.wait()
-        await informer.run()
+        await part.run()
 
     async def _run_local_path(self) -> None:
         await self.registration.registered.wait()

@@ -25,6 +25,8 @@ SOURCES = (
     "cri/containerd_events.proto",
     "cri/containerd_snapshots.proto",
     "cri/health.proto",
+    "csi/csi.proto",
+    "kubelet/plugin_registration.proto",
     "kms/kms.proto",
     "keda/external_scaler.proto",
     "cel/checked.proto",

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from argosy.node_agent.node.node_status import Facts
+from argosy.node_agent.plugins.registry import PluginRegistry
 from argosy.node_agent.pod.images.pull_records import MemoryStore, Store
 from argosy.node_agent.pod.machine_interfaces import Cgroups, PodFiles, Volumes
 from argosy.node_agent.pod.probes.probe import Prober
@@ -56,6 +57,8 @@ class Machine:
     logs: Logs | None = None
     local_path_dir: str = ""
     """Where claims' volumes are made on this node's disk; empty: nowhere."""
+    plugins: PluginRegistry | None = None
+    """Where drivers of volumes and devices register; None: nowhere."""
 
 
 class VolumesOf(Protocol):

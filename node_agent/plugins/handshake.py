@@ -1,0 +1,60 @@
+"""Asks a registration socket who is behind it, hands that to its type's handler, and tells it the outcome.
+
+Messages are upstream's (pkg/kubelet/pluginmanager/operationexecutor): sidecars log them, and people search for them.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable
+
+from google.protobuf.message import DecodeError
+
+from argosy.node_agent.plugins.plugin import Plugin, PluginError, PluginHandler
+from argosy.pb import plugin_registration_pb2 as pb
+from argosy.wire.rpc import Channel, RpcError
+
+SERVICE = "/pluginregistration.Registration/"
+ANSWER_S = 10.0
+
+
+async def shake_hands(
+    channel: Channel, socket: str, handler_of: Callable[[str], PluginHandler | None]
+) -> tuple[Plugin, PluginHandler]:
+    """The plug-in, and who has registered it. Raises PluginError."""
+    try:
+        info = pb.PluginInfo.FromString(await channel.unary(SERVICE + "GetInfo", b"", timeout_s=ANSWER_S))
+    except (RpcError, DecodeError) as error:
+        raise PluginError(f"failed to get plugin info using RPC GetInfo at socket {socket}, err: {error}") from None
+    plugin = Plugin(info.type, info.name, info.endpoint or socket, tuple(info.supported_versions))
+    try:
+        handler = await _register(plugin, socket, handler_of(plugin.type))
+    except PluginError as error:
+        with contextlib.suppress(RpcError):  # node-driver-registrar ends when it hears this, before it answers
+            await _tell(channel, f"RegisterPlugin error -- {error}")
+        raise
+    try:
+        await _tell(channel, "")
+    except RpcError as error:
+        await handler.deregister(plugin)
+        raise PluginError(f"failed to send registration status at socket {socket}, err: {error}") from None
+    return plugin, handler
+
+
+async def _register(plugin: Plugin, socket: str, handler: PluginHandler | None) -> PluginHandler:
+    if handler is None:
+        raise PluginError(f"no handler registered for plugin type: {plugin.type} at socket {socket}")
+    try:
+        handler.validate(plugin)
+    except PluginError as error:
+        raise PluginError(f"plugin validation failed with err: {error}") from None
+    try:
+        await handler.register(plugin)
+    except PluginError as error:
+        raise PluginError(f"plugin registration failed with err: {error}") from None
+    return handler
+
+
+async def _tell(channel: Channel, error: str) -> None:
+    status = pb.RegistrationStatus(plugin_registered=not error, error=error)
+    await channel.unary(SERVICE + "NotifyRegistrationStatus", status.SerializeToString(), timeout_s=ANSWER_S)

@@ -1,0 +1,137 @@
+"""The folder where plug-ins make themselves known, ROOT/plugins_registry: upstream's plug-in manager.
+
+A socket there, or in a folder below, is a plug-in for as long as it is there. Each path has a task of its own, so one
+that hangs holds up no other, and a plug-in that is replaced is deregistered before its successor is registered.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import stat
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from argosy import logs
+from argosy.node_agent.plugins.folder_watch import FolderWatch
+from argosy.node_agent.plugins.plugin import Plugin, PluginError, PluginHandler
+from argosy.wire.rpc import Network
+
+log = logs.get("node_agent.plugins.registry")
+
+FOLDER = "plugins_registry"
+RETRY_MIN_S = 0.1
+"""A socket is there a moment before its server listens."""
+RETRY_MAX_S = 120.0
+
+Identity = tuple[int, int]
+"""Of a socket: its inode, which its successor may get, and when it was made."""
+
+
+@dataclass
+class _Socket:
+    identity: Identity | None
+    """None: it is gone."""
+    changed: asyncio.Event = field(default_factory=asyncio.Event)
+
+
+class PluginRegistry:
+    def __init__(self, root_dir: str, network: Network) -> None:
+        self.network = network
+        """By which handlers dial their plug-ins: `unix:PATH`."""
+        self._root_dir = root_dir
+        self._folder = os.path.join(root_dir, FOLDER)
+        self._handlers: dict[str, Callable[[], PluginHandler]] = {}
+        self._sockets: dict[str, _Socket] = {}
+
+    def handle(self, type_: str, handler: Callable[[], PluginHandler]) -> None:
+        """`handler` is called whenever a plug-in of that type shows up: until then nothing of it need be loaded."""
+        self._handlers[type_] = handler
+
+    async def run(self) -> None:
+        """Until cancelled."""
+        with contextlib.closing(FolderWatch()) as watch:
+            async with asyncio.TaskGroup() as tasks:
+                while True:
+                    found = self._look(watch)
+                    for path in found:
+                        if path not in self._sockets:
+                            self._sockets[path] = _Socket(found[path])
+                            tasks.create_task(self._follow(path), name=f"plug-in {path}")
+                    for path, socket in self._sockets.items():
+                        if socket.identity != found.get(path):
+                            socket.identity = found.get(path)
+                            socket.changed.set()
+                    await watch.wait()
+
+    def _look(self, watch: FolderWatch) -> dict[str, Identity]:
+        try:
+            # Drivers' manifests mount both as hostPath of the type Directory.
+            for folder in (self._folder, os.path.join(self._root_dir, "plugins")):
+                os.makedirs(folder, mode=0o750, exist_ok=True)
+        except OSError as error:
+            log.warning("the folder of plug-ins cannot be made", error=error)
+        found: dict[str, Identity] = {}
+        pending = [self._folder]
+        while pending:
+            folder = pending.pop()
+            watch.add(folder)
+            for path, status in _entries(folder):
+                if stat.S_ISDIR(status.st_mode):
+                    pending.append(path)
+                elif stat.S_ISSOCK(status.st_mode):
+                    found[path] = (status.st_ino, status.st_mtime_ns)
+        return found
+
+    async def _follow(self, path: str) -> None:
+        socket, pause_s = self._sockets[path], RETRY_MIN_S
+        while socket.identity is not None:
+            socket.changed.clear()
+            registered = await self._register(path)
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(None if registered else pause_s):
+                    await socket.changed.wait()
+            pause_s = RETRY_MIN_S if socket.changed.is_set() else min(RETRY_MAX_S, pause_s * 2)
+            if registered:
+                await _deregister(*registered)
+        del self._sockets[path]
+
+    async def _register(self, path: str) -> tuple[Plugin, PluginHandler] | None:
+        from argosy.node_agent.plugins.handshake import shake_hands  # with its messages, which most nodes never need
+
+        channel = self.network.dial(f"unix:{path}")
+        try:
+            plugin, handler = await shake_hands(channel, path, self._handler)
+        except PluginError as error:
+            log.warning("a plug-in is not registered", socket=path, error=error)
+        except Exception:
+            log.exception("a plug-in's handler failed", socket=path)
+        else:
+            log.info("plug-in registered", type=plugin.type, name=plugin.name, endpoint=plugin.endpoint)
+            return plugin, handler
+        finally:
+            await channel.close()
+        return None
+
+    def _handler(self, type_: str) -> PluginHandler | None:
+        return self._handlers[type_]() if type_ in self._handlers else None
+
+
+async def _deregister(plugin: Plugin, handler: PluginHandler) -> None:
+    try:
+        await handler.deregister(plugin)
+        log.info("plug-in deregistered", type=plugin.type, name=plugin.name)
+    except Exception:
+        log.exception("a plug-in's handler failed", name=plugin.name)
+
+
+def _entries(folder: str) -> list[tuple[str, os.stat_result]]:
+    """Without hidden ones, those that go meanwhile, and links to folders, which may lead in a circle."""
+    found = []
+    with contextlib.suppress(OSError), os.scandir(folder) as entries:
+        for entry in entries:
+            with contextlib.suppress(OSError):
+                if not entry.name.startswith(".") and not (entry.is_symlink() and entry.is_dir()):
+                    found.append((entry.path, entry.stat()))
+    return found

@@ -1,0 +1,138 @@
+"""Plug-ins on real sockets come, go and are replaced."""
+
+import asyncio
+import contextlib
+import tempfile
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from argosy.node_agent.plugins import folder_watch
+from argosy.node_agent.plugins.plugin import Plugin, PluginError
+from argosy.node_agent.plugins.registry import PluginRegistry
+from argosy.pb import plugin_registration_pb2 as pb
+from argosy.wire.http2.network import Http2Network
+from argosy.wire.rpc import Call, Methods, Server
+from tests.scene import scene
+
+
+class Node:
+    """A registry, the handler of the type `Known`, and what plug-ins were told."""
+
+    def __init__(self, root: str) -> None:
+        self.folder = Path(root, "plugins_registry")
+        self.registry = PluginRegistry(root, Http2Network())
+        self.registry.handle("Known", lambda: self)
+        self.history: list[str] = []
+        self.plugins: dict[str, Plugin] = {}
+        self.told: list[str] = []
+        self.failures = 0
+        self.servers: list[Server] = []
+
+    def validate(self, plugin: Plugin) -> None:
+        if not plugin.versions:
+            raise PluginError("no versions")
+
+    async def register(self, plugin: Plugin) -> None:
+        if plugin.name == "hangs":
+            await asyncio.Event().wait()
+        if self.failures:
+            self.failures -= 1
+            raise PluginError("not now")
+        self.plugins[plugin.name] = plugin
+        self.history.append(f"+{plugin.name}")
+
+    async def deregister(self, plugin: Plugin) -> None:
+        self.history.append(f"-{plugin.name}")
+
+    async def serve(self, socket: str, name: str, type_: str = "Known", versions: tuple[str, ...] = ("1",)) -> Path:
+        async def info(_body: bytes, _call: Call) -> bytes:
+            return pb.PluginInfo(type=type_, name=name, supported_versions=versions).SerializeToString()
+
+        async def status(body: bytes, _call: Call) -> bytes:
+            found = pb.RegistrationStatus.FromString(body)
+            self.told.append("registered" if found.plugin_registered else found.error)
+            return b""
+
+        path, service = self.folder / socket, "/pluginregistration.Registration/"
+        path.parent.mkdir(parents=True, exist_ok=True)
+        methods = Methods({service + "GetInfo": info, service + "NotifyRegistrationStatus": status})
+        self.servers.append(await Http2Network().serve(f"unix:{path}", methods))
+        return path
+
+
+def on_a_node(test) -> None:
+    async def main(node: Node) -> None:
+        running = asyncio.create_task(node.registry.run())
+        try:
+            await asyncio.wait_for(test(node), 30)
+        finally:
+            running.cancel()
+            with contextlib.suppress(asyncio.CancelledError):
+                await running
+            for server in node.servers:
+                await server.stop(0)
+
+    with tempfile.TemporaryDirectory() as root:  # pytest's are too long for a socket
+        asyncio.run(main(Node(root)))
+
+
+async def until(what: Callable[[], object]) -> None:
+    while not what():
+        await asyncio.sleep(0.005)
+
+
+@scene(on_a_node)
+async def test_a_plugin_is_registered_while_its_socket_is_there(node):
+    await until(node.folder.exists)
+    await node.serve(".hidden.sock", "hidden")
+    path = await node.serve("below/a.sock", "a")
+    await until(lambda: node.told)
+    assert node.plugins == {"a": Plugin("Known", "a", str(path), ("1",))}
+    path.unlink()
+    await until(lambda: len(node.history) == 2)
+    assert (node.history, node.told) == (["+a", "-a"], ["registered"])
+
+
+@scene(on_a_node)
+async def test_one_that_is_replaced_goes_before_its_successor_comes(node):
+    path = await node.serve("a.sock", "old")
+    await until(lambda: node.told)
+    (await node.serve(".new.sock", "new")).rename(path)
+    await until(lambda: len(node.told) == 2)
+    assert node.history == ["+old", "-old", "+new"]
+
+
+@pytest.mark.parametrize(
+    ("type_", "versions", "words"),
+    [
+        ("Other", ("1",), "no handler registered for plugin type: Other"),
+        ("Known", (), "validation failed with err: no"),
+    ],
+)
+@scene(on_a_node)
+async def test_one_that_is_refused_is_told_why(node, *, type_, versions, words):
+    await node.serve("a.sock", "a", type_, versions)
+    await until(lambda: node.told)
+    assert words in node.told[0]
+    assert not node.history
+
+
+@scene(on_a_node)
+async def test_a_failed_registration_is_tried_again_and_one_that_hangs_holds_up_no_other(node):
+    node.failures = 2
+    await node.serve("0.sock", "hangs")
+    await node.serve("a.sock", "a")
+    await until(lambda: len(node.told) == 3)
+    failed = "RegisterPlugin error -- plugin registration failed with err: not now"
+    assert (node.told, node.history) == ([failed, failed, "registered"], ["+a"])
+
+
+@scene(on_a_node)
+async def test_without_inotify_the_folder_is_polled(node, *, monkeypatch):
+    monkeypatch.setattr(folder_watch._libc, "inotify_add_watch", lambda *_: -1)
+    monkeypatch.setattr(folder_watch, "POLL_S", 0.01)
+    await until(node.folder.exists)
+    await node.serve("below/a.sock", "a")
+    await until(lambda: node.told == ["registered"])
