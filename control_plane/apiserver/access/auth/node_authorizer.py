@@ -13,6 +13,7 @@ from argosy.control_plane.apiserver.access.auth import policy_rules
 from argosy.control_plane.apiserver.access.auth.attributes import NO_OPINION, Action, Decision, selected_value
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.kinds.pod.api_references import references
 from argosy.objects import load_balancer, meta
 from argosy.objects.storage import NODE_FIELD, SELECTED_NODE_FIELD, local_node
 from argosy.objects.types import JsonObject
@@ -161,45 +162,3 @@ class NodeAuthorizer:
         if action.name and action.name not in (node, load_balancer.lease_name(node)):
             return Decision(False, "can only access node lease with the same name as the requesting node")
         return Decision(True)
-
-
-def references(pod: JsonObject, resource: str) -> set[str]:
-    """The names of the secrets, configmaps, claims or service accounts that a pod refers to."""
-    spec = meta.spec(pod)
-    if resource == "serviceaccounts":
-        return {str(spec.get("serviceAccountName", ""))}
-    found: set[str] = set()
-    if resource == "persistentvolumeclaims":
-        for volume in spec.get("volumes") or ():
-            found.add(str((volume.get("persistentVolumeClaim") or {}).get("claimName", "")))
-            if volume.get("ephemeral"):
-                found.add(f"{meta.name(pod)}-{volume.get('name')}")
-        return found
-    secret = resource == "secrets"
-    if secret:
-        found |= {str(item.get("name", "")) for item in spec.get("imagePullSecrets") or ()}
-    for volume in spec.get("volumes") or ():
-        found |= _of_volume(volume, secret)
-    for field in ("containers", "initContainers", "ephemeralContainers"):
-        for container in spec.get(field) or ():
-            for source in container.get("envFrom") or ():
-                found.add(str((source.get("secretRef" if secret else "configMapRef") or {}).get("name", "")))
-            for variable in container.get("env") or ():
-                source = variable.get("valueFrom") or {}
-                found.add(str((source.get("secretKeyRef" if secret else "configMapKeyRef") or {}).get("name", "")))
-    return found
-
-
-def _of_volume(volume: JsonObject, secret: bool) -> set[str]:
-    found = {str((volume.get("secret") or {}).get("secretName", "") if secret else "")}
-    if not secret:
-        found.add(str((volume.get("configMap") or {}).get("name", "")))
-    for source in (volume.get("projected") or {}).get("sources") or ():
-        found.add(str((source.get("secret" if secret else "configMap") or {}).get("name", "")))
-    if secret:
-        found.add(str((volume.get("azureFile") or {}).get("secretName", "")))
-        for kind in ("csi", "flexVolume", "cephfs", "cinder", "rbd", "iscsi", "scaleIO", "storageos"):
-            inner = volume.get(kind) or {}
-            reference = inner.get("nodePublishSecretRef") or inner.get("secretRef") or {}
-            found.add(str(reference.get("name", "")))
-    return found

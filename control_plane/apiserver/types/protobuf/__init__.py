@@ -1,5 +1,6 @@
 """Kubernetes' protobuf: bodies of requests to JSON objects, and objects to answers."""
 
+from argosy.api_types.messages import has_form
 from argosy.control_plane.apiserver.types.protobuf.decoder import decode_envelope
 from argosy.control_plane.apiserver.types.protobuf.encoder import (
     encode,
@@ -9,7 +10,6 @@ from argosy.control_plane.apiserver.types.protobuf.encoder import (
     list_parts,
 )
 from argosy.control_plane.apiserver.types.protobuf.errors import ProtobufError
-from argosy.control_plane.apiserver.types.protobuf.messages import has_form
 from argosy.control_plane.apiserver.types.protobuf.wire import MAGIC, MEDIA_TYPE
 
 __all__ = [

@@ -9,9 +9,9 @@ from __future__ import annotations
 import struct
 from typing import Any
 
-from argosy.control_plane.apiserver.types.protobuf import messages
+from argosy.api_types import messages
+from argosy.api_types.messages import Form, Message, ProtoField
 from argosy.control_plane.apiserver.types.protobuf.errors import ProtobufError
-from argosy.control_plane.apiserver.types.protobuf.messages import Form, Message, ProtoField
 from argosy.control_plane.apiserver.types.protobuf.scalars import base64_text, json_number, special, text
 from argosy.control_plane.apiserver.types.protobuf.wire import (
     FIXED64,

@@ -17,9 +17,9 @@ from functools import cache, lru_cache, partial
 from itertools import chain
 from typing import Any, Final, NamedTuple
 
-from argosy.control_plane.apiserver.types.protobuf import messages
+from argosy.api_types import messages
+from argosy.api_types.messages import Form, Message, ProtoField, json_fields
 from argosy.control_plane.apiserver.types.protobuf.errors import ProtobufError
-from argosy.control_plane.apiserver.types.protobuf.messages import Form, Message, ProtoField, json_fields
 from argosy.control_plane.apiserver.types.protobuf.scalars import special_bytes, special_zero
 from argosy.control_plane.apiserver.types.protobuf.wire import (
     FIXED64,

@@ -10,8 +10,8 @@ from typing import Any
 
 import orjson
 
+from argosy.api_types.messages import Form
 from argosy.control_plane.apiserver.types.protobuf.errors import ProtobufError
-from argosy.control_plane.apiserver.types.protobuf.messages import Form
 from argosy.control_plane.apiserver.types.protobuf.wire import (
     LENGTH,
     VARINT,

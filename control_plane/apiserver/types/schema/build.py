@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from argosy.control_plane.apiserver.types.protobuf.messages import GoFields, go_fields
+from argosy.api_types.messages import GoFields, go_fields
 from argosy.control_plane.apiserver.types.schema.catalog import GVK, INT_OR_STRING, META, QUANTITY, ref_name
 from argosy.control_plane.apiserver.types.schema.types import ANY, SCALARS, Field, Scalar, Shape, Type
 from argosy.objects.types import JsonObject

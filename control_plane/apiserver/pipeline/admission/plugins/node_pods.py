@@ -1,61 +1,19 @@
 """What a node may do to pods: make mirrors of its static ones, tell how its own are, and take them away.
 
-Rules: plugin/pkg/admission/noderestriction and pkg/api/pod (`HasAPIObjectReference`).
+Rules: plugin/pkg/admission/noderestriction.
 """
 
 from __future__ import annotations
 
 from typing import Final
 
-from argosy.control_plane.apiserver.access.auth.node_authorizer import MIRROR, references
+from argosy.control_plane.apiserver.access.auth.node_authorizer import MIRROR
 from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation
 from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.kinds.pod.api_references import first_reference
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 
-_LOCAL_VOLUMES: Final = frozenset(
-    {
-        "awsElasticBlockStore",
-        "azureDisk",
-        "cephfs",
-        "cinder",
-        "downwardAPI",
-        "emptyDir",
-        "fc",
-        "flexVolume",
-        "flocker",
-        "gcePersistentDisk",
-        "gitRepo",
-        "hostPath",
-        "image",
-        "iscsi",
-        "nfs",
-        "photonPersistentDisk",
-        "portworxVolume",
-        "quobyte",
-        "rbd",
-        "scaleIO",
-        "storageos",
-        "vsphereVolume",
-    }
-)
-"""Sources that need no object of the API."""
-_VOLUMES: Final = {
-    "azureFile": "secrets (via azureFile volumes)",
-    "configMap": "configmaps (via configmap volumes)",
-    "csi": "csidrivers (via CSI volumes)",
-    "ephemeral": "persistentvolumeclaims (via ephemeral volumes)",
-    "glusterfs": "endpoints (via glusterFS volumes)",
-    "persistentVolumeClaim": "persistentvolumeclaims",
-    "secret": "secrets (via secret volumes)",
-}
-_PROJECTIONS: Final = {
-    "clusterTrustBundle": "clustertrustbundles",
-    "configMap": "configmaps (via projected volumes)",
-    "podCertificate": "podcertificates",
-    "secret": "secrets (via projected volumes)",
-    "serviceAccountToken": "serviceaccounts (via projected volumes)",
-}
 _CLAIM_STATUSES: Final = {
     "resourceClaimStatuses": "resource claim statuses",
     "extendedResourceClaimStatus": "extended resource claim status",
@@ -96,7 +54,7 @@ class NodePods:
         if _node_of(pod) != node:
             raise attributes.forbidden(f'node "{node}" can only create pods with spec.nodeName set to itself')
         self._owner(node, attributes, meta.metadata(pod).get("ownerReferences") or [])
-        found = reference(pod)
+        found = first_reference(pod)
         if found:
             raise attributes.forbidden(f'node "{node}" can not create pods that reference {found}')
 
@@ -145,30 +103,3 @@ class NodePods:
 
 def _node_of(pod: JsonObject | None) -> str:
     return str(meta.spec(pod or {}).get("nodeName") or "")
-
-
-def reference(pod: JsonObject) -> str:
-    """What of the API a pod refers to, the first that is found; empty for nothing."""
-    spec = meta.spec(pod)
-    if spec.get("serviceAccountName"):
-        return "serviceaccounts"
-    for resource in ("secrets", "configmaps"):
-        if any(references(pod, resource)):
-            return resource
-    if spec.get("resourceClaims"):
-        return "resourceclaims"
-    return next((found for volume in spec.get("volumes") or () if (found := _of_volume(volume))), "")
-
-
-def _of_volume(volume: JsonObject) -> str:
-    """A source that nobody here knows counts, too."""
-    for source, value in volume.items():
-        if source == "name" or source in _LOCAL_VOLUMES or value is None:
-            continue
-        if source != "projected":
-            return _VOLUMES.get(source, f"{source} volumes")
-        for projection in value.get("sources") or ():
-            for kind, given in projection.items():
-                if kind != "downwardAPI" and given is not None:
-                    return _PROJECTIONS.get(kind, f"{kind} (via projected volumes)")
-    return ""

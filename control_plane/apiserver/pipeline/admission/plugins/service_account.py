@@ -9,13 +9,14 @@ from __future__ import annotations
 from collections.abc import Container, Iterator, Sequence
 from typing import Final
 
-from argosy.control_plane.apiserver.access.auth.node_authorizer import MIRROR, references
+from argosy.control_plane.apiserver.access.auth.node_authorizer import MIRROR
 from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation, Plugin
 from argosy.control_plane.apiserver.state.cache.entry import Entry
 from argosy.control_plane.apiserver.state.resources import Resources
 from argosy.control_plane.apiserver.state.storage.store import Store
 from argosy.control_plane.apiserver.types import offload
 from argosy.host import Rng
+from argosy.kinds.pod.api_references import references
 from argosy.objects import errors, generate, meta
 from argosy.objects.booleans import TRUE
 from argosy.objects.types import JsonObject

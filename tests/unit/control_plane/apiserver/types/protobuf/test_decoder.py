@@ -7,10 +7,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from argosy.api_types import messages
+from argosy.api_types.messages import Form
 from argosy.control_plane.apiserver.types.decode.request_body import decode
-from argosy.control_plane.apiserver.types.protobuf import MAGIC, ProtobufError, decode_envelope, encode, messages
+from argosy.control_plane.apiserver.types.protobuf import MAGIC, ProtobufError, decode_envelope, encode
 from argosy.control_plane.apiserver.types.protobuf.decoder import decode_message
-from argosy.control_plane.apiserver.types.protobuf.messages import Form
 from argosy.control_plane.apiserver.types.protobuf.scalars import duration_text
 from argosy.objects.errors import ApiError
 from tests.unit.control_plane.apiserver.protobuf_writer import chunk, envelope, integer, varint

@@ -10,6 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from argosy.api_types.messages import Form, Message, ProtoField, json_fields
 from argosy.control_plane.apiserver.state.resources import Resources
 from argosy.control_plane.apiserver.types.protobuf import (
     ProtobufError,
@@ -21,7 +22,6 @@ from argosy.control_plane.apiserver.types.protobuf import (
     messages,
 )
 from argosy.control_plane.apiserver.types.protobuf.encoder import MAX_PLANS
-from argosy.control_plane.apiserver.types.protobuf.messages import Form, Message, ProtoField, json_fields
 from argosy.kinds import ALL
 
 ANSWERS = os.path.join(os.path.dirname(__file__), "protobuf_answers.jsonl")

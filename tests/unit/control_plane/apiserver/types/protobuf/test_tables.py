@@ -15,9 +15,9 @@ import pytest
 from google.protobuf import unknown_fields
 from google.protobuf.descriptor_pb2 import DescriptorProto, FieldDescriptorProto, FileDescriptorProto
 
+from argosy.api_types import messages
+from argosy.api_types.messages import Form, Message, ProtoField
 from argosy.control_plane.apiserver.state.resources import Resources
-from argosy.control_plane.apiserver.types.protobuf import messages
-from argosy.control_plane.apiserver.types.protobuf.messages import Form, Message, ProtoField
 from argosy.control_plane.apiserver.types.schema import Catalog
 from argosy.kinds import ALL
 

@@ -1,4 +1,4 @@
-"""Protobuf messages of resource/v1, in the notation of `protobuf.messages`. Numbers never change."""
+"""Protobuf messages of resource/v1, in the notation of `api_types.messages`. Numbers never change."""
 
 MESSAGES = """\
 AllocatedDeviceStatus

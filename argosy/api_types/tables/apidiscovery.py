@@ -1,4 +1,4 @@
-"""Protobuf messages of apidiscovery.k8s.io/v2, in the notation of `protobuf.messages`. Numbers never change."""
+"""Protobuf messages of apidiscovery.k8s.io/v2, in the notation of `api_types.messages`. Numbers never change."""
 
 MESSAGES = """\
 APIGroupDiscovery

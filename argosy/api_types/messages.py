@@ -121,7 +121,7 @@ def package(name: str) -> dict[str, Message]:
     """The messages of one table by their short names. Raises KeyError for an unknown table."""
     if name not in PACKAGES.values():
         raise KeyError(name)
-    text: str = importlib.import_module(f"argosy.control_plane.apiserver.types.protobuf.tables.{name}").MESSAGES
+    text: str = importlib.import_module(f"argosy.api_types.tables.{name}").MESSAGES
     messages: dict[str, Message] = {}
     current: Message | None = None
     for line in text.splitlines():
