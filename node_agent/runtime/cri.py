@@ -13,7 +13,7 @@ from typing import TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
-from argosy.node_agent.runtime import cni_results, containerd_images
+from argosy.node_agent.runtime import cdi, cni_results, containerd_images
 from argosy.node_agent.runtime import interface as rt
 from argosy.node_agent.runtime.cri_convert import (
     container_config_message,
@@ -152,6 +152,8 @@ class CriRuntime:
 
     @finish_despite_cancel
     async def create_container(self, sandbox_id: str, config: rt.ContainerConfig, sandbox: rt.SandboxConfig) -> str:
+        if config.cdi_devices and not cdi.is_built_in(*await self.version()):
+            config = cdi.inject(config)
         request = pb.CreateContainerRequest(
             pod_sandbox_id=sandbox_id,
             config=container_config_message(config, self._group_files),

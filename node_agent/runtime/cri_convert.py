@@ -152,6 +152,11 @@ def container_config_message(
             )
             for mount in config.mounts
         ],
+        devices=[
+            pb.Device(container_path=item.container_path, host_path=item.host_path, permissions=item.permissions)
+            for item in config.devices
+        ],
+        CDI_devices=[pb.CDIDevice(name=name) for name in config.cdi_devices],
         labels=dict(config.labels),
         annotations=dict(config.annotations),
         log_path=config.log_path,

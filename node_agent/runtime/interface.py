@@ -97,6 +97,15 @@ class Mount:
 
 
 @dataclass(frozen=True)
+class Device:
+    """A device node of the machine, in a container."""
+
+    container_path: str
+    host_path: str
+    permissions: str = "rwm"
+
+
+@dataclass(frozen=True)
 class Resources:
     """0 leaves a value to the runtime."""
 
@@ -174,6 +183,9 @@ class ContainerConfig:
     working_dir: str = ""
     env: Sequence[tuple[str, str]] = ()
     mounts: Sequence[Mount] = ()
+    devices: Sequence[Device] = ()
+    cdi_devices: Sequence[str] = ()
+    """Qualified names of the Container Device Interface: `vendor.com/class=name`."""
     labels: Mapping[str, str] = field(default_factory=dict)
     annotations: Mapping[str, str] = field(default_factory=dict)
     log_path: str = ""

@@ -1,0 +1,181 @@
+"""The Container Device Interface for runtimes that lack it: containerd before 2.0.
+
+A driver names devices (`vendor.com/class=name`) and describes them in files. What those ask for is turned into the
+variables, mounts and device nodes of CRI; what CRI cannot say, such as hooks, is refused by name.
+Specification: github.com/cncf-tags/container-device-interface.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import stat
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import Final
+
+from argosy import logs
+from argosy.node_agent.runtime import interface as rt
+from argosy.objects.types import JsonObject
+
+log = logs.get("node_agent.runtime.cdi")
+
+FOLDERS: Final = ("/etc/cdi", "/var/run/cdi")
+"""A device of a later one hides that of an earlier one."""
+MAX_FILE_BYTES: Final = 4 << 20
+_EDITS: Final = ("env", "mounts", "deviceNodes", "additionalGids")
+_PROPAGATIONS: Final = {
+    **dict.fromkeys(("private", "rprivate"), rt.Propagation.PRIVATE),
+    **dict.fromkeys(("slave", "rslave"), rt.Propagation.HOST_TO_CONTAINER),
+    **dict.fromkeys(("shared", "rshared"), rt.Propagation.BIDIRECTIONAL),
+}
+_OPTIONS: Final = frozenset(("bind", "rbind", "ro", "rw", *_PROPAGATIONS))
+
+
+@dataclass(frozen=True)
+class _Described:
+    file: str
+    common: JsonObject
+    """The edits for any device of the file."""
+    own: JsonObject
+
+
+def is_built_in(runtime_name: str, version: str) -> bool:
+    """containerd 1.7 has it too, but switched off."""
+    return runtime_name != "containerd" or not version.lstrip("v").startswith("1.")
+
+
+def inject(config: rt.ContainerConfig, folders: Sequence[str] = FOLDERS) -> rt.ContainerConfig:
+    """The container with what its CDI devices stand for. Raises RuntimeFailure."""
+    names = list(dict.fromkeys(config.cdi_devices))
+    known, remarks = _describe(folders, names)
+    if unknown := [name for name in names if name not in known]:
+        raise _failure("; ".join([f"unresolvable CDI devices {', '.join(unknown)}", *remarks]))
+    files: set[str] = set()
+    for name in names:
+        device = known[name]
+        try:
+            if device.file not in files:
+                files.add(device.file)
+                config = _edited(config, device.common)
+            config = _edited(config, device.own)
+        except (ValueError, OSError) as error:
+            raise _failure(f"{name} in {device.file}: {error}") from None
+        except (KeyError, TypeError, AttributeError):
+            raise _failure(f"{name} in {device.file}: its containerEdits are malformed") from None
+    return replace(config, cdi_devices=())
+
+
+def _failure(detail: str) -> rt.RuntimeFailure:
+    return rt.RuntimeFailure(f"CDI device injection failed: {detail}")
+
+
+def _describe(folders: Sequence[str], names: Sequence[str]) -> tuple[dict[str, _Described], list[str]]:
+    """Those of the devices that are described, and what may be the reason for the others."""
+    known: dict[str, _Described] = {}
+    remarks: list[str] = []
+    for folder in folders:
+        here: dict[str, list[_Described]] = {}
+        for name, device in _devices_in(folder, remarks):
+            if name in names:
+                here.setdefault(name, []).append(device)
+        for name, devices in here.items():
+            known[name] = devices[0]
+            if len(devices) > 1:
+                del known[name]
+                remarks.append(f"{name} is described by both {devices[0].file} and {devices[1].file}")
+    return known, remarks
+
+
+def _devices_in(folder: str, remarks: list[str]) -> Iterator[tuple[str, _Described]]:
+    """One driver's broken file keeps no other's devices away."""
+    for entry in sorted(os.listdir(folder)) if os.path.isdir(folder) else ():
+        if not entry.endswith((".json", ".yaml")):
+            continue
+        file = os.path.join(folder, entry)
+        try:
+            spec = _read(file)
+            common = spec.get("containerEdits") or {}
+            for item in spec["devices"]:
+                yield f"{spec['kind']}={item['name']}", _Described(file, common, item.get("containerEdits") or {})
+        except FileNotFoundError:
+            continue
+        except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
+            log.warning("not a CDI specification", file=file, error=repr(error))
+            remarks.append(f"{file} is not a CDI specification")
+
+
+def _read(file: str) -> JsonObject:
+    """Raises OSError, ValueError."""
+    with open(file, "rb") as opened:
+        data = opened.read(MAX_FILE_BYTES + 1)
+    if len(data) > MAX_FILE_BYTES:
+        raise ValueError(f"it has more than {MAX_FILE_BYTES} bytes")
+    spec: JsonObject
+    try:
+        spec = json.loads(data)
+    except ValueError:
+        import yaml  # most nodes never read any
+
+        try:
+            spec = yaml.safe_load(data)
+        except yaml.YAMLError as error:
+            raise ValueError(str(error)) from None
+    return spec
+
+
+def _edited(config: rt.ContainerConfig, edits: JsonObject) -> rt.ContainerConfig:
+    """What an edit names replaces what the container had under that name or path. Raises ValueError, OSError."""
+    for name, value in edits.items():
+        if value and name not in _EDITS:
+            raise ValueError(_needs_runtime(f"containerEdits.{name}"))
+    env = dict(config.env)
+    for variable in edits.get("env") or ():
+        name, equals, value = variable.partition("=")
+        if not name or not equals:
+            raise ValueError(f'invalid environment variable "{variable}"')
+        env[name] = value
+    mounts = {item.container_path: item for item in (*config.mounts, *map(_mount, edits.get("mounts") or ()))}
+    nodes = {item.container_path: item for item in (*config.devices, *map(_node, edits.get("deviceNodes") or ()))}
+    more_groups = [int(gid) for gid in edits.get("additionalGids") or () if gid]
+    groups = list(dict.fromkeys([*config.security.supplemental_groups, *more_groups]))
+    return replace(
+        config,
+        env=list(env.items()),
+        mounts=list(mounts.values()),
+        devices=list(nodes.values()),
+        security=replace(config.security, supplemental_groups=groups),
+    )
+
+
+def _needs_runtime(what: str) -> str:
+    return f"{what} is not supported with this runtime: it needs containerd 2.0 or later"
+
+
+def _mount(mount: JsonObject) -> rt.Mount:
+    options = mount.get("options") or ()
+    if mount.get("type") not in (None, "", "bind", "none"):
+        raise ValueError(_needs_runtime(f"a mount of type {mount['type']}"))
+    if others := [option for option in options if option not in _OPTIONS]:
+        raise ValueError(_needs_runtime(f"the mount option {others[0]}"))
+    os.stat(mount["hostPath"])  # containerd would make a folder in its place
+    shared = [_PROPAGATIONS[option] for option in options if option in _PROPAGATIONS]
+    return rt.Mount(mount["containerPath"], mount["hostPath"], "ro" in options, *shared[-1:])
+
+
+def _node(node: JsonObject) -> rt.Device:
+    """CRI copies a node of the machine as it is."""
+    source = node.get("hostPath") or node["path"]
+    found = os.stat(source)
+    actual = {
+        "major": os.major(found.st_rdev),
+        "minor": os.minor(found.st_rdev),
+        "uid": found.st_uid,
+        "gid": found.st_gid,
+        "fileMode": stat.S_IMODE(found.st_mode),
+    }
+    for field, value in actual.items():
+        wanted = node.get(field)
+        if wanted and (wanted & 0o7777 if field == "fileMode" else wanted) != value:
+            raise ValueError(_needs_runtime(f"a device node with another {field} than {source}"))
+    return rt.Device(node["path"], source, node.get("permissions") or "rwm")
