@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final
 
+from argosy.cel import metering
+from argosy.cel.environment import ABSTRACT
+from argosy.cel.functions import plain
+from argosy.cel.nul_strings import giving_whole
 from argosy.control_plane.apiserver.access.auth.attributes import Action, Decision
 from argosy.control_plane.apiserver.state.request import User
-from argosy.control_plane.apiserver.types.cel.costs import metering
-from argosy.control_plane.apiserver.types.cel.environment import ABSTRACT
-from argosy.control_plane.apiserver.types.cel.functions import plain
-from argosy.control_plane.apiserver.types.cel.nul_strings import giving_whole
 from argosy.objects import names
 
 Json = Any

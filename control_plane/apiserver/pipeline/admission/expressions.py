@@ -14,10 +14,10 @@ from collections.abc import Mapping, Sequence
 from functools import cache
 from typing import Any, Final
 
+from argosy.cel import metering
+from argosy.cel.environment import CelError, Data, Environment, Expression
 from argosy.control_plane.apiserver.pipeline.admission import authorizer
 from argosy.control_plane.apiserver.types.cel import patch_types
-from argosy.control_plane.apiserver.types.cel.costs import metering
-from argosy.control_plane.apiserver.types.cel.environment import CelError, Data, Environment, Expression
 from argosy.control_plane.apiserver.types.cel.schema_types import Types, convert
 from argosy.control_plane.apiserver.types.schema.structural.structure import Node, parse
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any
 
+from argosy.cel.environment import CelError
 from argosy.control_plane.apiserver.pipeline.admission.authorizer import authorizer_of
 from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes
-from argosy.control_plane.apiserver.types.cel.environment import CelError
 from argosy.objects.types import JsonObject
 
 

@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from functools import cache
 from typing import Final, NamedTuple
 
+from argosy.cel.environment import CelError, Environment, Expression
 from argosy.control_plane.apiserver.pipeline.crd.rule_costs import LevelCost, RuleCosts, repeats_below
-from argosy.control_plane.apiserver.types.cel.environment import CelError, Environment, Expression
 from argosy.control_plane.apiserver.types.cel.schema_types import Types
 from argosy.control_plane.apiserver.types.schema.structural.structure import Node
 from argosy.objects import errors

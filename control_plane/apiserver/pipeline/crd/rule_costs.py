@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy.cel.environment import Expression
 from argosy.control_plane.apiserver.types.cel.costs.cost_ranges import LARGEST
 from argosy.control_plane.apiserver.types.cel.costs.data_types import DYNAMIC, MAX_REQUEST_BYTES, DataTypes
 from argosy.control_plane.apiserver.types.cel.costs.estimator import Estimator
-from argosy.control_plane.apiserver.types.cel.environment import Expression
 from argosy.control_plane.apiserver.types.cel.schema_types import Types
 from argosy.control_plane.apiserver.types.schema.structural.structure import Node
 from argosy.objects.errors import FieldError, forbidden_field

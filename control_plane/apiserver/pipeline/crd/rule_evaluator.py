@@ -10,10 +10,11 @@ from __future__ import annotations
 import contextlib
 from typing import Any, Final
 
+from argosy.cel import error_messages
+from argosy.cel.budget import EVALUATION, EXHAUSTED, PART, Budget, BudgetExhausted, size
+from argosy.cel.environment import CelError
 from argosy.control_plane.apiserver.pipeline.crd.cel_rules import OLD_LIST, CelRule, compile_rules
-from argosy.control_plane.apiserver.types.cel import error_messages, split_evaluation
-from argosy.control_plane.apiserver.types.cel.budget import EVALUATION, EXHAUSTED, PART, Budget, BudgetExhausted, size
-from argosy.control_plane.apiserver.types.cel.environment import CelError
+from argosy.control_plane.apiserver.types.cel import split_evaluation
 from argosy.control_plane.apiserver.types.cel.schema_types import convert, needs_conversion
 from argosy.control_plane.apiserver.types.schema.structural.structure import MAX_PATH, Node, by_key, inside, key_of
 from argosy.control_plane.apiserver.types.schema.structural.values import MISSING

@@ -9,9 +9,9 @@ from __future__ import annotations
 from typing import Any, Final
 
 from argosy import json_paths
+from argosy.cel.patterns import PatternError, compile_pattern
 from argosy.control_plane.apiserver.pipeline.crd import cel_rules
 from argosy.control_plane.apiserver.pipeline.crd.rule_validation import rule_forms
-from argosy.control_plane.apiserver.types.schema.patterns import PatternError, compile_pattern
 from argosy.control_plane.apiserver.types.schema.structural import shape, values
 from argosy.control_plane.apiserver.types.schema.structural.list_rules import list_and_map_rules
 from argosy.control_plane.apiserver.types.schema.structural.structure import MAX_DEPTH, RESERVED, Node, parse

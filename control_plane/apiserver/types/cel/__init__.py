@@ -1,1 +1,1 @@
-"""CEL, the Common Expression Language, as Kubernetes has it; the language itself is Google's (cel-expr-python)."""
+"""CEL on what has a schema: its types, its costs, and patches. The language is in `argosy.cel`."""

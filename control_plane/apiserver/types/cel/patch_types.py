@@ -10,9 +10,9 @@ from __future__ import annotations
 import re
 from typing import Any, Final
 
-from argosy.control_plane.apiserver.types.cel.environment import CelError
-from argosy.control_plane.apiserver.types.cel.functions import plain
-from argosy.control_plane.apiserver.types.cel.nul_strings import giving_whole
+from argosy.cel.environment import CelError
+from argosy.cel.functions import plain
+from argosy.cel.nul_strings import giving_whole
 
 OBJECT: Final = ("Object",)
 PATCHES: Final = ("LIST<JSONPatch>",)

@@ -12,8 +12,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import lru_cache, partial
 from typing import Any, Final
 
-from argosy.control_plane.apiserver.types.cel import error_messages
-from argosy.control_plane.apiserver.types.cel.environment import CelError, Environment, Expression
+from argosy.cel import error_messages
+from argosy.cel.environment import CelError, Environment, Expression
 
 _TOKEN: Final = re.compile(
     r"""//[^\n]*|[rRbB]*(?:\"{3}[\s\S]*?\"{3}|'{3}[\s\S]*?'{3}|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*')"""

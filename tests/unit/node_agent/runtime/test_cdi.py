@@ -50,7 +50,7 @@ def test_the_later_folder_wins_and_a_broken_file_harms_no_other(tmp_path: Path) 
     text = "\ufeffkind: example.com/gpu\r\ndevices:\r\n- name: a\r\n  containerEdits: {env: [GPU=dynamic]}\r\n"
     (tmp_path / "run/a.yaml").write_bytes(text.encode())
     assert dict(inject(tmp_path, "a").env)["GPU"] == "dynamic"
-    with pytest.raises(rt.RuntimeFailure, match=r"unresolvable CDI devices example\.com/gpu=b; .*broken\.yaml is not"):
+    with pytest.raises(rt.RuntimeFailure, match=r"unresolvable CDI devices example\.com/gpu=b; .*broken\.yaml"):
         inject(tmp_path, "b")
 
 

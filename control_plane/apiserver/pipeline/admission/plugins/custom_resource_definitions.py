@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, Final
 
+from argosy.cel.string_formats import is_known
 from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation, Plugin
 from argosy.control_plane.apiserver.pipeline.crd.names import APPROVAL, is_protected
 from argosy.control_plane.apiserver.pipeline.crd.schema_validation import check_version
@@ -16,7 +17,6 @@ from argosy.control_plane.apiserver.state.request import Request
 from argosy.control_plane.apiserver.types import offload
 from argosy.control_plane.apiserver.types.schema.checks import Check, decoder_message
 from argosy.control_plane.apiserver.types.schema.schemas import Schemas
-from argosy.control_plane.apiserver.types.schema.structural.string_formats import is_known
 from argosy.kinds.extensions.crd_validation import name_shared
 from argosy.objects import errors, meta
 from argosy.objects.errors import FieldError

@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
+from argosy.cel.environment import CelError, Environment
 from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, FieldRules
 from argosy.control_plane.apiserver.pipeline.admission.expressions import type_name
 from argosy.control_plane.apiserver.pipeline.admission.matching import Namespaces
 from argosy.control_plane.apiserver.state.resources import Resources
 from argosy.control_plane.apiserver.state.storage.store import Store
-from argosy.control_plane.apiserver.types.cel.environment import CelError, Environment
 from argosy.control_plane.apiserver.types.cel.schema_types import Types
 from argosy.control_plane.apiserver.types.schema.structural.structure import parse
 from argosy.host import Clock

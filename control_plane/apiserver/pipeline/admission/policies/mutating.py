@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from typing import Any
 
+from argosy.cel.budget import BudgetExhausted, size
+from argosy.cel.environment import CelError
 from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation
 from argosy.control_plane.apiserver.pipeline.admission.policies.policy_evaluation import Evaluation
 from argosy.control_plane.apiserver.pipeline.admission.policies.policy_plugin import Invocation, PolicyPlugin, ignored
 from argosy.control_plane.apiserver.types.cel import patch_types
-from argosy.control_plane.apiserver.types.cel.budget import BudgetExhausted, size
-from argosy.control_plane.apiserver.types.cel.environment import CelError
 from argosy.control_plane.apiserver.types.managed_fields.field_set import path_text
 from argosy.control_plane.apiserver.types.managed_fields.merge import merge, problems
 from argosy.control_plane.apiserver.types.managed_fields.walk import child

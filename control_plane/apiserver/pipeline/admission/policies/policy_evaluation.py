@@ -10,13 +10,13 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from argosy.cel import error_messages
+from argosy.cel.budget import EVALUATION, Budget, BudgetExhausted
+from argosy.cel.environment import CelError, Data
+from argosy.cel.metering import CONDITIONS_BUDGET, POLICY_BUDGET, Account
 from argosy.control_plane.apiserver.pipeline.admission.expressions import Expressions, variables_in
 from argosy.control_plane.apiserver.pipeline.admission.match_conditions import conditions_hold, evaluation_failed
 from argosy.control_plane.apiserver.pipeline.admission.policies.policy_source import AdmissionPolicy
-from argosy.control_plane.apiserver.types.cel import error_messages
-from argosy.control_plane.apiserver.types.cel.budget import EVALUATION, Budget, BudgetExhausted
-from argosy.control_plane.apiserver.types.cel.costs.metering import CONDITIONS_BUDGET, POLICY_BUDGET, Account
-from argosy.control_plane.apiserver.types.cel.environment import CelError, Data
 from argosy.objects.types import JsonObject
 
 

@@ -10,6 +10,7 @@ import contextlib
 from collections.abc import Sequence
 from typing import Final
 
+from argosy.cel.environment import CelError
 from argosy.control_plane.apiserver.access.auth.attributes import Action
 from argosy.control_plane.apiserver.access.auth.authorization import Authorization
 from argosy.control_plane.apiserver.access.auth.rbac import MASTERS
@@ -27,7 +28,6 @@ from argosy.control_plane.apiserver.pipeline.admission.policies.policy_source im
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.state.resources import Resources
 from argosy.control_plane.apiserver.types.cel import patch_types
-from argosy.control_plane.apiserver.types.cel.environment import CelError
 from argosy.kinds.admission import mutating_admission_policy as mutating
 from argosy.kinds.admission import mutating_admission_policy_binding as mutating_binding
 from argosy.kinds.admission import policy_rules

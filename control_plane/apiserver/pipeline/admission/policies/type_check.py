@@ -9,11 +9,11 @@ from collections.abc import Callable
 from itertools import product
 from typing import Final
 
+from argosy.cel.environment import CelError
 from argosy.control_plane.apiserver.pipeline.admission.expressions import Checker
 from argosy.control_plane.apiserver.pipeline.admission.policies.params import served_as, shown_kind
 from argosy.control_plane.apiserver.pipeline.admission.policies.policy_source import variables_of
 from argosy.control_plane.apiserver.state.resources import Resources, ServedResource
-from argosy.control_plane.apiserver.types.cel.environment import CelError
 from argosy.control_plane.apiserver.types.schema.catalog import ref_name
 from argosy.control_plane.apiserver.types.schema.schemas import Schemas
 from argosy.control_plane.apiserver.types.schema.structural.compiled import OBJECT_META, CustomCompiled

@@ -10,6 +10,8 @@ from typing import Any, Final
 
 import orjson
 
+from argosy.cel.budget import size
+from argosy.cel.environment import CelError, Data
 from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes
 from argosy.control_plane.apiserver.pipeline.admission.expressions import Expressions
 from argosy.control_plane.apiserver.pipeline.admission.metrics import AdmissionMetrics
@@ -17,8 +19,6 @@ from argosy.control_plane.apiserver.pipeline.admission.policies.policy_evaluatio
 from argosy.control_plane.apiserver.pipeline.admission.policies.policy_plugin import Invocation, PolicyPlugin, ignored
 from argosy.control_plane.apiserver.state.resources import Resources, ServedResource
 from argosy.control_plane.apiserver.state.storage.store import Store
-from argosy.control_plane.apiserver.types.cel.budget import size
-from argosy.control_plane.apiserver.types.cel.environment import CelError, Data
 from argosy.control_plane.apiserver.types.schema.schemas import Schemas
 from argosy.kinds.admission.validating_admission_policy import POLICIES
 from argosy.kinds.admission.validating_admission_policy_binding import BINDINGS

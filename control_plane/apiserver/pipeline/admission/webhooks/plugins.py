@@ -14,6 +14,7 @@ from typing import Final
 import orjson
 
 from argosy import logs
+from argosy.cel.environment import CelError
 from argosy.control_plane.apiserver.access.audit.policy import AuditLevel
 from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation, Plugin
 from argosy.control_plane.apiserver.pipeline.admission.expressions import Expressions
@@ -26,7 +27,6 @@ from argosy.control_plane.apiserver.pipeline.admission.webhooks.webhook_conditio
 from argosy.control_plane.apiserver.pipeline.webhook_client import WebhookClient, WebhookError
 from argosy.control_plane.apiserver.state.resources import Resources
 from argosy.control_plane.apiserver.state.storage.store import Store
-from argosy.control_plane.apiserver.types.cel.environment import CelError
 from argosy.control_plane.apiserver.types.patch.errors import reason_of
 from argosy.control_plane.apiserver.types.schema.schemas import Schemas
 from argosy.host import Rng

@@ -7,6 +7,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from argosy.cel.budget import BudgetExhausted
+from argosy.cel.environment import CelError
+from argosy.cel.metering import CONDITIONS_BUDGET, Account
 from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, FieldRules, Operation
 from argosy.control_plane.apiserver.pipeline.admission.expressions import Expressions
 from argosy.control_plane.apiserver.pipeline.admission.match_conditions import (
@@ -14,9 +17,6 @@ from argosy.control_plane.apiserver.pipeline.admission.match_conditions import (
     evaluation_failed,
     values_of,
 )
-from argosy.control_plane.apiserver.types.cel.budget import BudgetExhausted
-from argosy.control_plane.apiserver.types.cel.costs.metering import CONDITIONS_BUDGET, Account
-from argosy.control_plane.apiserver.types.cel.environment import CelError
 from argosy.kinds.admission.admission_rules import GROUP
 from argosy.kinds.admission.webhook_configuration import MUTATING, VALIDATING
 from argosy.objects import errors

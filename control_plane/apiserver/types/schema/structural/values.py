@@ -13,8 +13,8 @@ from typing import Any, Final
 
 import orjson
 
-from argosy.control_plane.apiserver.types.schema.patterns import Pattern, PatternError, compile_pattern
-from argosy.control_plane.apiserver.types.schema.structural import string_formats
+from argosy.cel import string_formats
+from argosy.cel.patterns import Pattern, PatternError, compile_pattern
 from argosy.control_plane.apiserver.types.schema.structural.structure import RESERVED, Node, by_key, inside, key_of
 from argosy.objects import errors
 from argosy.objects.errors import CauseType, FieldError

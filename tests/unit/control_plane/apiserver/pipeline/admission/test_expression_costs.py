@@ -2,12 +2,12 @@
 
 import pytest
 
+from argosy.cel.budget import EXHAUSTED
+from argosy.cel.environment import CelError
+from argosy.cel.error_messages import TOO_MANY_STEPS
+from argosy.cel.metering import POLICY_BUDGET, Account
 from argosy.control_plane.apiserver.access.auth.attributes import NO_OPINION
 from argosy.control_plane.apiserver.pipeline.admission.expressions import Expressions
-from argosy.control_plane.apiserver.types.cel.budget import EXHAUSTED
-from argosy.control_plane.apiserver.types.cel.costs.metering import POLICY_BUDGET, Account
-from argosy.control_plane.apiserver.types.cel.environment import CelError
-from argosy.control_plane.apiserver.types.cel.error_messages import TOO_MANY_STEPS
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import config_map
 from tests.unit.control_plane.apiserver.policy_cases import binding, enforce, policy, refused

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from argosy.cel.environment import Environment
 from argosy.control_plane.apiserver.pipeline.crd.rule_costs import RULE_LIMIT, SCHEMA_LIMIT, RuleCosts
 from argosy.control_plane.apiserver.pipeline.crd.schema_validation import check_version
-from argosy.control_plane.apiserver.types.cel.environment import Environment
 
 NUMBER = {"type": "integer"}
 HINT = (

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.control_plane.apiserver.types.cel import budget
-from argosy.control_plane.apiserver.types.cel.budget import EXHAUSTED
+from argosy.cel import budget
+from argosy.cel.budget import EXHAUSTED
 from tests.unit.control_plane.apiserver.rule_cases import judged, ruled
 
 OBJECT = {"type": "object"}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.control_plane.apiserver.types.schema.patterns import PatternError, compile_pattern
+from argosy.cel.patterns import PatternError, compile_pattern
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import cache, partial
 from typing import Any, Final
 
-from argosy.control_plane.apiserver.types.cel import error_messages, mixed_numbers, named_formats, nul_strings
+from argosy.cel import error_messages, mixed_numbers, named_formats, nul_strings
 from argosy.pb import checked_pb2
 
 MAX_EXPRESSION_CHARS: Final = 64 << 10
@@ -42,7 +42,7 @@ def _extensions(more: str = "") -> Any:
 
 @cache
 def _functions() -> tuple[Any, ...]:
-    from argosy.control_plane.apiserver.types.cel.functions import declarations
+    from argosy.cel.functions import declarations
 
     return declarations(_library())
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.control_plane.apiserver.types.cel.environment import CelError, Environment
+from argosy.cel.environment import CelError, Environment
 
 
 def test_expressions_that_cannot_be_are_told_so():

@@ -14,10 +14,10 @@ from dataclasses import dataclass
 from math import ceil
 from typing import Any, Final
 
-from argosy.control_plane.apiserver.types.cel.budget import Budget
-from argosy.control_plane.apiserver.types.cel.environment import CelError
-from argosy.control_plane.apiserver.types.cel.error_messages import TOO_MANY_STEPS
-from argosy.control_plane.apiserver.types.cel.nul_strings import giving_whole
+from argosy.cel.budget import Budget
+from argosy.cel.environment import CelError
+from argosy.cel.error_messages import TOO_MANY_STEPS
+from argosy.cel.nul_strings import giving_whole
 
 EXPRESSION_LIMIT: Final = 1_000_000
 CONDITIONS_BUDGET: Final = 2_500_000

@@ -2,7 +2,7 @@
 
 import pytest
 
-from argosy.control_plane.apiserver.types.cel.environment import CelError, Environment
+from argosy.cel.environment import CelError, Environment
 
 ENVIRONMENT = Environment({"self": "dyn"})
 VALUES = {"self": {"a": ["x\0evil"]}}

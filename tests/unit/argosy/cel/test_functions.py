@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.control_plane.apiserver.types.cel.environment import Environment
+from argosy.cel.environment import Environment
 
 
 @pytest.mark.parametrize(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.control_plane.apiserver.types.schema.structural import string_formats
+from argosy.cel import string_formats
 
 
 @pytest.mark.parametrize(

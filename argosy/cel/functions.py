@@ -14,11 +14,9 @@ from collections.abc import Callable
 from fractions import Fraction
 from typing import Any, Final
 
-from argosy.control_plane.apiserver.types.cel import named_formats, semver
-from argosy.control_plane.apiserver.types.cel.costs import metering
-from argosy.control_plane.apiserver.types.cel.nul_strings import giving_whole
-from argosy.control_plane.apiserver.types.schema import uris
-from argosy.control_plane.apiserver.types.schema.patterns import Pattern, PatternError, compile_pattern
+from argosy.cel import metering, named_formats, semver, uris
+from argosy.cel.nul_strings import giving_whole
+from argosy.cel.patterns import Pattern, PatternError, compile_pattern
 from argosy.objects import quantity as quantities
 
 Json = Any

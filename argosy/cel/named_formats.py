@@ -12,7 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.control_plane.apiserver.types.schema.structural.string_formats import FORMATS
+from argosy.cel.string_formats import FORMATS
 from argosy.objects import names
 
 _OPENING: Final = "optional.ofNonZeroValue("

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from datetime import date as calendar_date
 from typing import Final
 
-from argosy.control_plane.apiserver.types.schema.uris import is_uri
+from argosy.cel.uris import is_uri
 from argosy.objects import names
 
 _DURATION: Final = re.compile(
