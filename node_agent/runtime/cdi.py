@@ -111,7 +111,6 @@ def _read(file: str) -> JsonObject:
         data = opened.read(MAX_FILE_BYTES + 1)
     if len(data) > MAX_FILE_BYTES:
         raise ValueError(f"it has more than {MAX_FILE_BYTES} bytes")
-    spec: JsonObject
     try:
         spec = json.loads(data)
     except ValueError:
@@ -121,6 +120,8 @@ def _read(file: str) -> JsonObject:
             spec = yaml.safe_load(data)
         except yaml.YAMLError as error:
             raise ValueError(str(error)) from None
+    if not isinstance(spec, dict):
+        raise ValueError("it is no mapping")
     return spec
 
 
