@@ -17,7 +17,7 @@ class Config:
     certificate: str = option("", help="PEM file of this client's certificate", needs=("ca", "key"))
     key: str = option("", help="PEM file of its key", needs=("ca", "certificate"))
     cluster_domain: str = option("cluster.local", help="the domain of the cluster's names")
-    upstream: tuple[str, ...] = option((), help="resolvers for other names, IP or IP:PORT; none: they are refused")
+    upstream: tuple[str, ...] = option((), help="what the Corefile's /etc/resolv.conf has, IP or IP:PORT each")
     metrics_bind_address: str = option("", help="IP:PORT where /metrics is, without TLS; empty: nowhere")
     log_level: str = option("info", help="debug, info, warning or error")
     log_file: str = option("", help="file for logs instead of stderr")

@@ -1,17 +1,19 @@
 """What the DNS server counts and times, by CoreDNS' names, so that its dashboards and alerts work here.
 
-Names, labels and buckets are those of CoreDNS 1.14: plugin/metrics, plugin/forward, plugin/pkg/proxy and
-plugin/kubernetes/object. A question adds to a few numbers; text is made when somebody asks. The values of all labels
-come from closed sets, so that no client can fill the memory.
+Names, labels and buckets are those of CoreDNS 1.14: plugin/metrics, plugin/forward, plugin/cache, plugin/pkg/proxy
+and plugin/kubernetes/object. A question adds to a few numbers; text is made when somebody asks. The values of all
+labels come from closed sets or the Corefile, so that no client can fill the memory.
 """
 
 from __future__ import annotations
 
 import contextlib
+from collections.abc import Callable
 from functools import cache
 from typing import Final
 
 from argosy.control_plane.dns.exchange import Exchange
+from argosy.control_plane.dns.wire import rcode
 from argosy.daemon.exposition import Lines, family, histogram
 from argosy.host import Clock
 from argosy.objects import meta
@@ -30,19 +32,8 @@ TYPES: Final = frozenset(
     )
 )
 """With a figure of their own; all others are `other`."""
-RCODES: Final = (
-    *("NOERROR", "FORMERR", "SERVFAIL", "NXDOMAIN", "NOTIMP", "REFUSED", "YXDOMAIN", "YXRRSET", "NXRRSET"),
-    *("NOTAUTH", "NOTZONE", *(f"RCODE{number}" for number in range(11, 16))),
-)
-"""By number; a message's header has four bits for it."""
-ZONE: Final = "."
-"""As in the clusters of kubeadm: one server block is for all names, whichever plug-in answers."""
 DROPPED: Final = "dropped"
-"""In place of a zone, for what is no question."""
-
-
-def rcode(message: bytes) -> str:
-    return RCODES[message[3] & 15]
+"""In place of a zone, for what is no question, or for no server block."""
 
 
 class DnsMetrics:
@@ -61,10 +52,15 @@ class DnsMetrics:
         """Questions that met a fault of the server's own."""
         self.rejected = 0
         """Questions that too many others kept from other resolvers."""
+        self.failed_reloads = 0
+        self.cache_requests = 0
+        self.cache_hits = {"success": 0, "denial": 0}
+        self.caches: list[Callable[[], dict[str, int]]] = []
+        """Each tells how many successes and denials it has."""
 
     def answered(self, exchange: Exchange, reply: bytes) -> None:
         question = exchange.question
-        zone, kind = (DROPPED, "other") if question is None else (ZONE, question.type)
+        zone, kind = exchange.zone or DROPPED, "other" if question is None else question.type
         proto = "udp" if exchange.udp else "tcp"
         version = "2" if ":" in exchange.peer and not exchange.peer.startswith("::ffff:") else "1"
         asked = (zone, proto, version, kind if kind in TYPES else "other")
@@ -125,6 +121,21 @@ class DnsMetrics:
                 *("coredns_kubernetes_dns_programming_duration_seconds", "Time from a change to its records"),
                 self._programming,
             ),
+            family("counter", "coredns_reload_failed_total", "Corefiles that were not taken", self.failed_reloads),
+            *self._cache_families(server),
+        ]
+
+    def _cache_families(self, server: str) -> list[Lines]:
+        """Of all server blocks together."""
+        same, labels = (server, ".", ""), ("server", "zones", "view")
+        hits = {(*same, kind): count for kind, count in self.cache_hits.items()}
+        entries = {(*same, kind): sum(sizes()[kind] for sizes in self.caches) for kind in self.cache_hits}
+        misses = {same: self.cache_requests - sum(hits.values())}
+        return [
+            family("gauge", "coredns_cache_entries", "Answers in the cache", entries, (*labels, "type")),
+            family("counter", "coredns_cache_hits_total", "Answers from the cache", hits, (*labels, "type")),
+            family("counter", "coredns_cache_misses_total", "Questions that passed the cache", misses, labels),
+            family("counter", "coredns_cache_requests_total", "Questions to it", {same: self.cache_requests}, labels),
         ]
 
 

@@ -3,12 +3,8 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Final
 
 from argosy.control_plane.dns.wire import Question
-from argosy.control_plane.dns.zone import Answer, Outcome
-
-NOTHING: Final = Answer(Outcome.ELSEWHERE)
 
 
 @dataclass(slots=True)
@@ -18,10 +14,16 @@ class Exchange:
     udp: bool
     peer: str
     """The client's address."""
+    port: int
     begun_s: float
     """On the monotonic clock."""
     question: Question | None = None
     """None for what is none."""
-    found: Answer = NOTHING
+    zone: str = ""
+    """Of the server block that took it."""
+    recursion: bool = False
+    """The server asks others, and says so in its answers."""
     plugin: str = ""
-    """Of CoreDNS' plug-ins the one that gives such answers; empty when it is no more than a refusal."""
+    """The one that answered; empty when it is no more than a refusal."""
+    depth: int = 0
+    """How many look-ups of the server's own led to it."""

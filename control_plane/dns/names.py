@@ -3,10 +3,32 @@
 from __future__ import annotations
 
 import ipaddress
+from collections.abc import Collection
 
 
 def normal(name: str) -> str:
     return name.rstrip(".").lower()
+
+
+def checked(name: str) -> str:
+    """`normal` of what somebody wrote, with other scripts as they travel (IDNA). Raises ValueError."""
+    found = normal(name).encode("idna").decode("ascii")
+    if len(found) > 253:
+        raise ValueError("a name has at most 253 characters")
+    return found
+
+
+def closest(name: str, zones: Collection[str]) -> str | None:
+    """The longest of the zones that has the name; the root is empty."""
+    while name not in zones:
+        if not name:
+            return None
+        name = name.partition(".")[2]
+    return name
+
+
+def within(name: str, zones: Collection[str]) -> bool:
+    return closest(name, zones) is not None
 
 
 def reverse(ip: str) -> str:

@@ -2,15 +2,15 @@
 
     await Dns(Config(listen="10.77.2.1:53", ...), host, client).run()
 
-Nodes reach it as the Service kube-dns (10.96.0.10). Names outside of the cluster's domain go to the `--upstream`
-resolvers, or are refused when there are none.
+Nodes reach it as the Service kube-dns (10.96.0.10). What is done with a question the Corefile says (`reloader.py`).
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
-from typing import Final, cast
+from collections.abc import Callable, Coroutine
+from dataclasses import replace
+from typing import Any, Final, cast
 
 from argosy import logs
 from argosy.client import Client
@@ -18,8 +18,11 @@ from argosy.control_plane.dns import records, wire
 from argosy.control_plane.dns.config import Config
 from argosy.control_plane.dns.coredns_metrics import DnsMetrics
 from argosy.control_plane.dns.exchange import Exchange
-from argosy.control_plane.dns.upstream import Busy, Upstream, parse_servers
-from argosy.control_plane.dns.zone import Outcome, Zone
+from argosy.control_plane.dns.plugins.base import Surroundings
+from argosy.control_plane.dns.reloader import Reloader
+from argosy.control_plane.dns.service_addresses import BY_SERVICE, ServiceAddresses
+from argosy.control_plane.dns.upstream import Server, Upstream, parse_server
+from argosy.control_plane.dns.zone import CNAME_DEPTH, Zone
 from argosy.host import Host
 from argosy.informer import Informer
 from argosy.objects import meta
@@ -30,8 +33,6 @@ log = logs.get("dns.server")
 
 TCP_IDLE_S: Final = 10.0
 MAX_TCP_CONNECTIONS: Final = 256
-MAX_FORWARDED: Final = 512
-BY_SERVICE: Final = "service"
 
 Refresh = Callable[[str, "JsonObject | None"], None]
 
@@ -46,19 +47,19 @@ class Dns:
         self.address: tuple[str, int] = ("", 0)
         """As bound, once `listening` is set."""
         self.metrics = DnsMetrics(host.clock)
-        self._upstream = Upstream(parse_servers(config.upstream), host.clock, self.metrics.resolved)
         slim = meta.without_managed_fields
         self._services = Informer(client.services, host, transform=slim)
-        self._slices = Informer(
-            client.endpointslices,
-            host,
-            indexes={BY_SERVICE: lambda obj: (service_key(obj),)},
-            transform=slim,
-        )
+        self._slices = Informer(client.endpointslices, host, transform=slim)
+        self._addresses = ServiceAddresses(self._services, self._slices)
         self._namespaces = Informer(client.namespaces, host, transform=slim)
         self.zone = Zone(config.cluster_domain, lambda name: self._namespaces.get(name) is not None)
         self._tcp_connections = 0
-        self._forwarding: set[asyncio.Task[None]] = set()
+        self._tasks: set[asyncio.Task[None]] = set()
+        """Only those last that wait for another resolver, and `Upstream` bounds them."""
+        upstream = Upstream(host, self.metrics.resolved, self._behind)
+        resolvers = [parse_server(text) for text in config.upstream]
+        around = Surroundings(host, self.zone, self.metrics, upstream, resolvers, self._look_up, self._spawn)
+        self._reloader = Reloader(client, around)
 
     @property
     def name(self) -> str:
@@ -70,10 +71,12 @@ class Dns:
         for informer, key_of in ((self._services, meta.key), (self._slices, service_key)):
             _follow(informer, key_of, self._refresh)
         async with asyncio.TaskGroup() as group:
+            group.create_task(self._reloader.run())
             for informer in (self._services, self._slices, self._namespaces):
                 group.create_task(informer.run())
             for informer in (self._services, self._slices, self._namespaces):
                 await informer.wait_synced()
+            await self._reloader.loaded.wait()
             await self._serve()
 
     def _refresh(self, key: str, changed: JsonObject | None) -> None:
@@ -106,75 +109,48 @@ class Dns:
                 transport.close()
         finally:
             server.close()
-            for task in self._forwarding:
+            for task in self._tasks:
                 task.cancel()
 
-    def datagram(self, data: bytes, address: tuple[str, int], transport: asyncio.DatagramTransport) -> None:
-        exchange = Exchange(data, True, address[0], self._host.clock.monotonic())
-        reply = self._at_once(exchange)
-        if reply is not None:
-            if reply:
-                transport.sendto(reply, address)
-            return
-        task = asyncio.ensure_future(self._forward_datagram(exchange, address, transport))
-        self._forwarding.add(task)
-        task.add_done_callback(self._forwarding.discard)
+    def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
+        task = asyncio.ensure_future(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
 
-    def _at_once(self, exchange: Exchange) -> bytes | None:
-        """Empty: say nothing; None when another resolver has to be asked."""
+    def _behind(self, server: Server, protocol: str) -> list[Server]:
+        """Never this server itself: the question would go round in circles."""
+        return [target for target in self._addresses.behind(server, protocol) if target[:2] != self.address]
+
+    def datagram(self, data: bytes, address: tuple[str, int], transport: asyncio.DatagramTransport) -> None:
+        async def answer() -> None:
+            reply = await self._answer(data, address, udp=True)
+            if reply and not transport.is_closing():
+                transport.sendto(reply, address)
+
+        self._spawn(answer())
+
+    async def _answer(self, data: bytes, peer: tuple[str, int], *, udp: bool) -> bytes:
+        """Empty: say nothing."""
+        exchange = Exchange(data, udp, peer[0], peer[1], self._host.clock.monotonic())
         try:
-            reply = self._here(exchange)
+            question = wire.parse(data)
+            if isinstance(question, bytes):
+                reply = question
+            else:
+                exchange.question = question
+                reply = await self._reloader.chains(exchange, question)
+                reply = wire.cut(reply, question) if udp else reply
         except Exception:
             reply = self._failed(exchange)
         if reply:
             self.metrics.answered(exchange, reply)
         return reply
 
-    def _here(self, exchange: Exchange) -> bytes | None:
-        question = wire.parse(exchange.data)
-        if isinstance(question, bytes):
-            return question
-        exchange.question = question
-        found = exchange.found = self.zone.ask(question.name, question.type)
-        if found.outcome is Outcome.ELSEWHERE and not self._upstream:
-            return wire.refuse(question, "REFUSED")
-        if self._upstream and (found.outcome is Outcome.ELSEWHERE or found.further):
-            if not exchange.udp or len(self._forwarding) < MAX_FORWARDED:
-                return None
-            self.metrics.rejected += 1
+    async def _look_up(self, exchange: Exchange, question: wire.Question, name: str) -> bytes:
+        if exchange.depth == CNAME_DEPTH:
             return wire.refuse(question, "SERVFAIL")
-        exchange.plugin = "kubernetes"
-        recursion = bool(self._upstream)
-        return wire.render(question, found, self.zone, self._host.rng, recursion=recursion, udp=exchange.udp)
-
-    async def _elsewhere(self, exchange: Exchange) -> bytes:
-        """Its answer by another resolver, for all of it or for where its CNAMEs lead to."""
-        question = exchange.question
-        assert question is not None, "what cannot be read is answered at once"
-        try:
-            reply = await self._forward(exchange, question)
-        except Busy:
-            self.metrics.rejected += 1
-            reply = None
-        except Exception:
-            reply = self._failed(exchange)
-        if reply is None:
-            reply = wire.refuse(question, "SERVFAIL")
-        self.metrics.answered(exchange, reply)
-        return reply
-
-    async def _forward(self, exchange: Exchange, question: wire.Question) -> bytes | None:
-        """None when nobody answers. Raises Busy."""
-        found, udp = exchange.found, exchange.udp
-        if not found.further:
-            reply = await self._upstream.ask(exchange.data, udp=udp)
-            exchange.plugin = "forward" if reply is not None else ""
-            return reply
-        reply = await self._upstream.ask(wire.follow_up(question, found.further, self._host.rng), udp=udp)
-        if reply is None:
-            return None
-        exchange.plugin = "kubernetes"
-        return wire.complete(question, found, reply, udp=udp)
+        own = replace(exchange, depth=exchange.depth + 1)
+        return await self._reloader.chains(own, question.about(name, question.type))
 
     def _failed(self, exchange: Exchange) -> bytes:
         """A fault of ours. The client is told, so that it need not wait."""
@@ -183,28 +159,18 @@ class Dns:
         exchange.plugin = ""
         return wire.refuse(exchange.question, "SERVFAIL") if exchange.question is not None else b""
 
-    async def _forward_datagram(
-        self, exchange: Exchange, address: tuple[str, int], transport: asyncio.DatagramTransport
-    ) -> None:
-        reply = await self._elsewhere(exchange)
-        if not transport.is_closing():
-            transport.sendto(reply, address)
-
     async def _tcp(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         if self._tcp_connections >= MAX_TCP_CONNECTIONS:
             writer.close()
             return
         self._tcp_connections += 1
-        peer = str((writer.get_extra_info("peername") or ("",))[0])
+        peer = writer.get_extra_info("peername") or ("", 0)
         try:
             while True:
                 async with asyncio.timeout(TCP_IDLE_S):
                     size = int.from_bytes(await reader.readexactly(2), "big")
                     data = await reader.readexactly(size)
-                exchange = Exchange(data, False, peer, self._host.clock.monotonic())
-                reply = self._at_once(exchange)
-                if reply is None:
-                    reply = await self._elsewhere(exchange)
+                reply = await self._answer(data, peer, udp=False)
                 if not reply:
                     return
                 writer.write(len(reply).to_bytes(2, "big") + reply)
@@ -225,10 +191,7 @@ class _Udp(asyncio.DatagramProtocol):
         self._transport = cast(asyncio.DatagramTransport, transport)
 
     def datagram_received(self, data: bytes, addr: tuple[str, int]) -> None:
-        try:
-            self._dns.datagram(data, addr, self._transport)
-        except Exception:
-            log.exception("question could not be answered", peer=addr[0])
+        self._dns.datagram(data, addr, self._transport)
 
 
 def _follow(informer: Informer, key_of: Callable[[JsonObject], str], refresh: Refresh) -> None:

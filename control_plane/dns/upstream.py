@@ -1,30 +1,48 @@
-"""Asking other resolvers for names that are not the cluster's, within bounds.
+"""Asking other resolvers, within bounds.
 
-Used by `server.py` when `--upstream` names resolvers. Each question goes to one after the other until one answers,
-first to the one that answered last, so that a dead one costs its time only once; TCP where the client came by TCP, so
-that long answers pass.
+A question goes to one after the other until one answers. One that did not is asked last for a while, so that a dead
+one costs its time only once.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
-from typing import Final, cast
+import ipaddress
+import ssl
+from collections.abc import Callable, Collection, Sequence
+from functools import cache
+from typing import Final, NamedTuple, cast
 
 from argosy import logs
-from argosy.host import Clock
+from argosy.control_plane.dns import wire
+from argosy.host import Host
 
 log = logs.get("dns.upstream")
 
+PORT: Final = 53
 TIMEOUT_S: Final = 2.0
 TOTAL_S: Final = 4.5
 """For all of them: clients ask again after 5 s."""
+SHUNNED_S: Final = 30.0
 MAX_PENDING: Final = 512
 MAX_ANSWER_BYTES: Final = 65_535
 HEADER_BYTES: Final = 12
 
+
+class Server(NamedTuple):
+    host: str
+    port: int
+    tls_name: str = ""
+    """What its certificate has to say; empty: plain DNS."""
+
+    def __str__(self) -> str:
+        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+
+
 Told = Callable[[str, bytes, float], None]
 """The server's address, its answer, and when it was asked, on the monotonic clock."""
+Behind = Callable[[Server, str], list[Server]]
+"""Whom to dial for a server, by `UDP` or `TCP`."""
 
 
 class Busy(Exception):
@@ -49,58 +67,68 @@ class _Exchange(asyncio.DatagramProtocol):
 
 
 class Upstream:
-    def __init__(self, servers: Sequence[tuple[str, int]], clock: Clock, told: Told) -> None:
+    def __init__(self, host: Host, told: Told, behind: Behind) -> None:
         """`told` is called with every answer."""
-        self._servers = servers
-        self._names = [f"[{host}]:{port}" if ":" in host else f"{host}:{port}" for host, port in servers]
-        self._clock = clock
-        self._told = told
+        self._clock, self._rng = host.clock, host.rng
+        self._told, self._behind = told, behind
         self._pending = 0
-        self._first = 0
+        self._failed_s: dict[Server, float] = {}
 
-    def __bool__(self) -> bool:
-        return bool(self._servers)
-
-    async def ask(self, query: bytes, *, udp: bool) -> bytes | None:
-        """The first answer; None when no server gave one. Raises Busy."""
+    async def ask(
+        self, query: bytes, servers: Sequence[Server], *, udp: bool, failover: Collection[str] = ()
+    ) -> bytes | None:
+        """The first answer whose code is not in `failover`, else the last; None when there is none. Raises Busy."""
         if self._pending >= MAX_PENDING:
             raise Busy
         self._pending += 1
+        now_s = self._clock.monotonic()
+        self._failed_s = {server: at_s for server, at_s in self._failed_s.items() if now_s - at_s < SHUNNED_S}
+        ways = [
+            (server, target)
+            for server in servers
+            for target in self._behind(server, "UDP" if udp and not server.tls_name else "TCP")
+        ]
+        answer = None
         try:
             async with asyncio.timeout(TOTAL_S):
-                return await self._ask(query, udp=udp)
+                for server, target in sorted(ways, key=lambda way: way[1] in self._failed_s):
+                    answer = await self._ask(query, server, target, udp=udp and not server.tls_name) or answer
+                    if answer is not None and wire.rcode(answer) not in failover:
+                        break
         except TimeoutError:
-            return None
+            pass
         finally:
             self._pending -= 1
+        return answer
 
-    async def _ask(self, query: bytes, *, udp: bool) -> bytes | None:
-        begun = self._first
-        for step in range(len(self._servers)):
-            number = (begun + step) % len(self._servers)
-            server = self._servers[number]
-            begun_s = self._clock.monotonic()
-            try:
-                async with asyncio.timeout(TIMEOUT_S):
-                    answer = await (self._udp(query, server) if udp else self._tcp(query, server))
-            except (OSError, TimeoutError, asyncio.IncompleteReadError) as error:
-                log.debug("resolver did not answer", server=server[0], error=repr(error))
-            else:
-                self._first = number
-                self._told(self._names[number], answer, begun_s)
-                return answer
-        return None
+    async def _ask(self, query: bytes, server: Server, target: Server, *, udp: bool) -> bytes | None:
+        # Not by the client's id: who knows it could forge an answer that the cache gives to everybody.
+        own = self._rng.token(2) + query[2:]
+        begun_s = self._clock.monotonic()
+        try:
+            async with asyncio.timeout(TIMEOUT_S):
+                answer = await (self._udp(own, target) if udp else self._tcp(own, target))
+        except (OSError, TimeoutError, asyncio.IncompleteReadError) as error:
+            if target not in self._failed_s:
+                log.warning("resolver did not answer", server=target, error=repr(error))
+            self._failed_s[target] = self._clock.monotonic()
+            return None
+        self._told(str(server), answer, begun_s)
+        return query[:2] + answer[2:]
 
-    async def _udp(self, query: bytes, server: tuple[str, int]) -> bytes:
+    async def _udp(self, query: bytes, server: Server) -> bytes:
         loop = asyncio.get_running_loop()
-        transport, protocol = await loop.create_datagram_endpoint(lambda: _Exchange(query), remote_addr=server)
+        transport, protocol = await loop.create_datagram_endpoint(lambda: _Exchange(query), remote_addr=server[:2])
         try:
             return await protocol.answer
         finally:
             transport.close()
 
-    async def _tcp(self, query: bytes, server: tuple[str, int]) -> bytes:
-        reader, writer = await asyncio.open_connection(*server, limit=MAX_ANSWER_BYTES)
+    async def _tcp(self, query: bytes, server: Server) -> bytes:
+        tls, name = (_tls(), server.tls_name) if server.tls_name else (None, None)
+        reader, writer = await asyncio.open_connection(
+            server.host, server.port, limit=MAX_ANSWER_BYTES, ssl=tls, server_hostname=name
+        )
         try:
             writer.write(len(query).to_bytes(2, "big") + query)
             await writer.drain()
@@ -113,10 +141,16 @@ class Upstream:
             writer.close()
 
 
-def parse_servers(texts: Sequence[str]) -> list[tuple[str, int]]:
-    """`IP` or `IP:PORT` each. Raises ValueError."""
-    result = []
-    for text in texts:
-        host, colon, port = text.rpartition(":")
-        result.append((host, int(port)) if colon and ":" not in host else (text, 53))
-    return result
+@cache
+def _tls() -> ssl.SSLContext:
+    return ssl.create_default_context()
+
+
+def parse_server(text: str, port: int = PORT) -> Server:
+    """`IP`, `IP:PORT` or `[IP]:PORT`. Raises ValueError."""
+    host, colon, digits = text.rpartition(":")
+    if colon and (":" not in host or host.endswith("]")):
+        text, port = host, int(digits)
+    if not 0 < port < 65_536:
+        raise ValueError(f"{port} is no port")
+    return Server(str(ipaddress.ip_address(text.strip("[]"))), port)

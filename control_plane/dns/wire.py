@@ -1,7 +1,7 @@
-"""A question's bytes to an answer's bytes, by dnslib. No I/O; the only importer of dnslib.
+"""A question's bytes to an answer's bytes, by dnslib. No I/O.
 
-Called by `server.py` for every datagram and TCP message. What is malformed gets FORMERR where its id can be read and
-nothing otherwise; what is not ours is left to the caller (it forwards or refuses).
+What is malformed gets FORMERR where its id can be read and nothing otherwise. Answers pass the plug-ins as bytes, so
+that another resolver's stays as it is unless somebody has to change it.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from typing import Final
 
 from dnslib import (
     AAAA,
+    CLASS,
     CNAME,
     EDNS0,
     PTR,
@@ -23,6 +24,7 @@ from dnslib import (
     A,
     DNSError,
     DNSHeader,
+    DNSLabelError,
     DNSQuestion,
     DNSRecord,
 )
@@ -33,23 +35,30 @@ from argosy.control_plane.dns.zone import Answer, Outcome, Zone
 from argosy.host import Rng
 
 TTL_S: Final = 5
-NEGATIVE_TTL_S: Final = 5
 PLAIN_UDP_BYTES: Final = 512
 MAX_UDP_BYTES: Final = 1232
 """Answers larger than a client says it takes (EDNS, RFC 6891) are cut and asked again over TCP."""
-
-
 DO_BIT: Final = 0x8000
 """Of what is the TTL in other records."""
+RCODES: Final = (
+    *("NOERROR", "FORMERR", "SERVFAIL", "NXDOMAIN", "NOTIMP", "REFUSED", "YXDOMAIN", "YXRRSET", "NXRRSET"),
+    *("NOTAUTH", "NOTZONE", *(f"RCODE{number}" for number in range(11, 16))),
+)
+"""By number; a message's header has four bits for it."""
+UNREADABLE: Final = (DNSError, DNSLabelError, ValueError, LookupError, TypeError)
+"""What dnslib raises for bytes and texts that are no records."""
 
 
 class Question:
     """One parsed query."""
 
-    def __init__(self, message: DNSRecord) -> None:
+    def __init__(self, message: DNSRecord, data: bytes) -> None:
         self.message = message
+        self.data = data
         self.name = str(message.q.qname)
-        self.type = str(QTYPE.get(message.q.qtype))
+        self.normal = names.normal(self.name)
+        self.type = type_name(message.q.qtype)
+        self.class_ = str(CLASS.get(message.q.qclass))
         self.udp_bytes = PLAIN_UDP_BYTES
         self.edns = False
         """The client speaks EDNS, and is answered in it."""
@@ -61,22 +70,58 @@ class Question:
                 self.wants_dnssec = bool(extra.ttl & DO_BIT)
                 self.udp_bytes = max(PLAIN_UDP_BYTES, min(MAX_UDP_BYTES, int(extra.rclass)))
 
+    def about(self, name: str, kind: str) -> Question:
+        """The same but for name and type."""
+        number = self.message.q.qtype if kind == self.type else QTYPE.reverse[kind]
+        asked = DNSQuestion(name, number, self.message.q.qclass)
+        message = DNSRecord(
+            DNSHeader(self.message.header.id, self.message.header.bitmap), q=asked, ar=self.message.ar
+        )
+        return Question(message, pack(message))
+
+
+def type_name(number: int) -> str:
+    return str(QTYPE.get(number))
+
+
+def rcode(message: bytes) -> str:
+    return RCODES[message[3] & 15]
+
+
+def is_truncated(message: bytes) -> bool:
+    return bool(message[2] & 2)
+
+
+def answer_count(message: bytes) -> int:
+    return int.from_bytes(message[6:8], "big")
+
+
+def outcome(message: bytes) -> str:
+    """`success`, `denial` or `error`, as CoreDNS tells answers apart."""
+    if rcode(message) not in ("NOERROR", "NXDOMAIN"):
+        return "error"
+    return "success" if rcode(message) == "NOERROR" and answer_count(message) else "denial"
+
+
+def read(data: bytes) -> DNSRecord | None:
+    try:
+        return DNSRecord.parse(data)
+    except UNREADABLE:
+        return None
+
 
 def parse(data: bytes) -> Question | bytes:
     """The question, or the bytes to answer at once (empty: say nothing)."""
-    try:
-        message = DNSRecord.parse(data)
-    except (DNSError, ValueError, IndexError, UnicodeError, LookupError):
-        if len(data) < 12 or data[2] & 0x80:
-            return b""
-        return _header(data, RCODE.FORMERR)
+    message = read(data)
+    if message is None:
+        return b"" if len(data) < 12 or data[2] & 0x80 else _header(data, RCODE.FORMERR)
     if message.header.qr:
         return b""
     if message.header.opcode != 0:
         return _header(data, RCODE.NOTIMP)
     if len(message.questions) != 1:
         return _header(data, RCODE.FORMERR)
-    return Question(message)
+    return Question(message, data)
 
 
 def _header(data: bytes, code: int) -> bytes:
@@ -85,62 +130,59 @@ def _header(data: bytes, code: int) -> bytes:
     return bytes(DNSRecord(header).pack())
 
 
-def follow_up(question: Question, name: str, rng: Rng) -> bytes:
-    """The same question about the name that a chain of CNAMEs leads to."""
-    asked = DNSRecord(DNSHeader(id=rng.randrange(1 << 16), rd=1), q=DNSQuestion(name, question.message.q.qtype))
-    _extend(asked, question)
-    return pack(asked)
-
-
-def complete(question: Question, found: Answer, data: bytes, *, udp: bool) -> bytes:
-    """The chain that is known here, and after it what a resolver says of its last name, with its response code."""
-    try:
-        told = DNSRecord.parse(data)
-    except (DNSError, ValueError, IndexError, UnicodeError, LookupError):
+def complete(question: Question, chain: bytes, further: bytes) -> bytes:
+    """An answer that ends in a CNAME, and after it the answer about that one's name, with its response code. Where
+    nobody may be asked for that, the CNAME is all."""
+    if rcode(further) == "REFUSED":
+        return chain
+    told = read(further)
+    if told is None or outcome(further) == "error":
         return refuse(question, "SERVFAIL")
-    if told.header.rcode not in (RCODE.NOERROR, RCODE.NXDOMAIN):
-        return refuse(question, "SERVFAIL")
-    reply = question.message.reply(ra=1, aa=1)
+    reply = DNSRecord.parse(chain)
     reply.header.rcode, reply.header.tc = told.header.rcode, told.header.tc
-    for record in found.records:
-        reply.add_answer(_rr(record, question))
     reply.add_answer(*told.rr)
     reply.add_auth(*(record for record in told.auth if record.rtype == QTYPE.SOA))
-    _extend(reply, question)
-    return cut(reply, question) if udp else pack(reply)
+    return pack(reply)
 
 
-def render(question: Question, found: Answer, zone: Zone, rng: Rng, *, recursion: bool, udp: bool) -> bytes:
+def reply_to(question: Question, *, recursion: bool) -> DNSRecord:
+    """Of the authority, without records so far."""
     reply = question.message.reply(ra=int(recursion), aa=1)
-    if found.outcome is Outcome.NODATA and question.type == "SOA" and names.normal(question.name) == zone.domain:
-        reply.add_answer(soa(zone))
+    extend(reply, question)
+    return reply
+
+
+def render(question: Question, found: Answer, zone: Zone, rng: Rng, ttl_s: int, *, recursion: bool) -> bytes:
+    reply = reply_to(question, recursion=recursion)
+    if found.outcome is Outcome.NODATA and question.type == "SOA" and question.normal == zone.domain:
+        reply.add_answer(soa(zone, ttl_s))
     elif found.outcome is Outcome.ANSWER:
         services = sum(record.type == "SRV" for record in found.records)
         for record in _rotate(found.records, rng):
-            reply.add_answer(_rr(record, question, services))
+            # The name is given back in the case it was asked in: resolvers use that against forgery.
+            owner = question.name if record.name == question.normal else record.name
+            reply.add_answer(resource_record(record, ttl_s, owner, services))
         if found.text:
-            reply.add_answer(RR(question.name, QTYPE.TXT, ttl=TTL_S, rdata=TXT(found.text)))
-        for record in found.additional:
-            reply.add_ar(_rr(record))
+            reply.add_answer(RR(question.name, QTYPE.TXT, ttl=ttl_s, rdata=TXT(found.text)))
+        reply.ar[:0] = [resource_record(record, ttl_s, record.name) for record in found.additional]
     else:
         if found.outcome is Outcome.NXDOMAIN:
             reply.header.rcode = RCODE.NXDOMAIN
-        reply.add_auth(soa(zone))
-    _extend(reply, question)
-    return cut(reply, question) if udp else pack(reply)
+        reply.add_auth(soa(zone, ttl_s))
+    return pack(reply)
 
 
-def _extend(reply: DNSRecord, question: Question) -> None:
+def extend(reply: DNSRecord, question: Question) -> None:
     """EDNS is answered by EDNS (RFC 6891, section 6.1.1)."""
     if question.edns:
-        reply.add_ar(EDNS0(udp_len=MAX_UDP_BYTES))
+        reply.add_ar(EDNS0(udp_len=MAX_UDP_BYTES, flags="do" if question.wants_dnssec else ""))
 
 
 def refuse(question: Question, code: str) -> bytes:
     """`code` as REFUSED or SERVFAIL."""
     reply = question.message.reply(ra=0, aa=0)
     reply.header.rcode = getattr(RCODE, code)
-    _extend(reply, question)
+    extend(reply, question)
     return pack(reply)
 
 
@@ -148,20 +190,20 @@ def pack(reply: DNSRecord) -> bytes:
     return bytes(reply.pack())
 
 
-def cut(reply: DNSRecord, question: Question) -> bytes:
+def cut(data: bytes, question: Question) -> bytes:
     """An answer that fits a datagram; one that does not fit as a whole is marked truncated.
 
     The question and as many records as there is room for stay: resolvers that do not ask again over TCP live on them,
     and take no answer without its question.
     """
-    data = pack(reply)
     if len(data) <= question.udp_bytes:
         return data
+    reply = read(data) or question.message.reply()
     reply.ar = [record for record in reply.ar if record.rtype == QTYPE.OPT]
     data = pack(reply)
-    if len(data) <= question.udp_bytes:
+    if reply.rr and len(data) <= question.udp_bytes:
         return data
-    reply.header.tc = 1
+    reply.header.tc, reply.auth = 1, []
     records, fits, too_many = reply.rr, 0, len(reply.rr)
     while too_many - fits > 1:
         middle = (fits + too_many) // 2
@@ -174,10 +216,10 @@ def cut(reply: DNSRecord, question: Question) -> bytes:
     return pack(reply)
 
 
-def soa(zone: Zone) -> RR:
-    times = (zone.serial, 7200, 1800, 86400, NEGATIVE_TTL_S)
+def soa(zone: Zone, ttl_s: int) -> RR:
+    times = (zone.serial, 7200, 1800, 86400, ttl_s)
     rdata = SOA(f"ns.dns.{zone.domain}", f"hostmaster.{zone.domain}", times)
-    return RR(zone.domain, QTYPE.SOA, ttl=NEGATIVE_TTL_S, rdata=rdata)
+    return RR(zone.domain, QTYPE.SOA, ttl=ttl_s, rdata=rdata)
 
 
 def _rotate(found: Sequence[Record], rng: Rng) -> list[Record]:
@@ -190,12 +232,8 @@ def _rotate(found: Sequence[Record], rng: Rng) -> list[Record]:
     return aliases + others
 
 
-def _rr(record: Record, question: Question | None = None, services: int = 1) -> RR:
-    """The owner's name is given back in the case it was asked in (resolvers use that against forgery); `services` SRV
-    records share a weight of 100."""
-    name = record.name
-    if question is not None and question.name.rstrip(".").lower() == name:
-        name = question.name
+def resource_record(record: Record, ttl_s: int, owner: str, services: int = 1) -> RR:
+    """`services` SRV records share a weight of 100."""
     match record.type:
         case "A":
             rdata, kind = A(record.value), QTYPE.A
@@ -207,4 +245,4 @@ def _rr(record: Record, question: Question | None = None, services: int = 1) -> 
             rdata, kind = PTR(record.value), QTYPE.PTR
         case "SRV":
             rdata, kind = SRV(0, max(1, 100 // services), record.port, record.value), QTYPE.SRV
-    return RR(name, kind, ttl=TTL_S, rdata=rdata)
+    return RR(owner, kind, ttl=ttl_s, rdata=rdata)

@@ -18,6 +18,7 @@ import orjson
 
 from argosy import client as sdk
 from argosy.client import Client, EventType
+from argosy.control_plane.dns.corefile import config_maps
 from argosy.deploy.join import cluster_info
 from argosy.deploy.join.cluster_info import ClusterInfo, Resource
 from argosy.deploy.lifecycle import gateway_api, registry_hosting
@@ -163,6 +164,8 @@ async def ensure_objects(api: Client, layout: Layout, config: ClusterConfig, tim
     join need, where they can."""
     topology = topology_of(layout, config)
     wanted = dns_objects(topology.dns, config.cluster_dns) if topology.dns is not None else []
+    if topology.dns is not None:
+        wanted.append(("", "v1", "configmaps", config_maps.default(config.cluster_domain)))
     authority = await asyncio.to_thread(Path(f"{layout.pki}/ca.crt").read_text, "ascii")
     if config.metrics:
         wanted += addon_objects.metrics([item.ip for item in topology.control])

@@ -25,6 +25,10 @@ class FakeSource:
         self.objects[meta.key(obj)] = obj
         self._tell(Event(EventType.MODIFIED if known else EventType.ADDED, obj))
 
+    async def create(self, obj: dict[str, Any]) -> dict[str, Any]:
+        self.put(obj)
+        return obj
+
     def delete(self, key: str) -> None:
         self.version += 1
         obj = self.objects.pop(key)

@@ -359,6 +359,7 @@ ROLES: Final[dict[tuple[str, str], tuple[JsonObject, ...]]] = {
         rule("get patch", "", "configmaps", "cluster-autoscaler-status"),
         rule("get", "", "configmaps", "cluster-autoscaler-priority-expander"),
     ),
+    (_SYSTEM, "argosy:dns"): (rule("list watch", "", "configmaps", "coredns coredns-custom"),),
     (_SYSTEM, "system::leader-locking-kube-scheduler"): (
         rule("watch", "", "configmaps"),
         rule("get update", "", "configmaps", "kube-scheduler"),
@@ -386,6 +387,7 @@ BINDINGS: Final[dict[tuple[str, str], tuple[str, tuple[str, ...]]]] = {
         ("User:system:kube-scheduler", "User:system:kube-controller-manager", "User:system:metrics-server"),
     ),
     (_SYSTEM, "argosy:autoscaler"): ("argosy:autoscaler", ("User:system:argosy-autoscaler",)),
+    (_SYSTEM, "argosy:dns"): ("argosy:dns", ("User:system:kube-dns",)),
     (_SYSTEM, "system::leader-locking-kube-scheduler"): (
         "system::leader-locking-kube-scheduler",
         ("User:system:kube-scheduler", "ServiceAccount:kube-system/kube-scheduler"),

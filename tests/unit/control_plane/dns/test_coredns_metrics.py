@@ -11,7 +11,7 @@ import pytest
 from dnslib import EDNS0, DNSRecord
 from prometheus_client.parser import text_string_to_metric_families
 
-from argosy.control_plane.dns import server
+from argosy.control_plane.dns import upstream
 from argosy.control_plane.dns.metrics_endpoint import status_servers
 from argosy.control_plane.dns.server import Dns
 from argosy.daemon.api_calls import ApiCalls
@@ -126,19 +126,21 @@ async def test_other_resolvers_are_timed_and_what_they_are_spared_is_counted(
         assert values(await udp(dns.address, query("example.org"))) == ["192.0.2.1"]
         await udp(dns.address, query("nowhere.test"))
         await udp(dns.address, query("out.default.svc.cluster.local"))
-        monkeypatch.setattr(server, "MAX_FORWARDED", 0)
-        assert (await udp(dns.address, query("example.org")))[3] & 15 == 2
+        monkeypatch.setattr(upstream, "MAX_PENDING", 0)
+        assert (await udp(dns.address, query("example.net")))[3] & 15 == 5
         found = await told(dns)
         name = "coredns_proxy_request_duration_seconds_count"
         same = {"proxy_name": "forward", "to": resolver}
-        assert found[name, frozenset({**same, "rcode": "NOERROR"}.items())] == 2
+        assert found[name, frozenset({**same, "rcode": "NOERROR"}.items())] == 1
+        assert count(found, "coredns_cache_hits_total", type="success") == 1
+        assert count(found, "coredns_cache_entries") == 1, "a denial without SOA is not kept"
         assert found[name, frozenset({**same, "rcode": "NXDOMAIN"}.items())] == 1
         assert found["coredns_forward_max_concurrent_rejects_total", frozenset()] == 1
         responses = "coredns_dns_responses_total"
         assert count(found, responses, plugin="forward", rcode="NOERROR") == 1
         assert count(found, responses, plugin="forward", rcode="NXDOMAIN") == 1
         assert count(found, responses, plugin="kubernetes", rcode="NOERROR") == 1
-        assert count(found, responses, plugin="", rcode="SERVFAIL") == 1
+        assert count(found, responses, plugin="", rcode="REFUSED") == 1
 
 
 @scene(real_time)

@@ -56,8 +56,8 @@ def values(data: bytes) -> list[str]:
 
 
 @contextlib.asynccontextmanager
-async def serving(api: Any, **flags: Any) -> AsyncIterator[Dns]:
-    dns = Dns(Config(listen="127.0.0.1:0", **flags), real_host(), api)
+async def serving(api: Any, host: Any = None, **flags: Any) -> AsyncIterator[Dns]:
+    dns = Dns(Config(listen="127.0.0.1:0", **flags), host or real_host(), api)
     task = asyncio.ensure_future(dns.run())
     try:
         async with asyncio.timeout(10):
@@ -257,7 +257,7 @@ async def test_a_dead_resolver_is_given_up_and_holds_up_nobody(*, api: Any) -> N
         async with serving(api, upstream=(dead, alive)) as dns:
             assert values(await udp(dns.address, query("example.org"))) == ["192.0.2.1"]
             begun_s = loop.time()
-            assert values(await udp(dns.address, query("example.org"))) == ["192.0.2.1"]
+            assert (await udp(dns.address, query("example.net")))[3] & 15 == RCODE.NXDOMAIN
             assert loop.time() - begun_s < 1, "the dead one is not asked first again"
         transport.close()
 

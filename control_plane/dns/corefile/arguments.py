@@ -1,0 +1,86 @@
+"""What several directives take: zones, numbers, durations, response codes, regular expressions. All raise
+CorefileError."""
+
+from __future__ import annotations
+
+import ipaddress
+from collections.abc import Sequence
+from typing import Any, Final
+
+from argosy.control_plane.dns import names
+from argosy.control_plane.dns.corefile.syntax import CorefileError, Directive
+from argosy.control_plane.dns.wire import RCODES
+from argosy.objects import durations
+
+Zones = tuple[str, ...]
+"""As `names.normal` has them, so that the root is empty."""
+ALL: Final[Zones] = ("",)
+MAX_TTL_S: Final = (1 << 31) - 1
+
+
+def counted(item: Directive, least: int, most: int | None = None) -> tuple[str, ...]:
+    """Its arguments, of which there have to be so many."""
+    most = least if most is None else most
+    if not least <= len(item.arguments) <= most:
+        wanted = str(least) if least == most else f"{least} to {most}"
+        raise item.error(f"takes {wanted} arguments, not {len(item.arguments)}")
+    return item.arguments
+
+
+def unsupported(item: Directive, supported: str) -> CorefileError:
+    return item.error(f"is not supported; there are: {supported.replace(' ', ', ')}")
+
+
+def zones(item: Directive, words: Sequence[str], otherwise: Zones = ALL) -> Zones:
+    return tuple(zone for word in words for zone in _zones(item, word)) or otherwise
+
+
+def _zones(item: Directive, word: str) -> list[str]:
+    """A range of addresses stands for its reverse zones."""
+    if "/" not in word:
+        return [names.normal(word.removesuffix(":53"))]
+    try:
+        network = ipaddress.ip_network(word, strict=False)
+    except ValueError:
+        raise item.error(f"{word} is neither a zone nor a range of addresses") from None
+    label_bits = 8 if network.version == 4 else 4
+    whole = network.prefixlen + -network.prefixlen % label_bits
+    open_labels = (network.max_prefixlen - whole) // label_bits
+    parts = network.subnets(new_prefix=whole)
+    return [part.network_address.reverse_pointer.split(".", open_labels)[-1] for part in parts]
+
+
+def number(item: Directive, word: str, least: int = 0, most: int = MAX_TTL_S) -> int:
+    if not (word.isascii() and word.isdigit() and len(word) < 12 and least <= int(word) <= most):
+        raise item.error(f"{word} is no number from {least} to {most}")
+    return int(word)
+
+
+def seconds(item: Directive, word: str) -> float:
+    try:
+        found = durations.parse_go(word)
+    except ValueError:
+        found = -1.0
+    if found < 0:
+        raise item.error(f"{word} is no duration such as 30s")
+    return found
+
+
+def rcode(item: Directive, word: str) -> int:
+    if word.upper() in RCODES:
+        return RCODES.index(word.upper())
+    if not word.isdigit():
+        raise item.error(f"{word} is no response code such as NXDOMAIN")
+    return number(item, word, 0, len(RCODES) - 1)
+
+
+def regex(item: Directive, word: str) -> Any:
+    """Go's, so RE2 reads it: no name that a client makes up can keep that busy."""
+    import re2
+
+    options = re2.Options()
+    options.log_errors = False
+    try:
+        return re2.compile(word, options)
+    except re2.error:
+        raise item.error(f"{word} is no regular expression") from None

@@ -1,0 +1,164 @@
+"""A Corefile's text to its server blocks and their directives, with `import` resolved. Pure.
+
+The form is Caddy's: words apart by white space, `"quoted words"`, `#` comments, a directive a line, and blocks
+between a `{` and a `}` that stand alone.
+"""
+
+from __future__ import annotations
+
+import fnmatch
+import posixpath
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import Final
+
+FOLDER: Final = "/etc/coredns"
+"""Where CoreDNS' pods have the keys of their ConfigMap."""
+MAIN: Final = f"{FOLDER}/Corefile"
+MAX_DEPTH: Final = 8
+"""Of blocks and imports within each other."""
+MAX_DIRECTIVES: Final = 100_000
+"""With all imports, which could multiply each other."""
+_TOKEN: Final = re.compile(r'(?P<end>\n)|#[^\n]*|"(?P<quoted>(?:[^"\\]|\\.)*)"|(?P<word>[^\s#]+)', re.DOTALL)
+_VARIABLE: Final = re.compile(r"\{[$%]\w+%?\}")
+
+
+class CorefileError(Exception):
+    """Says where, and what is wrong or not supported."""
+
+
+@dataclass(frozen=True)
+class Directive:
+    """One line, with the block that it opens. Of a server block, the words are its zones."""
+
+    words: tuple[str, ...]
+    block: tuple[Directive, ...] | None
+    where: str
+    """`FILE:LINE`"""
+
+    @property
+    def name(self) -> str:
+        return self.words[0]
+
+    @property
+    def arguments(self) -> tuple[str, ...]:
+        return self.words[1:]
+
+    @property
+    def options(self) -> tuple[Directive, ...]:
+        return self.block or ()
+
+    def error(self, message: str) -> CorefileError:
+        return CorefileError(f"{self.where}: {self.name}: {message}")
+
+
+def path_of(name: str) -> str:
+    """Of a file that a Corefile names."""
+    return posixpath.normpath(posixpath.join(FOLDER, name))
+
+
+def parse(files: Mapping[str, str]) -> tuple[Directive, ...]:
+    """The server blocks of `files[MAIN]`. Raises CorefileError."""
+    servers = _Imports(files).expand(_read(MAIN, files[MAIN]), 0)
+    for server in servers:
+        if server.block is None:
+            raise server.error("a server block is its zones and then a `{`, with a space before it")
+    return servers
+
+
+def _read(path: str, text: str) -> tuple[Directive, ...]:
+    name = posixpath.basename(path)
+    return _block(_tokens(name, text), name, 0)
+
+
+_Token = tuple[str, str, int]
+"""Its kind (`word`, a brace or `end` of a line), its text and its line."""
+
+
+def _tokens(name: str, text: str) -> Iterator[_Token]:
+    line = 1
+    for found in _TOKEN.finditer(text.removeprefix("\ufeff").replace("\r\n", "\n").replace("\r", "\n")):
+        quoted, word = found["quoted"], found["word"]
+        if variable := _VARIABLE.search(quoted or word or ""):
+            raise CorefileError(f"{name}:{line}: {variable[0]}: there are no environment variables; write the value")
+        if found["end"]:
+            yield "end", "", line
+        elif quoted is not None:
+            yield "word", quoted.replace('\\"', '"'), line
+        elif word and word.startswith('"'):
+            raise CorefileError(f"{name}:{line}: a quotation mark is never closed")
+        elif word:
+            yield word if word in ("{", "}") else "word", word, line
+        line += found[0].count("\n")
+    yield "end", "", line
+
+
+def _block(tokens: Iterator[_Token], name: str, depth: int, opened: int = 0) -> tuple[Directive, ...]:
+    """Up to the `}` of the `{` in line `opened`, or without one to the end."""
+    found: list[Directive] = []
+    words: list[str] = []
+    where = ""
+    for kind, text, line in tokens:
+        if kind == "word":
+            where = where if words else f"{name}:{line}"
+            words.append(text)
+        elif kind == "{":
+            if not words and found and found[-1].block is None:
+                last = found.pop()
+                words, where = list(last.words), last.where
+            if not words or depth == MAX_DEPTH:
+                raise CorefileError(f"{name}:{line}: no block can begin here")
+            found.append(Directive(tuple(words), _block(tokens, name, depth + 1, line), where))
+            words = []
+        elif words and not (kind == "end" and not opened and words[-1].endswith(",")):
+            found.append(Directive(tuple(words), None, where))
+            words = []
+        if kind == "}":
+            if not opened:
+                raise CorefileError(f"{name}:{line}: this `}}` closes no block; a `{{` needs a space before it")
+            return tuple(found)
+    if opened:
+        raise CorefileError(f"{name}:{opened}: this block is never closed")
+    if words:
+        found.append(Directive(tuple(words), None, where))
+    return tuple(found)
+
+
+class _Imports:
+    def __init__(self, files: Mapping[str, str]) -> None:
+        self._files = files
+        self._snippets: dict[str, tuple[Directive, ...]] = {}
+        self._left = MAX_DIRECTIVES
+
+    def expand(self, directives: tuple[Directive, ...], depth: int) -> tuple[Directive, ...]:
+        found: list[Directive] = []
+        for item in directives:
+            self._left -= 1
+            if self._left < 0 or depth > MAX_DEPTH:
+                raise item.error("too many imports, or imports in a circle")
+            if item.name == "import":
+                found += self.expand(self._imported(item), depth + 1)
+            elif item.block is None:
+                found.append(item)
+            elif item.name.startswith("(") and item.name.endswith(")"):
+                self._snippets[item.name[1:-1]] = item.block
+            else:
+                found.append(Directive(item.words, self.expand(item.block, depth + 1), item.where))
+        return tuple(found)
+
+    def _imported(self, item: Directive) -> tuple[Directive, ...]:
+        if len(item.arguments) != 1 or item.block is not None:
+            raise item.error("takes one file, pattern or snippet")
+        (wanted,) = item.arguments
+        if wanted in self._snippets:
+            return self._snippets[wanted]
+        folder, pattern = posixpath.split(path_of(wanted))
+        paths = [
+            path
+            for path in sorted(self._files)
+            if posixpath.dirname(path) == folder and fnmatch.fnmatchcase(posixpath.basename(path), pattern)
+        ]
+        if not paths and not set(pattern) & set("*?["):
+            raise item.error(f"{wanted} is no snippet, and no key of the ConfigMaps coredns and coredns-custom")
+        return tuple(directive for path in paths for directive in _read(path, self._files[path]))

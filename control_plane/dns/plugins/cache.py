@@ -1,0 +1,172 @@
+"""`cache`: answers are kept as long as their TTL says, within limits; the least recently used one goes first."""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from dataclasses import dataclass, field, replace
+from typing import Final
+
+from dnslib import QTYPE, DNSRecord
+
+from argosy.control_plane.dns import names, wire
+from argosy.control_plane.dns.corefile import arguments
+from argosy.control_plane.dns.corefile.syntax import Directive
+from argosy.control_plane.dns.exchange import Exchange
+from argosy.control_plane.dns.plugins.base import Setup
+
+CAPACITY: Final = 9984
+MAX_CAPACITY: Final = 100_000
+MAX_KEPT_BYTES: Final = 4096
+"""Of an answer: so the capacity bounds memory, too."""
+FAILURES: Final = ("SERVFAIL", "NOTIMP")
+
+_Key = tuple[str, str, str, bool, bool]
+
+
+@dataclass(slots=True)
+class _Entry:
+    data: bytes
+    stored_s: float
+    ttl_s: float
+    used_s: float
+    uses: int = 0
+    """In a row, without a long gap."""
+    is_refreshing: bool = False
+
+
+@dataclass
+class _Store:
+    """Of successes, or of denials."""
+
+    name: str
+    most_s: int
+    least_s: int = 5
+    capacity: int = CAPACITY
+    disabled: arguments.Zones = ()
+    entries: OrderedDict[_Key, _Entry] = field(default_factory=OrderedDict)
+
+
+class Cache:
+    def __init__(self, setup: Setup) -> None:
+        self._around, self._following = setup.around, setup.following
+        item = setup.only()
+        words = list(item.arguments)
+        most_s = arguments.number(item, words.pop(0), 1) if words and words[0].lstrip("-").isdigit() else 0
+        self._zones = arguments.zones(item, words, setup.zones)
+        self._stores = {"success": _Store("success", most_s or 3600), "denial": _Store("denial", most_s or 1800)}
+        self._failure_s, self._stale_s, self._verifies, self._keeps_ttl = 5.0, 0.0, False, False
+        self._popular, self._gap_s, self._share = 0, 60.0, 0.1
+        for option in item.options:
+            self._take(option)
+        self._around.metrics.caches.append(self._sizes)
+
+    def _take(self, option: Directive) -> None:
+        match option.words:
+            case ("success" | "denial" as name, *_):
+                capacity, *ttls = arguments.counted(option, 1, 3)
+                store = self._stores[name]
+                store.capacity = arguments.number(option, capacity, 0, MAX_CAPACITY)
+                store.most_s = arguments.number(option, ttls[0], 1) if ttls else store.most_s
+                store.least_s = arguments.number(option, ttls[1]) if ttls[1:] else store.least_s
+            case ("disable", "success" | "denial" as name, *words):
+                self._stores[name].disabled += arguments.zones(option, words)
+            case ("servfail", word):
+                self._failure_s = arguments.seconds(option, word)
+            case ("keepttl",):
+                self._keeps_ttl = True
+            case ("prefetch", *_):
+                amount, *rest = arguments.counted(option, 1, 3)
+                self._popular = arguments.number(option, amount)
+                for word in rest:
+                    if word.endswith("%"):
+                        self._share = arguments.number(option, word[:-1], 10, 90) / 100
+                    else:
+                        self._gap_s = arguments.seconds(option, word)
+            case ("serve_stale",) | ("serve_stale", _) | ("serve_stale", _, "immediate" | "verify"):
+                self._stale_s = arguments.seconds(option, (*option.arguments, "1h")[0])
+                self._verifies = option.words[-1] == "verify"
+            case _:
+                raise arguments.unsupported(option, "success denial disable servfail keepttl prefetch serve_stale")
+
+    def _sizes(self) -> dict[str, int]:
+        return {name: len(store.entries) for name, store in self._stores.items()}
+
+    async def __call__(self, exchange: Exchange, question: wire.Question) -> bytes:
+        if not names.within(question.normal, self._zones):
+            return await self._following(exchange, question)
+        metrics, now_s = self._around.metrics, self._around.host.clock.monotonic()
+        metrics.cache_requests += 1
+        key = _key(question)
+        store = next((store for store in self._stores.values() if key in store.entries), None)
+        if store is None or now_s >= (entry := store.entries[key]).stored_s + entry.ttl_s + self._stale_s:
+            return await self._fetch(exchange, question)
+        store.entries.move_to_end(key)
+        entry.uses, entry.used_s = entry.uses + 1 if now_s - entry.used_s < self._gap_s else 1, now_s
+        left_s = entry.stored_s + entry.ttl_s - now_s
+        if left_s <= 0 and self._verifies:
+            reply = await self._fetch(exchange, question)
+            if wire.rcode(reply) in ("NOERROR", "NXDOMAIN"):
+                return reply
+        elif not entry.is_refreshing and (left_s <= 0 or self._is_due(entry, left_s)):
+            entry.is_refreshing = True
+            self._around.spawn(self._refresh(entry, replace(exchange), question))
+        metrics.cache_hits[store.name] += 1
+        exchange.plugin = "cache"
+        return _answer(question, entry.data, entry.ttl_s if self._keeps_ttl and left_s > 0 else max(left_s, 0))
+
+    def _is_due(self, entry: _Entry, left_s: float) -> bool:
+        return 0 < self._popular <= entry.uses and left_s <= max(1.0, entry.ttl_s * self._share)
+
+    async def _refresh(self, entry: _Entry, exchange: Exchange, question: wire.Question) -> None:
+        try:
+            await self._fetch(exchange, question)
+        finally:
+            entry.is_refreshing = False
+
+    async def _fetch(self, exchange: Exchange, question: wire.Question) -> bytes:
+        data = await self._following(exchange, question)
+        kind, key, now_s = wire.outcome(data), _key(question), self._around.host.clock.monotonic()
+        store = self._stores["success" if kind == "success" else "denial"]
+        is_failure = wire.rcode(data) in FAILURES
+        if len(data) > MAX_KEPT_BYTES or wire.is_truncated(data) or (kind == "error" and not is_failure):
+            return data
+        for other in self._stores.values():
+            known = other.entries.get(key)
+            if is_failure and known is not None and now_s < known.stored_s + known.ttl_s + self._stale_s:
+                return data  # what is known serves better
+            other.entries.pop(key, None)
+        reply = None if names.within(question.normal, store.disabled) else wire.read(data)
+        if reply is None or reply.questions != question.message.questions:
+            return data
+        ttl_s = self._failure_s if is_failure else _ttl_s(reply, store)
+        if not ttl_s:
+            return data
+        store.entries[key] = _Entry(data, now_s, ttl_s, now_s)
+        if len(store.entries) > store.capacity:
+            store.entries.popitem(last=False)
+        return _answer(question, data, ttl_s)
+
+
+def _key(question: wire.Question) -> _Key:
+    return question.normal, question.type, question.class_, question.wants_dnssec, bool(question.message.header.cd)
+
+
+def _ttl_s(reply: DNSRecord, store: _Store) -> int:
+    """0 for a denial without SOA, which says for how long (RFC 2308, section 5)."""
+    ttls = [record.ttl for record in (*reply.rr, *reply.auth)]
+    ttls += [record.rdata.times[-1] for record in reply.auth if record.rtype == QTYPE.SOA]
+    if store.name == "denial" and not any(record.rtype == QTYPE.SOA for record in reply.auth):
+        return 0
+    return min(max(int(min(ttls)), store.least_s), store.most_s)
+
+
+def _answer(question: wire.Question, data: bytes, ttl_s: float) -> bytes:
+    """For this client: with its id, its spelling of the name, and without another one's EDNS options."""
+    reply = DNSRecord.parse(data)
+    reply.header.id, reply.header.rd = question.message.header.id, question.message.header.rd
+    reply.questions = question.message.questions
+    reply.ar = [record for record in reply.ar if record.rtype != QTYPE.OPT]
+    for record in (*reply.rr, *reply.auth, *reply.ar):
+        record.ttl = round(ttl_s)
+    wire.extend(reply, question)
+    return wire.pack(reply)

@@ -1,0 +1,29 @@
+"""`loadbalance`: an answer's addresses start at a random one, so that clients which take the first spread."""
+
+from __future__ import annotations
+
+from dnslib import QTYPE
+
+from argosy.control_plane.dns import wire
+from argosy.control_plane.dns.exchange import Exchange
+from argosy.control_plane.dns.plugins.base import Handler, Setup
+
+
+def loadbalance(setup: Setup) -> Handler:
+    item = setup.only()
+    if item.arguments not in ((), ("round_robin",)) or item.options:
+        raise item.error("only `round_robin` is supported")
+
+    async def answer(exchange: Exchange, question: wire.Question) -> bytes:
+        data = await setup.following(exchange, question)
+        is_mixed = exchange.plugin == "kubernetes"  # which does it anyway
+        reply = None if is_mixed or wire.answer_count(data) < 2 else wire.read(data)
+        addresses = [record for record in reply.rr if record.rtype in (QTYPE.A, QTYPE.AAAA)] if reply else []
+        if reply is None or len(addresses) < 2:
+            return data
+        start = setup.around.host.rng.randrange(len(addresses))
+        others = [record for record in reply.rr if record.rtype not in (QTYPE.A, QTYPE.AAAA)]
+        reply.rr = [*others, *addresses[start:], *addresses[:start]]
+        return wire.pack(reply)
+
+    return answer

@@ -1,0 +1,105 @@
+"""`template`: answers that are written out, for all names that match. Of Go's templates there are the fields only."""
+
+from __future__ import annotations
+
+import re
+from typing import Any, Final
+
+from dnslib import CLASS, QTYPE, RR
+
+from argosy.control_plane.dns import names, wire
+from argosy.control_plane.dns.corefile import arguments
+from argosy.control_plane.dns.corefile.syntax import Directive
+from argosy.control_plane.dns.exchange import Exchange
+from argosy.control_plane.dns.plugins.base import Handler, Setup
+
+SECTIONS: Final = {"answer": "rr", "authority": "auth", "additional": "ar"}
+"""With dnslib's names."""
+_ACTION: Final = re.compile(r"\{\{\s*(.*?)\s*\}\}")
+_FIELD: Final = re.compile(r"\.(Name|Zone|Type|Class|Remote|Group\.\w+)|index\s+\.Match\s+(\d+)")
+_PLAIN: Final = re.compile(r"[\w.*:-]*", re.ASCII)
+"""What a client's name may bring into a record's text: nothing that is the zone file's own syntax."""
+
+
+def template(setup: Setup) -> Handler:
+    """The first one that matches answers."""
+    handler = setup.following
+    for item in reversed(setup.directives):
+        handler = _Template(item, setup, handler)
+    return handler
+
+
+class _Template:
+    def __init__(self, item: Directive, setup: Setup, following: Handler) -> None:
+        self._around, self._following = setup.around, following
+        kinds = [word.upper() for word in item.arguments[:2]]
+        if len(kinds) < 2 or kinds[0] not in ("ANY", *CLASS.reverse) or kinds[1] not in QTYPE.reverse:
+            raise item.error("wants a class and a type first, such as IN A or ANY ANY")
+        self._class, self._type = kinds
+        self._zones = arguments.zones(item, item.arguments[2:], setup.zones)
+        self._patterns: list[Any] = []
+        self._records: list[tuple[str, str]] = []
+        self._rcode = 0
+        self._fallthrough: arguments.Zones = ()
+        for option in item.options:
+            self._take(option)
+        self._patterns = self._patterns or [arguments.regex(item, ".*")]
+
+    def _take(self, option: Directive) -> None:
+        match option.words:
+            case ("match", _, *_):
+                self._patterns += [arguments.regex(option, word) for word in option.arguments]
+            case (section, _, *_) if section in SECTIONS:
+                for action in _ACTION.finditer(" ".join(option.arguments)):
+                    if not _FIELD.fullmatch(action[1]):
+                        fields = ".Name, .Zone, .Type, .Class, .Remote, .Group.NAME, index .Match N"
+                        raise option.error(f"{action[0]} is not supported; there are: {fields}")
+                self._records += [(SECTIONS[section], text) for text in option.arguments]
+            case ("rcode", word):
+                self._rcode = arguments.rcode(option, word)
+            case ("fallthrough", *words):
+                self._fallthrough = arguments.zones(option, words)
+            case ("upstream", *_):
+                pass  # of old Corefiles: where CNAMEs lead is always looked up
+            case _:
+                raise arguments.unsupported(option, "match answer authority additional rcode fallthrough")
+
+    async def __call__(self, exchange: Exchange, question: wire.Question) -> bytes:
+        zone = names.closest(question.normal, self._zones)
+        is_meant = self._class in ("ANY", question.class_) and (
+            self._type in ("ANY", question.type) or question.type == "ANY"
+        )
+        if zone is None or not is_meant:
+            return await self._following(exchange, question)
+        name = question.normal + "."
+        found = next((match for pattern in self._patterns if (match := pattern.search(name))), None)
+        if found is None:
+            if names.within(question.normal, self._fallthrough):
+                return await self._following(exchange, question)
+            return wire.refuse(question, "SERVFAIL")
+        fields = {"Name": name, "Zone": zone + ".", "Type": question.type, "Class": question.class_}
+        fields |= {f"Group.{group}": text for group, text in found.groupdict("").items()}
+        fields |= {f"Group.{number}": text for number, text in enumerate((found[0], *found.groups("")))}
+        return await self._answer(exchange, question, {**fields, "Remote": exchange.peer})
+
+    async def _answer(self, exchange: Exchange, question: wire.Question, fields: dict[str, str]) -> bytes:
+        def value(action: re.Match[str]) -> str:
+            field = _FIELD.fullmatch(action[1])
+            text = fields[field[1] or f"Group.{field[2]}"] if field else ""
+            if not _PLAIN.fullmatch(text):
+                raise ValueError(text)
+            return text
+
+        reply = wire.reply_to(question, recursion=exchange.recursion)
+        reply.header.rcode = self._rcode
+        try:
+            for section, text in self._records:
+                getattr(reply, section).extend(RR.fromZone(_ACTION.sub(value, text), ttl=3600))
+            data = wire.pack(reply)
+        except wire.UNREADABLE:
+            return wire.refuse(question, "SERVFAIL")
+        if question.type in ("A", "AAAA") and reply.rr and reply.rr[-1].rtype == QTYPE.CNAME:
+            further = await self._around.look_up(exchange, question, str(reply.rr[-1].rdata))
+            data = wire.complete(question, data, further)
+        exchange.plugin = "template"
+        return data

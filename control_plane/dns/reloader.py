@@ -1,0 +1,82 @@
+"""Follows the ConfigMaps `coredns` and `coredns-custom`: a change holds at once, a faulty one not at all."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Final
+
+from argosy import logs
+from argosy.client import Client
+from argosy.control_plane.dns.corefile import config_maps
+from argosy.control_plane.dns.corefile.syntax import CorefileError
+from argosy.control_plane.dns.plugins.base import Surroundings
+from argosy.control_plane.dns.plugins.chains import Chains
+from argosy.events import EventRecorder
+from argosy.informer import Informer
+from argosy.objects.types import JsonObject
+
+log = logs.get("dns.reloader")
+
+COMPONENT: Final = "argosy-dns"
+
+
+class Reloader:
+    def __init__(self, client: Client, around: Surroundings) -> None:
+        self._around = around
+        self._events = EventRecorder(client, around.host, COMPONENT)
+        self._informers = {
+            name: Informer(
+                client.configmaps, around.host, namespace=config_maps.NAMESPACE, fields=f"metadata.name={name}"
+            )
+            for name in config_maps.FOLDERS
+        }
+        self._files: dict[str, str] | None = None
+        self._changed = asyncio.Event()
+        self.loaded = asyncio.Event()
+        """What the ConfigMaps had at the start was looked at."""
+        self.chains = Chains(config_maps.cluster_only(around.zone.domain), around)
+
+    async def run(self) -> None:
+        def changed(*_: JsonObject) -> None:
+            self._changed.set()
+
+        async with asyncio.TaskGroup() as group:
+            group.create_task(self._events.run())
+            for informer in self._informers.values():
+                informer.add_handler(added=changed, updated=changed, deleted=changed)
+                group.create_task(informer.run())
+            for informer in self._informers.values():
+                await informer.wait_synced()
+            while True:
+                self._changed.clear()
+                self._load()
+                self.loaded.set()
+                await self._changed.wait()
+
+    def _load(self) -> None:
+        found = {
+            name: obj
+            for name, informer in self._informers.items()
+            if (obj := informer.get(f"{config_maps.NAMESPACE}/{name}")) is not None
+        }
+        files = config_maps.files({config_maps.NAME: config_maps.default(self._around.zone.domain), **found})
+        if files == self._files:
+            return
+        self._files, metrics = files, self._around.metrics
+        before, metrics.caches = metrics.caches, []
+        try:
+            self.chains = Chains(files, self._around)
+        except CorefileError as error:
+            metrics.caches = before
+            metrics.failed_reloads += 1
+            holds = "the last good one holds" if self.loaded.is_set() else "only the cluster's own names are answered"
+            log.error("Corefile not taken", error=error, meanwhile=holds)
+            self._tell(found, "Warning", "InvalidCorefile", f"{error}. Until that is mended, {holds}")
+            return
+        if self.loaded.is_set():
+            log.info("Corefile taken")
+            self._tell(found, "Normal", "Reloaded", "DNS answers by the changed Corefile")
+
+    def _tell(self, found: dict[str, JsonObject], kind: str, reason: str, message: str) -> None:
+        for obj in found.values():
+            self._events.event({"apiVersion": "v1", "kind": "ConfigMap", **obj}, kind, reason, message)

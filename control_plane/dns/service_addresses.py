@@ -1,0 +1,48 @@
+"""From a Service's address to its endpoints: resolvers in the cluster are named by the former, but no proxy leads
+this process there."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Final
+
+from argosy.control_plane.dns.upstream import Server
+from argosy.informer import Informer
+from argosy.objects import meta
+from argosy.objects.endpoint_slice import by_service, is_ready
+from argosy.objects.types import JsonObject
+
+BY_SERVICE: Final = "service"
+BY_ADDRESS: Final = "address"
+
+
+class ServiceAddresses:
+    def __init__(self, services: Informer, slices: Informer) -> None:
+        self._services, self._slices = services, slices
+        services.add_index(BY_ADDRESS, _addresses)
+        slices.add_index(BY_SERVICE, by_service)
+
+    def behind(self, server: Server, protocol: str) -> list[Server]:
+        """Itself, if it is no Service."""
+        services = self._services.by_index(BY_ADDRESS, server.host)
+        if not services:
+            return [server]
+        wanted = [
+            port.get("name") or ""
+            for port in services[0]["spec"].get("ports") or ()
+            if (port.get("port"), port.get("protocol", "TCP")) == (server.port, protocol)
+        ]
+        return [
+            server._replace(host=endpoint["addresses"][0], port=port["port"])
+            for item in self._slices.by_index(BY_SERVICE, meta.key(services[0]))
+            if item.get("addressType") != "FQDN"
+            for port in item.get("ports") or ()
+            if (port.get("name") or "") in wanted and port.get("port")
+            for endpoint in item.get("endpoints") or ()
+            if is_ready(endpoint)
+        ]
+
+
+def _addresses(service: JsonObject) -> Iterable[str]:
+    spec = service.get("spec") or {}
+    return [ip for ip in spec.get("clusterIPs") or [spec.get("clusterIP")] if ip and ip != "None"]

@@ -1,0 +1,438 @@
+"""The Corefile as people write it, on a server with real sockets and resolvers on loopback."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import dataclasses
+import logging
+import random
+import ssl
+from collections.abc import AsyncIterator
+from typing import Any
+
+import pytest
+from dnslib import EDNS0, QTYPE, RCODE, RR, DNSRecord
+
+from argosy.control_plane.dns import upstream
+from argosy.control_plane.dns.corefile import config_maps
+from argosy.control_plane.dns.corefile.syntax import MAIN, CorefileError
+from argosy.control_plane.dns.plugins.chains import Chains
+from argosy.control_plane.dns.server import Dns
+from argosy.host import real_host
+from argosy.pki import Authority
+from tests.scene import real_time, scene
+from tests.unit.control_plane.dns.test_server import NAMESPACE, query, service, serving, tcp, udp, until, values
+
+WEB = "web.default.svc.cluster.local"
+USUAL = config_maps.default("cluster.local")["data"]["Corefile"]
+SOA = "test. 20 SOA ns.test. root.test. 1 2 3 4 20"
+
+
+class Resolver(asyncio.DatagramProtocol):
+    """Has its address for every name, but for those that begin with `no`."""
+
+    def __init__(self, ip: str) -> None:
+        self.ip, self.address, self.rcode = ip, "", RCODE.NOERROR
+        self.asked: list[tuple[str, str]] = []
+
+    def connection_made(self, transport: Any) -> None:
+        self.transport = transport
+
+    def datagram_received(self, data: bytes, addr: Any) -> None:
+        self.transport.sendto(self.answer(data, "udp"), addr)
+
+    async def stream(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        reply = self.answer(await reader.readexactly(int.from_bytes(await reader.readexactly(2), "big")), "tcp")
+        writer.write(len(reply).to_bytes(2, "big") + reply)
+        writer.close()
+
+    def answer(self, data: bytes, protocol: str) -> bytes:
+        reply = DNSRecord.parse(data).reply()
+        name = str(reply.q.qname).lower()
+        self.asked.append((name, protocol))
+        if self.rcode or name.startswith("no"):
+            reply.header.rcode = self.rcode or RCODE.NXDOMAIN
+            reply.add_auth(*RR.fromZone(SOA))
+        else:
+            reply.add_answer(*RR.fromZone(f"{name} 60 A {self.ip}"))
+        return bytes(reply.pack())
+
+
+@contextlib.asynccontextmanager
+async def resolver(ip: str, *, over_tcp: bool = False, tls: ssl.SSLContext | None = None) -> AsyncIterator[Resolver]:
+    found = Resolver(ip)
+    if over_tcp:
+        listener: Any = await asyncio.start_server(found.stream, "127.0.0.1", 0, ssl=tls)
+        port = listener.sockets[0].getsockname()[1]
+    else:
+        loop = asyncio.get_running_loop()
+        listener, _ = await loop.create_datagram_endpoint(lambda: found, local_addr=("127.0.0.1", 0))
+        port = listener.get_extra_info("sockname")[1]
+    found.address = f"127.0.0.1:{port}"
+    try:
+        yield found
+    finally:
+        listener.close()
+
+
+def put(api: Any, text: str, name: str = "coredns", key: str = "Corefile", **more: str) -> None:
+    api.configmaps.put({"metadata": {"namespace": "kube-system", "name": name}, "data": {key: text, **more}})
+
+
+def usual(api: Any, lines: str, **more: str) -> None:
+    api.namespaces.put(NAMESPACE)
+    api.services.put(service("10.96.0.80"))
+    put(api, USUAL.replace("    ready\n", f"    ready\n{lines}\n"), **more)
+
+
+async def ask(dns: Dns, name: str, kind: str = "A") -> DNSRecord:
+    reply = DNSRecord.parse(await udp(dns.address, query(name, kind)))
+    assert str(reply.q.qname) == name + "." and QTYPE[reply.q.qtype] == kind, "else no client takes it"
+    return reply
+
+
+async def told(dns: Dns, name: str, kind: str = "A") -> Any:
+    """The records' values, or the response code where that is none of success."""
+    reply = await ask(dns, name, kind)
+    return RCODE[reply.header.rcode] if reply.header.rcode else [str(record.rdata) for record in reply.rr]
+
+
+async def comes(dns: Dns, name: str, wanted: Any) -> None:
+    async def there() -> bool:
+        return bool(await told(dns, name) == wanted)
+
+    await until(there)
+
+
+@scene(real_time)
+async def test_a_stub_domain_has_its_own_resolver_from_the_moment_it_is_written(*, api: Any) -> None:
+    api.services.put(service("", "out", type="ExternalName", externalName="db.acme.test"))
+    async with (
+        resolver("192.0.2.1") as common,
+        resolver("192.0.2.2") as own,
+        serving(api, upstream=(common.address,)) as dns,
+    ):
+        assert await told(dns, "db.acme.test") == ["192.0.2.1"]
+        put(api, f"{USUAL}\nACME.test.:53, 10.20.0.0/23 {{\n  forward . {own.address}\n}}\n")
+        await comes(dns, "db.acme.test", ["192.0.2.2"])
+        assert await told(dns, "notacme.test") == "NXDOMAIN" and await told(dns, "x.test") == ["192.0.2.1"]
+        assert await told(dns, "out.default.svc.cluster.local") == ["db.acme.test.", "192.0.2.2"]
+        assert [await told(dns, f"7.{net}.20.10.in-addr.arpa") for net in (1, 2)] == [["192.0.2.2"], ["192.0.2.1"]]
+        api.configmaps.delete("kube-system/coredns")
+        await comes(dns, "db.acme.test", ["192.0.2.1"])
+
+
+@scene(real_time)
+async def test_a_resolver_is_reached_by_its_services_address(*, api: Any) -> None:
+    async with resolver("192.0.2.2") as own:
+        api.services.put(service("10.96.0.53", "consul", ports=[{"name": "dns", "port": 53, "protocol": "UDP"}]))
+        labels = {"kubernetes.io/service-name": "consul"}
+        api.endpointslices.put(
+            {
+                "metadata": {"namespace": "default", "name": "consul-1", "labels": labels},
+                "addressType": "IPv4",
+                "ports": [{"name": "http", "port": 1}, {"name": "dns", "port": int(own.address.partition(":")[2])}],
+                "endpoints": [{"addresses": ["127.0.0.1"]}],
+            }
+        )
+        put(api, "consul {\n forward . 10.96.0.53\n}\n", "coredns-custom", "consul.server")
+        async with serving(api) as dns:
+            assert await told(dns, "web.service.consul") == ["192.0.2.2"]
+            put(api, f".:53 {{\n forward . 127.0.0.1:{dns.address[1]}\n}}")
+            await comes(dns, "circle.test", "SERVFAIL")
+            assert not dns.metrics.rejected, "it did not ask itself until there was no more room"
+
+
+@scene(real_time)
+async def test_the_options_of_forward(*, api: Any) -> None:
+    async with (
+        resolver("192.0.2.1") as one,
+        resolver("192.0.2.2") as two,
+        resolver("192.0.2.3", over_tcp=True) as far,
+    ):
+        both = f"{one.address} {two.address}"
+        text = f""". {{
+            forward tcp.test dns://{far.address} {{ force_tcp }}
+            forward turns.test {both} {{
+                policy round_robin
+                except but.turns.test
+            }}
+            forward over.test {both} {{
+                policy sequential
+                failover SERVFAIL
+            }}
+            forward next.test {one.address} {{ next NXDOMAIN }}
+            forward . {two.address}
+        }}"""
+        put(api, text)
+        async with serving(api) as dns:
+            assert await told(dns, "a.tcp.test") == ["192.0.2.3"]
+            assert [await told(dns, "a.turns.test") for _ in range(3)] == [[one.ip], [two.ip], [one.ip]]
+            assert [await told(dns, "but.turns.test") for _ in range(2)] == [[two.ip]] * 2
+            assert await told(dns, "no.next.test") == "NXDOMAIN"
+            assert one.asked[-1] == two.asked[-1] == ("no.next.test.", "udp")
+            one.rcode = RCODE.SERVFAIL
+            assert await told(dns, "a.over.test") == [two.ip] and await told(dns, "a.next.test") == "SERVFAIL"
+
+
+@scene(real_time)
+async def test_a_resolver_by_tls_has_to_have_its_name(*, api: Any, tmp_path: Any, monkeypatch: Any) -> None:
+    authority = Authority.create("own", real_host())
+    authority.issue("resolver", hosts=["dns.good"], server=True).write(str(tmp_path / "own"))
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(tmp_path / "own.crt", tmp_path / "own.key")
+    monkeypatch.setattr(upstream, "_tls", lambda: ssl.create_default_context(cadata=authority.certificate.decode()))
+    async with resolver("192.0.2.3", over_tcp=True, tls=context) as far:
+        lines = (f"forward {name} tls://{far.address} {{ tls_servername dns.{name} }}" for name in ("good", "bad"))
+        put(api, ". {\n" + "\n".join(lines) + "\n}")
+        async with serving(api) as dns:
+            assert await told(dns, "a.good") == ["192.0.2.3"] and await told(dns, "a.bad") == "SERVFAIL"
+
+
+@scene(real_time)
+async def test_hosts_come_from_the_block_and_from_a_key(*, api: Any) -> None:
+    block = """hosts /etc/coredns/NodeHosts {
+        192.0.2.7 Git.Acme.test git   # the server
+        2001:db8::7 git.acme.test
+        192.0.2.9 *.apps.test bücher.test
+        ttl 20
+        fallthrough
+    }"""
+    usual(api, block, NodeHosts="\ufeff192.0.2.8 node-1 # first\r\nnonsense\r\n")
+    async with serving(api) as dns:
+        assert [(str(item.rdata), item.ttl) for item in (await ask(dns, "GIT.acme.test")).rr] == [("192.0.2.7", 20)]
+        assert await told(dns, "git.acme.test", "AAAA") == ["2001:db8::7"]
+        assert await told(dns, "node-1") == ["192.0.2.8"] and await told(dns, "node-1", "AAAA") == []
+        assert await told(dns, "7.2.0.192.in-addr.arpa", "PTR") == ["git.acme.test.", "git."]
+        assert await told(dns, "a.apps.test") == await told(dns, "xn--bcher-kva.test") == ["192.0.2.9"]
+        assert await told(dns, "b.a.apps.test") == "REFUSED" and await told(dns, WEB) == ["10.96.0.80"]
+        usual(api, "hosts {\n 192.0.2.7 git\n}")
+        await comes(dns, WEB, "SERVFAIL")  # without `fallthrough`, as in CoreDNS
+
+
+@pytest.mark.parametrize(
+    ("rule", "name", "owner"),
+    [
+        (f"rewrite name shop.test {WEB}", "Shop.test", "shop.test."),
+        (f"rewrite stop name exact shop.test. {WEB}.", "shop.test", "shop.test."),
+        ("rewrite name suffix .acme.test .default.svc.cluster.local answer auto", "web.acme.test", "web.acme.test."),
+        ("rewrite name substring acme.test default.svc.cluster.local", "web.acme.test", WEB + "."),
+        ("rewrite name prefix www web answer auto", "www" + WEB[3:], "www" + WEB[3:] + "."),
+        (
+            "rewrite stop {\n name regex (.*)\\.acme\\.test {1}.default.svc.cluster.local\n"
+            " answer name (.*)\\.default\\.svc\\.cluster\\.local {1}.acme.test\n}",
+            "web.acme.test",
+            "web.acme.test.",
+        ),
+        (f"rewrite continue name a.test b.test\nrewrite name b.test {WEB}", "a.test", "a.test."),
+    ],
+)
+@scene(real_time)
+async def test_names_are_rewritten(*, rule: str, name: str, owner: str, api: Any) -> None:
+    usual(api, rule)
+    async with serving(api) as dns:
+        assert [(str(item.rname), str(item.rdata)) for item in (await ask(dns, name)).rr] == [(owner, "10.96.0.80")]
+        assert await told(dns, "other.example") == "REFUSED"
+
+
+@scene(real_time)
+async def test_types_ttls_and_codes_are_rewritten(*, api: Any) -> None:
+    rules = (
+        "rewrite continue ttl suffix .cluster.local 30-",
+        "rewrite continue rcode regex ^gone NXDOMAIN NOERROR",
+        "rewrite name regex ^(.*)\\.long\\.test {1}{1}.test",
+        "rewrite type MX A",
+    )
+    usual(api, "\n".join(rules))
+    async with serving(api) as dns:
+        assert [(str(item.rdata), item.ttl) for item in (await ask(dns, WEB, "MX")).rr] == [("10.96.0.80", 30)]
+        assert await told(dns, "gone.default.svc.cluster.local") == []
+        assert await told(dns, "x" * 40 + ".long.test") == "SERVFAIL" and not dns.metrics.panics
+
+
+@scene(real_time)
+async def test_templates_answer_for_all_names_that_match(*, api: Any) -> None:
+    text = f"""template ANY AAAA {{
+        rcode NXDOMAIN
+    }}
+    template IN A ip.test {{
+        match ^(?P<last>[^.]*)\\.ip\\.test\\.$
+        answer "{{{{ .Name }}}} 60 IN A 192.0.2.{{{{ .Group.last }}}}"
+        fallthrough
+    }}
+    template IN ANY apps.test {{
+        answer "{{{{.Name}}}} 60 IN CNAME {WEB}."
+    }}"""
+    usual(api, text)
+    async with serving(api) as dns:
+        assert await told(dns, WEB, "AAAA") == "NXDOMAIN" and await told(dns, "7.ip.test") == ["192.0.2.7"]
+        assert await told(dns, "a.b.ip.test") == "REFUSED"
+        assert await told(dns, "a.b.apps.test") == [WEB + ".", "10.96.0.80"]
+        for name in ("999.ip.test", "x.ip.test", "7;x.ip.test"):
+            assert await told(dns, name) == "SERVFAIL"
+        assert not dns.metrics.panics
+
+
+class Ahead:
+    """The real clock, which can be put forward."""
+
+    def __init__(self) -> None:
+        self.clock, self.by_s = real_host().clock, 0.0
+        self.host = dataclasses.replace(real_host(), clock=self)
+
+    def monotonic(self) -> float:
+        return self.clock.monotonic() + self.by_s
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.clock, name)
+
+
+@scene(real_time)
+async def test_the_usual_cache_keeps_others_names_for_30_seconds_and_the_clusters_never(*, api: Any) -> None:
+    usual(api, "")
+    time = Ahead()
+    async with resolver("192.0.2.1") as far, serving(api, time.host, upstream=(far.address,)) as dns:
+        assert (await ask(dns, "a.test")).rr[0].ttl == 30 and await told(dns, "no.test") == "NXDOMAIN"
+        time.by_s = 10
+        extended = DNSRecord.question("A.Test")
+        extended.add_ar(EDNS0(udp_len=1232))
+        again = DNSRecord.parse((await tcp(dns.address, bytes(extended.pack())))[0])
+        assert (again.header.id, str(again.q.qname), len(again.ar)) == (extended.header.id, "A.Test.", 1)
+        assert again.rr[0].ttl <= 20 and len(far.asked) == 2
+        time.by_s = 21
+        assert await told(dns, "no.test") == "NXDOMAIN" and len(far.asked) == 3, "the SOA said 20"
+        time.by_s, far.ip = 31, "192.0.2.2"
+        assert await told(dns, "a.test") == ["192.0.2.2"]
+        assert await told(dns, WEB) == ["10.96.0.80"]
+        api.services.put(service("10.96.0.81"))
+        await comes(dns, WEB, ["10.96.0.81"])
+        assert dns.metrics.cache_hits == {"success": 1, "denial": 0}
+
+
+@scene(real_time)
+async def test_the_cache_is_bounded_fetches_ahead_and_serves_stale_answers(*, api: Any) -> None:
+    put(api, ". {\n forward . /etc/resolv.conf\n cache {\n success 2\n prefetch 1 50%\n serve_stale 5m\n }\n}")
+    time = Ahead()
+    async with resolver("192.0.2.1") as far, serving(api, time.host, upstream=(far.address,)) as dns:
+        for name in "abaca":
+            await ask(dns, f"{name}.test")
+        await ask(dns, "b.test")
+        assert [name[0] for name, _ in far.asked] == list("abcb")
+        time.by_s, far.ip = 35, "192.0.2.2"
+        assert await told(dns, "b.test") == ["192.0.2.1"]
+        await comes(dns, "b.test", ["192.0.2.2"])
+        time.by_s, far.rcode = 200, RCODE.SERVFAIL
+        for _ in range(3):
+            assert [(str(item.rdata), item.ttl) for item in (await ask(dns, "b.test")).rr] == [("192.0.2.2", 0)]
+        time.by_s = 500
+        assert await told(dns, "b.test") == "SERVFAIL"
+
+
+@scene(real_time)
+async def test_the_options_of_kubernetes(*, api: Any) -> None:
+    api.namespaces.put(NAMESPACE)
+    api.services.put(service("10.96.0.80"))
+    put(api, ". {\n kubernetes cluster.local in-addr.arpa {\n ttl 30\n }\n forward . /etc/resolv.conf\n}")
+    async with resolver("192.0.2.1") as far, serving(api, upstream=(far.address,)) as dns:
+        assert (await ask(dns, WEB)).rr[0].ttl == 30
+        assert await told(dns, "10-1-2-3.default.pod.cluster.local") == "NXDOMAIN", "pods are off unless asked for"
+        assert await told(dns, "1.2.0.192.in-addr.arpa", "PTR") == "NXDOMAIN" and not far.asked
+        put(api, ". {\n kubernetes cluster.local {\n fallthrough\n }\n forward . /etc/resolv.conf\n}")
+        await comes(dns, "a.b.svc.cluster.local", ["192.0.2.1"])
+
+
+@scene(real_time)
+async def test_questions_are_logged_a_line_each(*, api: Any, caplog: pytest.LogCaptureFixture) -> None:
+    usual(api, 'log test "{rcode} {name}" {\n class error\n}\nlog')
+    with caplog.at_level(logging.INFO, "dns.query"):
+        async with serving(api) as dns:
+            sent = query(WEB)
+            size = len(await udp(dns.address, sent))
+            await udp(dns.address, query("a\n%s{name}.test"))
+    first, second = [record.getMessage() for record in caplog.records if record.name == "dns.query"]
+    number = int.from_bytes(sent[:2], "big")
+    assert f' - {number} "A IN {WEB}. udp {len(sent)} false 512" NOERROR qr,aa,rd,ra {size} 0.' in first
+    assert first.startswith("127.0.0.1:") and second == "REFUSED a\\010%s{name}.test."
+
+
+@scene(real_time)
+async def test_a_faulty_corefile_is_told_of_and_changes_nothing(*, api: Any) -> None:
+    usual(api, "hosts {\n 192.0.2.7 git.test\n fallthrough\n}")
+    async with resolver("192.0.2.1") as far:
+        async with serving(api, upstream=(far.address,)) as dns:
+            usual(api, "acl {\n block\n}")
+
+            async def is_told() -> bool:
+                return bool(api.events.objects)
+
+            await until(is_told)
+            (event,) = api.events.objects.values()
+            assert (event["reason"], event["involvedObject"]["name"]) == ("InvalidCorefile", "coredns")
+            assert event["message"].startswith("Corefile:5: acl: is not supported; there are: cache, errors,")
+            assert await told(dns, "git.test") == ["192.0.2.7"] and dns.metrics.failed_reloads == 1
+        async with serving(api, upstream=(far.address,)) as dns:
+            assert await told(dns, WEB) == ["10.96.0.80"]
+            assert await told(dns, "git.test") == "SERVFAIL" and not far.asked
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        lambda text: text.replace("\n", "\r\n"),
+        lambda text: "\ufeff" + text.replace("    ", "\t").rstrip(),
+        lambda text: text.replace("    ", "\u00a0 ").replace("\n", " # why\n\n"),
+        lambda text: text.replace(".:53 {", "dns://.\n{"),
+        lambda text: "(common) {\n errors\n}\n" + text.replace("    errors", "import common"),
+    ],
+)
+@scene(real_time)
+async def test_a_corefile_is_taken_as_people_save_it(*, change: Any, api: Any) -> None:
+    put(api, change(USUAL.replace("    ready", f'    rewrite name "shop.test" {WEB}')))
+    api.services.put(service("10.96.0.80"))
+    async with serving(api) as dns:
+        assert values(await udp(dns.address, query("shop.test"))) == ["10.96.0.80"]
+
+
+FAULTS = {
+    "": "there is no server block",
+    ".:53{\n errors\n}": "Corefile:3: this `}` closes no block; a `{` needs a space before it",
+    ". {\n errors\n": "Corefile:1: this block is never closed",
+    '. {\n log "{name}\n}': "Corefile:2: a quotation mark is never closed",
+    ". {\n}\n.:53 {\n}": "Corefile:3: the zone . has a server block already",
+    ".:5353 {\n}": "only plain DNS on port 53",
+    "tls://. {\n}": "only plain DNS on port 53",
+    "import Corefile": "imports in a circle",
+    "import more": "more is no snippet",
+    ". {\n forward . {$RESOLVER}\n}": "{$RESOLVER}: there are no environment variables",
+    ". {\n forward . dns.example\n}": "Corefile:2: forward: dns.example is none of IP, IP:PORT",
+    ". {\n forward . 192.0.2.1:99999\n}": "is none of IP",
+    ". {\n forward .\n}": "takes 2 to 16 arguments, not 1",
+    ". {\n forward . tls://192.0.2.1 {\n tls ca.pem\n }\n}": "Corefile:3: tls: files of certificates",
+    ". {\n kubernetes other.local\n}": "the cluster's domain is cluster.local, not other.local",
+    ". {\n kubernetes cluster.local {\n pods verified\n }\n}": "only `insecure` and `disabled`",
+    ". {\n hosts\n hosts\n}": "may stand once in a server block, and is at Corefile:2",
+    ". {\n hosts {\n 192.0.2.300 a\n }\n}": "Corefile:3: 192.0.2.300: is no address with names",
+    ". {\n rewrite name regex (a b\n}": "(a is no regular expression",
+    ". {\n rewrite edns0 local set 0xffee abcd\n}": "the field `edns0` is not supported",
+    ". {\n cache -1\n}": "-1 is no number from 1",
+    ". {\n log . {/x/y}\n}": "{/x/y} is not supported",
+    '. {\n template IN A {\n answer "{{ if .Name }}"\n }\n}': "{{ if .Name }} is not supported",
+}
+
+
+@scene(real_time)
+async def test_faults_are_named_with_their_line_and_no_text_breaks_the_reader(*, api: Any) -> None:
+    async with serving(api) as dns:
+        around = dns._reloader._around
+    for text, message in FAULTS.items():
+        with pytest.raises(CorefileError) as caught:
+            Chains({MAIN: text}, around)
+        assert message in str(caught.value)
+    words = [*USUAL.split(), *" ".join(FAULTS).split(), "answer", "auto", "type", "rcode", "serve_stale", "²", '""']
+    rng = random.Random(1)
+    for _ in range(3000):
+        lines = [" ".join(rng.choices(words, k=rng.randrange(5))) for _ in range(2)]
+        plugin = rng.choice(["log", "rewrite", "cache", "template IN A", "hosts", "kubernetes", "forward ."])
+        with contextlib.suppress(CorefileError):
+            Chains({MAIN: f". {{\n{plugin} {lines[0]} {{\n{lines[1]}\n}}\n}}"}, around)
