@@ -166,6 +166,23 @@ async def test_a_pod_that_is_gone_is_not_tried_again(api: FakeApi, scheduler: Sc
 
 
 @scene(run)
+async def test_a_pod_that_is_replaced_while_it_is_under_way_leaves_nothing_behind(
+    api: FakeApi, scheduler: Scheduler, _host: Host
+) -> None:
+    api.put("nodes", node("only", cpu="1"))
+    api.bind_takes_s = 1.0
+    first, second = pod("a", "1"), pod("a", "1")
+    second["metadata"]["uid"] = "another"
+    api.put("pods", first)
+    await asyncio.sleep(0.5)
+    api.remove("pods", "default/a")
+    api.put("pods", second)
+    await asyncio.sleep(30)
+    assert api.where("a") == "only" and [info.uid for info in scheduler.snapshot.pods_on("only")] == ["another"]
+    assert len(scheduler.queue) == 0 and not scheduler.queue._under_way
+
+
+@scene(run)
 async def test_priority_goes_first(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
     api.put("pods", pod("low", "600m"))
     api.put("pods", pod("high", "600m", priority=1000))

@@ -302,6 +302,16 @@ def test_local_policy_without_local_endpoints(lan: Any, kernel: Kernel, pods: di
         lan.ask(lan.node, VIP, 80, SOON_S)
 
 
+def test_pods_reach_a_balancers_address_under_local_policy_from_a_node_without_endpoints(
+    lan: Any, kernel: Kernel, pods: dict[str, str]
+) -> None:
+    status = {"loadBalancer": {"ingress": [{"ip": "192.0.2.9"}]}}
+    local = {"type": "LoadBalancer", "externalTrafficPolicy": "Local", "externalIPs": [ROUTED_IP]}
+    kernel.all(ports(PODS[1:], node_name="node-2", status=status, **local))
+    for address in ("192.0.2.9", ROUTED_IP):
+        assert lan.ask(pods[PODS[0]], address, 80)[0] in PODS[1:]
+
+
 def test_nftables_table_is_repaired_and_removed(lan: Any, pods: dict[str, str]) -> None:
     kernel = Kernel(lan, "nftables")
     kernel.all(ports(PODS))

@@ -10,7 +10,7 @@ from argosy.control_plane.controllers.daemonset import pods as daemon_pods
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from tests.scene import scene
-from tests.unit.control_plane.controllers.world import World, daemon_set, node, ready_status, run, template
+from tests.unit.control_plane.controllers.world import World, daemon_set, node, pod, ready_status, run, template
 
 NAME = "daemonset-controller"
 
@@ -70,6 +70,17 @@ async def test_every_node_gets_one_and_new_nodes_too(world: World) -> None:
             world.api.remove("pods", meta.key(each))
     await world.settle()
     assert one(world)["status"]["desiredNumberScheduled"] == 3
+
+
+@scene(run)
+async def test_orphans_are_adopted_in_its_own_namespace_only(world: World) -> None:
+    start(world, "node-1")
+    for namespace in ("default", "other"):
+        world.api.put("pods", pod("left", node="node-1", labels={"app": "agent"}, metadata={"namespace": namespace}))
+    world.api.put("daemonsets", daemon_set(updateStrategy={"type": "OnDelete"}))
+    await world.settle()
+    owners = {meta.key(each): len(meta.owner_references(each)) for each in world.api.all("pods")}
+    assert owners == {"default/left": 1, "other/left": 0}
 
 
 @scene(run)
