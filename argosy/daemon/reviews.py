@@ -19,6 +19,8 @@ from argosy.objects.types import JsonObject
 
 MASTERS: Final = "system:masters"
 """May do everything, so nobody is asked about them."""
+KUBELET_CLIENT: Final = "kube-apiserver-kubelet-client"
+"""Who the API server is to nodes."""
 AUTHENTICATED: Final = "system:authenticated"
 DELEGATED_S: Final = 10.0
 """How long upstream's servers keep either answer, but for the kubelet (`DelegatingAuthenticationOptions`)."""

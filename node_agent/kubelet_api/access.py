@@ -12,7 +12,15 @@ from typing import Any, Final
 
 from argosy import logs
 from argosy.client import Client
-from argosy.daemon.reviews import MASTERS, AccessReviews, TokenReviews, User, bearer_token, of_certificate
+from argosy.daemon.reviews import (
+    KUBELET_CLIENT,
+    MASTERS,
+    AccessReviews,
+    TokenReviews,
+    User,
+    bearer_token,
+    of_certificate,
+)
 from argosy.host import Clock
 from argosy.objects.errors import ApiError
 
@@ -43,7 +51,7 @@ def subresources(path: str) -> tuple[str, ...]:
 
 
 class Access:
-    """Without a client, only administrators' certificates are let in: nobody could be asked about others."""
+    """Without a client, only administrators and the API server are let in: nobody could be asked about others."""
 
     def __init__(self, node_name: str, clock: Clock, client: Client | None = None) -> None:
         self._node_name = node_name
@@ -61,7 +69,7 @@ class Access:
             user = None
         if user is None:
             return 401, UNAUTHORIZED
-        if MASTERS in user.groups:
+        if MASTERS in user.groups or user.name == KUBELET_CLIENT:  # also while the API cannot be asked
             return None
         verb, parts = _VERBS.get(method, ""), subresources(path)
         asked = f"user={user.name}, verb={verb}, resource=nodes"

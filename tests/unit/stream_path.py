@@ -374,7 +374,7 @@ class Edge:
 @contextlib.asynccontextmanager
 async def edge(pki: Pki, pod: dict[str, Any], node: dict[str, Any]) -> AsyncIterator[Edge]:
     """An HTTPS server with the streaming routes, and just enough of the rest for kubectl."""
-    client = pki.issue("kube-apiserver-kubelet-client", "system:masters")
+    client = pki.issue("kube-apiserver-kubelet-client")
     serving = pki.issue("kube-apiserver", ip="127.0.0.1")
     dialer = Dialer(pki.ca, *client)
 

@@ -326,6 +326,7 @@ CLUSTER_BINDINGS: Final[dict[str, tuple[str, tuple[str, ...]]]] = {
     "system:node-proxier": ("system:node-proxier", ("User:system:kube-proxy",)),
     "system:kube-controller-manager": ("system:kube-controller-manager", ("User:system:kube-controller-manager",)),
     "system:kube-dns": ("system:kube-dns", ("ServiceAccount:kube-system/kube-dns",)),
+    "argosy:apiserver-kubelet-client": ("system:kubelet-api-admin", ("User:kube-apiserver-kubelet-client",)),
     "argosy:dns": ("argosy:dns", ("User:system:kube-dns",)),
     "argosy:ingress": ("argosy:ingress", ("User:system:argosy-ingress",)),
     "argosy:hollow-nodes": ("argosy:hollow-nodes", ("User:system:argosy-hollow-nodes",)),

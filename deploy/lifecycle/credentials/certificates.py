@@ -44,7 +44,7 @@ _CLIENTS: dict[str, tuple[str, tuple[str, ...]]] = {
     "hollow": ("system:argosy-hollow-nodes", ("system:nodes",)),
     "autoscaler": ("system:argosy-autoscaler", ()),
     "metrics": ("system:metrics-server", ()),
-    "apiserver-kubelet-client": ("kube-apiserver-kubelet-client", _MASTERS),
+    "apiserver-kubelet-client": ("kube-apiserver-kubelet-client", ()),
 }
 
 

@@ -95,3 +95,11 @@ async def test_administrators_need_no_api_server_and_others_are_not_let_in_witho
         "Authorization error (user=jane, verb=get, resource=nodes, subresource=metrics)",
     )
     assert (await Access("node-1", HandClock()).refusal(STRANGER, "", "GET", "/metrics"))[0] == 403
+
+
+@scene(real_time)
+async def test_the_api_server_is_let_in_without_being_an_administrator():
+    access = Access("node-1", HandClock(), Api(away=True))
+    server = {"subject": ((("commonName", "kube-apiserver-kubelet-client"),),)}
+    assert await access.refusal(server, "", "POST", "/exec/default/web/main") is None
+    assert (await access.refusal(STRANGER, "", "POST", "/exec/default/web/main"))[0] == 500
