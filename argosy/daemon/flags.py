@@ -15,7 +15,7 @@ import dataclasses
 import math
 import sys
 from collections.abc import Callable, Sequence
-from typing import Any, Final, TypeVar, cast, get_type_hints
+from typing import Any, Final, NoReturn, TypeVar, cast, get_type_hints
 
 from argosy.daemon import fault_controls
 from argosy.objects import booleans, durations
@@ -128,6 +128,19 @@ def parse(config: type[C], program: str, description: str, arguments: Sequence[s
         except (OSError, ValueError) as error:
             reading.error(f"{FAULT_CONTROLS}: {error}")
     return result
+
+
+def read_some(config: type[object], arguments: Sequence[str]) -> dict[str, Any]:
+    """Every field as `arguments` leave it, None for a required one that they lack. Raises ValueError."""
+    reading = parser(config, "", "")
+    for action in reading._actions:
+        action.required = False
+
+    def refuse(message: str) -> NoReturn:
+        raise ValueError(message)
+
+    reading.error = refuse  # type: ignore[method-assign]
+    return vars(reading.parse_args([plain(config, argument) for argument in arguments]))
 
 
 def missing(config: object) -> str:

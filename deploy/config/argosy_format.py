@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from argosy.config_file.documents import Document
 from argosy.config_file.schema import Anything, Boolean, Field, Findings, Many, Number, Record, Table, Text, check
-from argosy.deploy.config import checks
+from argosy.deploy.config import checks, kubelet
 from argosy.deploy.config.file_settings import FileSettings, NodeSettings
 from argosy.deploy.config.registries import REGISTRIES
 from argosy.deploy.spec import port_mapping
@@ -25,6 +25,7 @@ _LABELS: Final = Table(Text(check=checks.label_value), checks.label_key)
 _TAINTS: Final = Many(Text(check=checks.taint, example="KEY=VALUE:EFFECT"))
 _SECONDS: Final = Number(0, 86400 * 365, whole=False)
 _CPUS: Final = Number(LEAST_CPUS, 4096, whole=False)
+_KUBELET: Final = Table(Anything())
 
 MOUNT: Final = Record(
     (
@@ -48,6 +49,7 @@ NODE: Final = Record(
         Field("labels", _LABELS, "of the Node"),
         Field("taints", _TAINTS, "of the Node"),
         Field("mounts", Many(MOUNT), "files and folders of this machine"),
+        Field("kubelet", _KUBELET, "its own [settings](#settings-of-nodes), which win over those of all"),
     )
 )
 GROUP: Final = Record(
@@ -110,6 +112,7 @@ CLUSTER: Final = Record(
         Field("manifests", Many(Text(example="file or folder")), "applied at start", flag="--manifests"),
         Field("auditPolicy", Text(example="file"), "an audit.k8s.io/v1 Policy", flag="--audit-policy"),
         Field("schedulerConfig", Text(example="file"), "a KubeSchedulerConfiguration", flag="--scheduler-config"),
+        Field("kubelet", _KUBELET, "[settings](#settings-of-nodes) of all nodes", flag="--kubelet-config"),
         Field("flags", Table(Many(Text(example="--flag=value"))), "further ones by process", flag="--flag"),
         Field("containerd", Many(Text(example="TOML")), "patches of the nodes' containerd configuration"),
         Field("faults", Many(FAULT), "to begin once the cluster is up"),
@@ -122,7 +125,7 @@ def read(document: Document, name: str = "", *, skip: bool = False) -> FileSetti
     found = Findings(document)
     data = check(found, CLUSTER, document.data) or {}
     found.close(skip)
-    nodes = _nodes(found, data)
+    nodes, settings = _nodes(found, data), kubelet.of_fields(found, ("kubelet",), data.get("kubelet", {}))
     for at, group in enumerate(data.get("nodeGroups", ())):
         if group["min"] > group["max"]:
             found.mistake(("nodeGroups", at), "min is above max")
@@ -164,6 +167,7 @@ def read(document: Document, name: str = "", *, skip: bool = False) -> FileSetti
         "api_names": tuple(data.get("apiNames", ())),
         "dns_search": tuple(data.get("dnsSearch", ())),
         "containerd": tuple(filter(None, toml)),
+        "kubelet": settings,
     }
     return FileSettings(
         document.file,
@@ -197,6 +201,7 @@ def _nodes(found: Findings, data: dict[str, Any]) -> tuple[NodeSettings, ...] | 
                 Mount(found.document.beside(each["from"]), each["to"], each.get("readOnly", False))
                 for each in item.get("mounts", ())
             ),
+            kubelet.of_fields(found, ("nodes", at, "kubelet"), item.get("kubelet", {})),
         )
         result += [node] * item.get("count", 1)
     return tuple(result)

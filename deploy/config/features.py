@@ -47,6 +47,16 @@ def gate(name: str, is_on: bool) -> str:
     return f"there is no feature {name} in Argosy" if is_on else ""
 
 
+def listed(flag: str, value: str) -> str:
+    """Why `feature-gates` or `runtime-config`, NAME=VALUE,…, cannot be as it is asked for; empty when it is so."""
+    reasons = []
+    for item in filter(None, value.split(",")):
+        key, _, wanted = item.strip().partition("=")
+        is_on = wanted.strip().lower() == "true"
+        reasons.append(gate(key, is_on) if flag == "feature-gates" else api(key, wanted))
+    return "; ".join(filter(None, reasons))
+
+
 def plugin(name: str) -> str:
     """Why an admission plug-in cannot be switched on; empty when it is."""
     return "" if name in PLUGINS | ON_REQUEST else f"there is no admission plug-in {name} in Argosy"

@@ -13,7 +13,8 @@ from argosy.config_file.documents import Document, Path
 from argosy.config_file.schema import Boolean, Field, Findings, Many, Number, Record, Table, Text, check
 from argosy.deploy.config import checks, containerd_patches, features, kind_scalars
 from argosy.deploy.config.file_settings import FileSettings, NodeSettings
-from argosy.deploy.config.kubeadm import NodePatch, Patches
+from argosy.deploy.config.kubeadm import Patches
+from argosy.deploy.config.kubelet import NodePatch
 from argosy.deploy.spec.cluster import Mount, check_node_name
 from argosy.deploy.spec.layout import DEFAULT_NAME, check_cluster_name
 from argosy.places import RELEASE

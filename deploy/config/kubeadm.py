@@ -13,18 +13,15 @@ from typing import Any, Final
 
 from argosy.config_file.documents import Mistake, Path, documents
 from argosy.config_file.schema import Findings
-from argosy.deploy.config import checks, features
+from argosy.deploy.config import checks, features, kubelet
+from argosy.deploy.config.kubelet import DEBUG_FROM, NO_EFFECT, NodePatch, written
 from argosy.deploy.spec.cluster import Mount
 
 PROCESSES: Final = {"apiServer": "apiserver", "controllerManager": "controllers", "scheduler": "scheduler"}
-NO_EFFECT: Final = "has no effect on Argosy"
 _TUNING: Final = {
     "apiServer": "enable-aggregator-routing audit-log-path bind-address profiling vmodule",
     "controllerManager": "bind-address profiling vmodule kube-api-qps kube-api-burst namespace-sync-period",
     "scheduler": "bind-address profiling vmodule kube-api-qps kube-api-burst",
-    "kubelet": """authorization-mode anonymous-auth authentication-token-webhook cgroup-driver cgroup-root
-        container-runtime-endpoint event-qps fail-swap-on kube-api-burst kube-api-qps kubelet-cgroups read-only-port
-        registry-burst registry-qps runtime-cgroups serialize-image-pulls vmodule""",
 }
 """Flags that say how upstream's programs are run, which is another matter here."""
 _FILES: Final = {
@@ -34,42 +31,6 @@ _FILES: Final = {
 """Flags that name a file within the node."""
 _WITHOUT_EFFECT: Final = """kubernetesVersion clusterName imageRepository certificatesDir controlPlaneEndpoint dns
     encryptionAlgorithm metadata localAPIEndpoint skipPhases timeouts discovery"""
-_KUBELET: Final = """max-pods eviction-hard eviction-soft eviction-soft-grace-period image-gc-high-threshold
-    image-gc-low-threshold shutdown-grace-period shutdown-grace-period-critical-pods allowed-unsafe-sysctls
-    image-pull-credentials-verification-policy"""
-"""Flags that Argosy's agent has by the same name."""
-_KUBELET_FIELDS: Final = {
-    "maxPods": "max-pods",
-    "evictionHard": "eviction-hard",
-    "evictionSoft": "eviction-soft",
-    "evictionSoftGracePeriod": "eviction-soft-grace-period",
-    "imageGCLowThresholdPercent": "image-gc-low-threshold",
-    "imageGCHighThresholdPercent": "image-gc-high-threshold",
-    "shutdownGracePeriod": "shutdown-grace-period",
-    "shutdownGracePeriodCriticalPods": "shutdown-grace-period-critical-pods",
-    "allowedUnsafeSysctls": "allowed-unsafe-sysctls",
-    "imagePullCredentialsVerificationPolicy": "image-pull-credentials-verification-policy",
-    "featureGates": "feature-gates",
-}
-_KUBELET_TUNING: Final = """
-    syncFrequency cgroupDriver cgroupRoot failSwapOn authentication authorization tlsCipherSuites tlsMinVersion
-    serializeImagePulls maxParallelImagePulls registryPullQPS registryBurst eventRecordQPS eventBurst kubeAPIQPS
-    kubeAPIBurst nodeStatusUpdateFrequency nodeStatusReportFrequency httpCheckFrequency fileCheckFrequency
-    rotateCertificates serverTLSBootstrap verbosity logging streamingConnectionIdleTimeout runtimeRequestTimeout
-    cpuManagerReconcilePeriod volumeStatsAggPeriod imageMinimumGCAge readOnlyPort
-"""
-DEBUG_FROM: Final = 4
-"""Upstream's verbosity from which on logs tell details."""
-
-
-@dataclass
-class NodePatch:
-    """What patches make of one node."""
-
-    labels: dict[str, str] = field(default_factory=dict)
-    taints: list[str] | None = None
-    """None: those that it has anyway."""
-    flags: list[str] = field(default_factory=list)
 
 
 @dataclass
@@ -105,7 +66,7 @@ class Patches:
             elif kind == ("InitConfiguration" if is_first else "JoinConfiguration"):
                 self._registration(inner, body, node)
             elif kind == "KubeletConfiguration":
-                self._kubelet(inner, body, node)
+                kubelet.take_fields(self._found, inner, body, node)
 
     def _read(self, path: Path, text: str) -> Iterator[tuple[str, dict[str, Any]]]:
         try:
@@ -170,9 +131,9 @@ class Patches:
     def _arguments(self, path: Path, value: Any) -> Iterator[tuple[str, str]]:
         """A table (until v1beta3), or a list of names and values (since v1beta4)."""
         if isinstance(value, dict):
-            yield from ((str(name), _written(item)) for name, item in value.items())
+            yield from ((str(name), written(item)) for name, item in value.items())
         elif isinstance(value, list) and all(isinstance(item, dict) and "name" in item for item in value):
-            yield from ((str(item["name"]), _written(item.get("value", ""))) for item in value)
+            yield from ((str(item["name"]), written(item.get("value", ""))) for item in value)
         else:
             self._found.mistake(path, "names with values are wanted")
 
@@ -234,13 +195,8 @@ class Patches:
 
     def listed(self, path: Path, name: str, value: str) -> None:
         """`--feature-gates` and `--runtime-config`: NAME=VALUE,…"""
-        reasons = []
-        for item in filter(None, value.split(",")):
-            key, _, wanted = item.strip().partition("=")
-            is_on = wanted.strip().lower() == "true"
-            reasons.append(features.gate(key, is_on) if name == "feature-gates" else features.api(key, wanted))
-        if any(reasons):
-            self._found.lack(path, "; ".join(filter(None, reasons)))
+        if why := features.listed(name, value):
+            self._found.lack(path, why)
 
     # ---- nodes
 
@@ -256,7 +212,7 @@ class Patches:
                 here = (*path, key, name)
                 if name == "kubeletExtraArgs":
                     for argument, text in self._arguments(here, item):
-                        self._kubelet_argument((*here, argument), argument, text, node)
+                        kubelet.take_flag(self._found, (*here, argument), argument, text, node)
                 elif name == "taints" and isinstance(item, list):
                     node.taints = []
                     for each in item:
@@ -268,45 +224,6 @@ class Patches:
                     self._found.note(here, NO_EFFECT)
                 else:
                     self._lack(here, item)
-
-    def _kubelet(self, path: Path, body: Mapping[str, Any], node: NodePatch) -> None:
-        for key, value in body.items():
-            here = (*path, key)
-            if key in _KUBELET_FIELDS:
-                text = value
-                if isinstance(value, dict):
-                    sign = "<" if key in ("evictionHard", "evictionSoft") else "="
-                    text = ",".join(f"{name}{sign}{_written(item)}" for name, item in value.items())
-                elif isinstance(value, list):
-                    text = ",".join(map(str, value))
-                self._kubelet_argument(here, _KUBELET_FIELDS[key], _written(text), node)
-            elif key in _KUBELET_TUNING.split():
-                self._found.note(here, NO_EFFECT)
-            else:
-                self._lack(here, value)
-
-    def _kubelet_argument(self, path: Path, name: str, value: str, node: NodePatch) -> None:
-        if name == "node-labels":
-            for item in filter(None, value.split(",")):
-                try:
-                    key, _, text = checks.label(item if "=" in item else f"{item}=").partition("=")
-                    node.labels[key] = text
-                except ValueError as error:
-                    self._found.mistake(path, str(error))
-        elif name == "register-with-taints":
-            for item in filter(None, value.split(",")):
-                self._taint(path, item, node)
-        elif name == "v":
-            if value.isdigit() and int(value) >= DEBUG_FROM:
-                node.flags.append("--log-level=debug")
-        elif name == "feature-gates":
-            self.listed(path, name, value)
-        elif name in _KUBELET.split():
-            node.flags.append(f"--{name}={value}")
-        elif name in _TUNING["kubelet"].split():
-            self._found.note(path, NO_EFFECT)
-        else:
-            self._found.lack(path, f"Argosy's agent has no flag --{name}")
 
     def _taint(self, path: Path, text: str, node: NodePatch) -> None:
         try:
@@ -375,7 +292,3 @@ def _flags(process: str) -> dict[str, str]:
     else:
         from argosy.control_plane.scheduler.config import Config as found  # type: ignore[assignment]
     return {item.name: str(item.type) for item in dataclasses.fields(found) if not item.name.startswith(_OWN_WORK)}
-
-
-def _written(value: object) -> str:
-    return str(value).lower() if isinstance(value, bool) else str(value)

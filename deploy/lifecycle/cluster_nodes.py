@@ -28,15 +28,17 @@ def start_node(layout: Layout, name: str) -> None:
     reload(config.with_node(replace(config.node(name), crashed=False)), layout)
 
 
-def add_node(layout: Layout, name: str, *, cpus: float, memory_bytes: int, disk_bytes: int = 0) -> str:
-    """Gives the new node's name. Raises ConfigError where nodes are machines."""
+def add_node(
+    layout: Layout, name: str, *, cpus: float, memory_bytes: int, disk_bytes: int = 0, flags: tuple[str, ...] = ()
+) -> str:
+    """Gives the new node's name; `flags` are its agent's. Raises ConfigError where nodes are machines."""
     config = current(layout)
     if config.api_only:
         raise ConfigError(f"cluster {layout.name!r} is an API only (`up --api-only`): it has no nodes of its own")
     if not config.is_on_lan:
         raise ConfigError(f"the nodes of cluster {layout.name!r} are machines: `argosy join` on a machine adds it")
     node = config.next_node(name, cpus=cpus, memory_bytes=memory_bytes, disk_bytes=disk_bytes)
-    reload(config.with_node(node), layout)
+    reload(config.with_node(replace(node, flags=flags)), layout)
     return node.name
 
 

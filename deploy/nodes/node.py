@@ -137,6 +137,7 @@ def _agent_flags(config: ClusterConfig, node: NodeConfig, ip: str, secrets: Cred
         *("--pinned-images", ",".join(builtin_images.names())),
         *(SHARED_DISK if config.is_on_lan and not node.disk_bytes else ()),
         *(("--loopback-registry-hosts", loopback_registries.ANY) if config.is_on_lan else ()),
+        *config.kubelet,
         *node.flags,
     ]
 

@@ -207,6 +207,8 @@ class ClusterConfig:
     """Domains in which nodes look names up."""
     containerd: tuple[str, ...] = ()
     """Patches of the nodes' containerd configuration, in TOML."""
+    kubelet: tuple[str, ...] = ()
+    """Flags of every node's agent, made of a KubeletConfiguration; a node's own win over them."""
     manifests: tuple[str, ...] = ()
     """Files and folders whose objects are applied at each start."""
     certificate_life_s: float = YEAR_S
@@ -262,6 +264,10 @@ class ClusterConfig:
         names = ", ".join(node.name for node in self.nodes) or "none"
         raise ConfigError(f"cluster {self.name!r} has no node {name!r}; its nodes: {names}")
 
+    def agent_flags(self, node: NodeConfig) -> list[str]:
+        """What users have said of a node's agent; a later flag wins."""
+        return [*self.kubelet, *node.flags, *self.flags.get("agent", ())]
+
     def with_node(self, node: NodeConfig) -> ClusterConfig:
         """The same with `node` added or in the place of the one with its name."""
         if any(other.name == node.name for other in self.nodes):
@@ -290,6 +296,8 @@ def save(config: ClusterConfig, layout: Layout) -> None:
     for name, usual in (*later, ("load_balancer", True), ("endpoint", None), ("store_peers", ())):
         if written[name] == usual:
             del written[name]  # an older release reads the rest
+    if not config.kubelet:
+        del written["kubelet"]
     temporary = layout.config_file + ".new"
     with open(temporary, "w", encoding="utf-8") as file:
         json.dump(written, file, indent=1)

@@ -23,7 +23,7 @@ SERVICES_S: Final = 8.0
 
 def pods_s(config: ClusterConfig, node: NodeConfig) -> float:
     """0: pods have no time at all."""
-    words = [*node.flags, *config.flags.get("agent", ())]
+    words = config.agent_flags(node)
     given = [GRACE]
     for word, following in itertools.pairwise([*words, ""]):
         name, equals, value = word.partition("=")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import fields, replace
 from typing import TYPE_CHECKING
 
-from argosy.cli.cluster_config import flag_values, node_groups, process_flags, scheduler_file
+from argosy.cli.cluster_config import flag_values, kubelet_file, node_groups, process_flags, scheduler_file
 from argosy.places import anew, which
 
 if TYPE_CHECKING:
@@ -29,7 +29,7 @@ def applied(existing: ClusterConfig, layout: Layout, options: Options, wanted: F
     if groups and node_groups.node_groups(groups, own_nodes(existing)) != existing.node_groups:
         raise ValueError(f"cluster {existing.name!r} is there with other node groups; {anew(existing.name)}")
     for key, value in wanted.cluster.items():
-        if value != getattr(existing, key):
+        if value != getattr(existing, key) and not (key == "kubelet" and options.kubelet_config):
             there = f"{key.replace('_', ' ')} cannot change from {getattr(existing, key)}"
             raise ValueError(f"{_said(wanted)}: {there}; {anew(existing.name)}")
     result = existing
@@ -107,6 +107,11 @@ def _check_ways(existing: ClusterConfig, options: Options) -> None:
         ("--proxy-mode", bool(options.proxy_mode), options.proxy_mode == existing.proxy_mode),
         ("--uplink", options.uplink is not None, options.uplink == existing.uplink),
         ("--flag", bool(options.flag), has_flags(existing, process_flags.read(options.flag or []))),
+        (
+            "--kubelet-config",
+            bool(options.kubelet_config),
+            kubelet_file.read(options.kubelet_config) == existing.kubelet,
+        ),
         ("--node-cpus", options.node_cpus != 0, any(node.cpus == cpus for node in nodes)),
         ("--node-memory", bool(options.node_memory), any(node.memory_bytes == memory_bytes for node in nodes)),
     )

@@ -6,7 +6,7 @@ import ipaddress
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from argosy.cli.cluster_config import flag_values, node_groups, process_flags
+from argosy.cli.cluster_config import flag_values, kubelet_file, node_groups, process_flags
 
 if TYPE_CHECKING:
     from argosy.cli.cluster_config.up_options import Options
@@ -66,6 +66,8 @@ def config(options: Options, wanted: FileSettings, *, uplink: bool) -> ClusterCo
         manifests=flag_values.manifest_paths(options.manifests or []),
     )
     result = flag_values.with_gateway(with_ranges(replace(result, **wanted.cluster), len(nodes)), options.gateway)
+    if options.kubelet_config:
+        result = replace(result, kubelet=kubelet_file.read(options.kubelet_config))
     for node in nodes:
         cpus, memory_bytes = flag_values.node_size(
             options.node_cpus or node.cpus, options.node_memory or node.memory, len(nodes)
@@ -73,7 +75,10 @@ def config(options: Options, wanted: FileSettings, *, uplink: bool) -> ClusterCo
         disk_bytes = flag_values.disk_size(options.node_disk or node.disk, "--node-disk")
         made = result.next_node(node.name, cpus=cpus, memory_bytes=memory_bytes, disk_bytes=disk_bytes)
         made = replace(made, labels=node.labels, taints=node.taints, mounts=node.mounts, flags=node.flags)
+        kubelet_file.check(result.agent_flags(made), made.name)
         result = result.with_node(made)
+    if options.node_group:
+        kubelet_file.check([*result.kubelet, *result.flags.get("agent", ())], "node groups")
     _check_named(result)
     return replace(result, node_groups=node_groups.node_groups(options.node_group or [], len(nodes)))
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from typing import NoReturn
 
 PROCESSES = {
     "etcd": "argosy.etcd.config",
@@ -55,26 +54,21 @@ def _checked(process: str, flag: str) -> str:
     """As it is kept. Raises ValueError for one that the process would end with."""
     import importlib
 
+    from argosy.config_file.schema import suggestion
     from argosy.daemon import flags as entry_point_flags
 
     config = importlib.import_module(PROCESSES[process]).Config
-    reading = entry_point_flags.parser(config, process, "")
-    for action in reading._actions:
-        action.required = False
-
-    def refuse(message: str) -> NoReturn:
-        hint = suggestion(flag.partition("=")[0], list(reading._option_string_actions))
-        raise ValueError(f"--flag {process}:{flag}: {message}{hint if 'unrecognized' in message else ''}")
-
-    from argosy.config_file.schema import suggestion
-
-    reading.error = refuse  # type: ignore[method-assign]
     kept = entry_point_flags.plain(config, flag)
-    values = reading.parse_args([kept])
-    if process == "scheduler" and values.config:
+    try:
+        values = entry_point_flags.read_some(config, [kept])
+    except ValueError as error:
+        known = list(entry_point_flags.parser(config, process, "")._option_string_actions)
+        hint = suggestion(flag.partition("=")[0], known) if "unrecognized" in str(error) else ""
+        raise ValueError(f"--flag {process}:{flag}: {error}{hint}") from None
+    if process == "scheduler" and values["config"]:
         from argosy.control_plane.scheduler.configuration import file
 
-        if not values.config.startswith("/"):
-            refuse("a path from / on is wanted; --scheduler-config takes any")
-        file.load(values.config)
+        if not values["config"].startswith("/"):
+            raise ValueError(f"--flag {process}:{flag}: a path from / on is wanted; --scheduler-config takes any")
+        file.load(values["config"])
     return kept

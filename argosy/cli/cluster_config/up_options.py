@@ -8,6 +8,7 @@ from typing import Annotated
 import typer
 
 from argosy.cli.cluster_config import node_groups
+from argosy.cli.cluster_config.kubelet_file import KubeletConfigOption
 from argosy.cli.cluster_config.scheduler_file import SchedulerConfigOption
 from argosy.cli.options import DEFAULT_NAME, NAME_VARIABLE, KubeconfigOption, known_clusters
 
@@ -76,6 +77,7 @@ class Options:
     ] = None
     audit_policy: Annotated[str, typer.Option(help="File with an audit.k8s.io/v1 Policy: writes an audit log.")] = ""
     scheduler_config: SchedulerConfigOption = ""
+    kubelet_config: KubeletConfigOption = ""
     config: Annotated[
         str, typer.Option(help="File that says all this, Argosy's or kind's; -: standard input. Flags win over it.")
     ] = ""

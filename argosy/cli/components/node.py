@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeVar
 
 import typer
 
+from argosy.cli.cluster_config import kubelet_file
 from argosy.cli.options import DEFAULT_NAME, NameOption, check_root
 from argosy.cli.progress import Progress
 from argosy.places import which
@@ -45,6 +46,7 @@ def add(
     node_cpus: Annotated[float, typer.Option(help="CPUs; 0: the machine's.")] = 0.0,
     node_memory: Annotated[str, typer.Option(help="Memory, such as 4Gi; empty: its share.")] = "",
     node_disk: Annotated[str, typer.Option(help="A file system of its own, such as 8Gi; empty: the machine's.")] = "",
+    kubelet_config: kubelet_file.KubeletConfigOption = "",
 ) -> None:
     """Add a node and wait until it is Ready."""
     from argosy.cli.cluster_config.flag_values import disk_size, node_size
@@ -53,10 +55,14 @@ def add(
 
     layout, progress = Layout(name), Progress()
     with launch.changing(layout):
-        nodes = len(launch.current(layout).nodes)
-        cpus, memory_bytes = node_size(node_cpus, node_memory, nodes + 1)
+        config = launch.current(layout)
+        cpus, memory_bytes = node_size(node_cpus, node_memory, len(config.nodes) + 1)
         disk_bytes = disk_size(node_disk, "--node-disk")
-        node = cluster_nodes.add_node(layout, node, cpus=cpus, memory_bytes=memory_bytes, disk_bytes=disk_bytes)
+        flags = kubelet_file.read(kubelet_config)
+        kubelet_file.check([*config.kubelet, *flags, *config.flags.get("agent", ())], node or "the new node")
+        node = cluster_nodes.add_node(
+            layout, node, cpus=cpus, memory_bytes=memory_bytes, disk_bytes=disk_bytes, flags=flags
+        )
         image_loading.load_images(layout, image_loading.known_archives(layout), [node])
         with progress.step(f"node {node} is Ready"):
             _wait_ready(layout, node)

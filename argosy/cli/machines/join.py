@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from argosy import places
+from argosy.cli.cluster_config import kubelet_file
 from argosy.cli.machines import node_options
 from argosy.cli.options import DEFAULT_NAME, NAME_VARIABLE, own_name
 from argosy.cli.progress import Progress
@@ -44,6 +45,7 @@ def join(
     proxy_mode: Annotated[str, typer.Option(help="How services are routed: iptables or nftables.")] = "iptables",
     registry: Annotated[list[str] | None, typer.Option(help="HOST=URL: where images of HOST come from.")] = None,
     flag: Annotated[list[str] | None, typer.Option(help="PROCESS:--flag=value, passed on; more than once.")] = None,
+    kubelet_config: kubelet_file.KubeletConfigOption = "",
 ) -> None:
     """Make this machine a node of the cluster whose control plane is at HOST:PORT."""
     from argosy.cli.cluster_config import flag_values, process_flags
@@ -67,15 +69,9 @@ def join(
     labels, taints = node_options.checked(node_label, node_taint)
     own = NodeConfig(node_name, 1, cpus, memory_bytes, labels=labels, taints=taints)
     own = _in_cloud(own, cloud, metadata_url) if cloud or metadata_url else replace(own, name=_node_name(node_name))
-    alone = ClusterConfig(
-        name,
-        stores=0,
-        apiservers=0,
-        nodes=(own,),
-        proxy_mode=proxy_mode,
-        registries=registries,
-        flags=further,
-    )
+    alone = ClusterConfig(name, stores=0, apiservers=0, nodes=(own,), proxy_mode=proxy_mode, registries=registries)
+    alone = replace(alone, flags=further, kubelet=kubelet_file.read(kubelet_config))
+    kubelet_file.check(alone.agent_flags(own), own.name)
     with launch.changing(layout):
         if _follows(layout, address, parsed, progress):
             return

@@ -60,7 +60,7 @@ def test_the_page_has_the_fields() -> None:
 
 def test_the_pages_examples_are_fine() -> None:
     blocks = re.findall(r"```yaml\n(.*?)```", PAGE.read_text(), re.DOTALL)
-    assert len(blocks) == 2
+    assert len(blocks) == 3
     for block in blocks:
         (document,) = documents("example.yaml", block)
         assert file.settings_of(document).nodes

@@ -307,3 +307,22 @@ def test_a_local_registry(up: Up, existing: Callable[[ClusterConfig], None], mon
     monkeypatch.setattr(shutil, "which", lambda *_, **__: None)
     with pytest.raises(AddonError, match="docker-registry is not installed; `argosy setup` installs it"):
         up("--local-registry")
+
+
+def test_settings_of_nodes_come_from_files_and_the_nearest_wins(
+    up: Up, configured: Callable[..., str], tmp_path: Path, existing: Callable[[ClusterConfig], None]
+) -> None:
+    text = "apiVersion: argosy.dev/v1\nkind: Cluster\nkubelet: {maxPods: 5}\nnodes: [{}, {kubelet: {maxPods: 6}}]\n"
+    config = up(configured(text))
+    assert [config.agent_flags(node)[-1] for node in config.nodes] == ["--max-pods=5", "--max-pods=6"]
+    (tmp_path / "kubelet.yaml").write_text("kind: KubeletConfiguration\nmaxPods: 7\n")
+    both = f"{configured(text)} --kubelet-config {tmp_path}/kubelet.yaml"
+    other = up(both)
+    assert [other.agent_flags(node)[-1] for node in other.nodes] == ["--max-pods=7", "--max-pods=6"]
+    with pytest.raises(ValueError, match="settings of node-2: argument --max-pods: invalid int value: 'many'"):
+        up(configured(text.replace("6", "many")))
+    with pytest.raises(ValueError, match="--kubelet-config /nowhere: No such file"):
+        up("--kubelet-config /nowhere")
+    existing(config)
+    with pytest.raises(ValueError, match="is there with another --kubelet-config"):
+        up(f"--kubelet-config {tmp_path}/kubelet.yaml")

@@ -1,0 +1,136 @@
+"""A node's settings as a kubelet takes them: fields of a KubeletConfiguration and flags become flags of the agent.
+
+They come from kind's patches, from the field `kubelet` of Argosy's own file, and from `--kubelet-config FILE`. A
+setting that the agent lacks is refused by name; one that only tunes upstream's program is said to have no effect.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from argosy.config_file.documents import Document, Path
+from argosy.config_file.schema import Findings, suggestion
+from argosy.deploy.config import checks, features
+
+KIND: Final = "KubeletConfiguration"
+VERSION: Final = "kubelet.config.k8s.io/v1beta1"
+NO_EFFECT: Final = "has no effect on Argosy"
+DEBUG_FROM: Final = 4
+"""Upstream's verbosity from which on logs tell details."""
+FIELDS: Final = {
+    "maxPods": "max-pods",
+    "evictionHard": "eviction-hard",
+    "evictionSoft": "eviction-soft",
+    "evictionSoftGracePeriod": "eviction-soft-grace-period",
+    "evictionMaxPodGracePeriod": "eviction-max-pod-grace-period",
+    "imageGCLowThresholdPercent": "image-gc-low-threshold",
+    "imageGCHighThresholdPercent": "image-gc-high-threshold",
+    "shutdownGracePeriod": "shutdown-grace-period",
+    "shutdownGracePeriodCriticalPods": "shutdown-grace-period-critical-pods",
+    "allowedUnsafeSysctls": "allowed-unsafe-sysctls",
+    "imagePullCredentialsVerificationPolicy": "image-pull-credentials-verification-policy",
+    "containerLogMaxFiles": "container-log-max-files",
+    "featureGates": "feature-gates",
+}
+"""Each with its flag, which the kubelet and the agent call by the same name."""
+FLAGS_ONLY: Final[tuple[str, ...]] = ()
+"""Those of both that no field is for."""
+_TUNING_FIELDS: Final = """
+    syncFrequency cgroupDriver cgroupRoot failSwapOn authentication authorization tlsCipherSuites tlsMinVersion
+    serializeImagePulls maxParallelImagePulls registryPullQPS registryBurst eventRecordQPS eventBurst kubeAPIQPS
+    kubeAPIBurst nodeStatusUpdateFrequency nodeStatusReportFrequency httpCheckFrequency fileCheckFrequency
+    rotateCertificates serverTLSBootstrap verbosity logging streamingConnectionIdleTimeout runtimeRequestTimeout
+    cpuManagerReconcilePeriod volumeStatsAggPeriod imageMinimumGCAge readOnlyPort
+"""
+_TUNING_FLAGS: Final = """
+    authorization-mode anonymous-auth authentication-token-webhook cgroup-driver cgroup-root
+    container-runtime-endpoint event-qps fail-swap-on kube-api-burst kube-api-qps kubelet-cgroups read-only-port
+    registry-burst registry-qps runtime-cgroups serialize-image-pulls vmodule cpu-manager-reconcile-period
+"""
+
+
+@dataclass
+class NodePatch:
+    """What settings make of one node."""
+
+    labels: dict[str, str] = field(default_factory=dict)
+    taints: list[str] | None = None
+    """None: those that it has anyway."""
+    flags: list[str] = field(default_factory=list)
+
+
+def of_file(document: Document) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """The flags for a file that holds a KubeletConfiguration, and what is to be said of it. Raises Mistake."""
+    found = Findings(document)
+    flags = of_fields(found, (), document.data)
+    # There is no starting without a part of such a file.
+    found.mistakes += found.lacking
+    found.lacking = []
+    found.close()
+    return flags, tuple(found.notes)
+
+
+def of_fields(found: Findings, path: Path, body: object) -> tuple[str, ...]:
+    """The flags for a KubeletConfiguration, which need not say that it is one; `found` gets what cannot be."""
+    if not isinstance(body, dict):
+        found.mistake(path, f"the fields of a {KIND} are wanted, such as maxPods")
+        return ()
+    for key, wanted in (("kind", KIND), ("apiVersion", VERSION)):
+        if body.get(key, wanted) != wanted:
+            found.mistake((*path, key), f"{body[key]!r}: {wanted} is wanted")
+            return ()
+    node = NodePatch()
+    take_fields(found, path, {key: value for key, value in body.items() if key not in ("kind", "apiVersion")}, node)
+    return tuple(node.flags)
+
+
+def take_fields(found: Findings, path: Path, body: Mapping[str, Any], node: NodePatch) -> None:
+    for key, value in body.items():
+        here = (*path, key)
+        if key in _TUNING_FIELDS.split():
+            found.note(here, NO_EFFECT)
+        elif key not in FIELDS:
+            shown = "" if isinstance(value, dict | list) else f" ({value!r})"
+            found.lack(here, f"Argosy has no such setting{shown}{suggestion(str(key), list(FIELDS))}")
+        elif value is not None:
+            take_flag(found, here, FIELDS[key], _as_flag_value(key, value), node)
+
+
+def _as_flag_value(key: str, value: object) -> str:
+    if isinstance(value, dict):
+        sign = "<" if key in ("evictionHard", "evictionSoft") else "="
+        return ",".join(f"{name}{sign}{written(item)}" for name, item in value.items())
+    return ",".join(map(str, value)) if isinstance(value, list) else written(value)
+
+
+def take_flag(found: Findings, path: Path, name: str, value: str, node: NodePatch) -> None:
+    """One of the kubelet's, without its dashes."""
+    items = [item for item in value.split(",") if item]
+    try:
+        if name == "node-labels":
+            for item in items:
+                key, _, text = checks.label(item if "=" in item else f"{item}=").partition("=")
+                node.labels[key] = text
+        elif name == "register-with-taints":
+            for item in items:
+                node.taints = [*(node.taints or ()), checks.taint(item)]
+        elif name == "v":
+            if value.isdigit() and int(value) >= DEBUG_FROM:
+                node.flags.append("--log-level=debug")
+        elif name == "feature-gates":
+            if why := features.listed(name, value):
+                found.lack(path, why)
+        elif name in (*FIELDS.values(), *FLAGS_ONLY):
+            node.flags.append(f"--{name}={value}")
+        elif name in _TUNING_FLAGS.split():
+            found.note(path, NO_EFFECT)
+        else:
+            found.lack(path, f"Argosy's agent has no flag --{name}")
+    except ValueError as error:
+        found.mistake(path, str(error))
+
+
+def written(value: object) -> str:
+    return str(value).lower() if isinstance(value, bool) else str(value)

@@ -1,0 +1,55 @@
+"""A KubeletConfiguration becomes the agent's flags, wherever it is written."""
+
+from __future__ import annotations
+
+import dataclasses
+import re
+
+import pytest
+
+from argosy.config_file.documents import Mistake, documents
+from argosy.deploy.config import kubelet
+from argosy.node_agent.config import Config
+from tests.root import ROOT
+
+HEAD = "apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n"
+
+
+def read(text: str) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    (document,) = documents("kubelet.yaml", text)
+    return kubelet.of_file(document)
+
+
+def test_fields_become_flags_and_tuning_is_named() -> None:
+    flags, notes = read(
+        HEAD + "maxPods: 7\nevictionHard: {memory.available: 5%, nodefs.available: 1Gi}\n"
+        "allowedUnsafeSysctls: [a.b, c.*]\nkubeAPIQPS: 3\nevictionSoft:\n"
+    )
+    assert flags == (
+        "--max-pods=7",
+        "--eviction-hard=memory.available<5%,nodefs.available<1Gi",
+        "--allowed-unsafe-sysctls=a.b,c.*",
+    )
+    assert notes == ("kubelet.yaml line 6, kubeAPIQPS: has no effect on Argosy",)
+
+
+@pytest.mark.parametrize(
+    ("text", "complaint"),
+    [
+        (HEAD + "maxpods: 7", "line 3, maxpods: Argosy has no such setting (7); did you mean maxPods?"),
+        (HEAD + "featureGates: {Warp: true}", "line 3, featureGates: there is no feature Warp in Argosy"),
+        ("kind: Cluster\nnodes: []", "line 1, kind: 'Cluster': KubeletConfiguration is wanted"),
+        ("- maxPods", "the fields of a KubeletConfiguration are wanted, such as maxPods"),
+    ],
+)
+def test_what_cannot_be_is_refused_with_its_line(text: str, complaint: str) -> None:
+    with pytest.raises(Mistake) as refused:
+        read(text)
+    assert str(refused.value).endswith(complaint)
+
+
+def test_each_setting_is_a_flag_of_the_agent_and_on_the_page() -> None:
+    known = {item.name.replace("_", "-") for item in dataclasses.fields(Config)}
+    assert {*kubelet.FIELDS.values(), *kubelet.FLAGS_ONLY} - known == {"feature-gates"}
+    section = (ROOT / "docs" / "configuration.md").read_text().partition("## Settings of nodes")[2]
+    assert set(kubelet.FIELDS) <= set(re.findall(r"`(\w+)`", section))
