@@ -21,12 +21,14 @@ from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import Surroundings, on_machine
 from argosy.host import Host
+from argosy.ip_families import in_order
 from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Methods, Network, Tls
 
 RESTART_S: Final = 1.0
-FIRST_NODE_IP: Final = "127.77.16.1"
-"""Nobody listens there: whoever asks such a node for logs shall not reach a stranger by its address."""
+FIRST_NODE_IPS: Final = ("127.77.16.1", "100::77:16:1")
+"""Nobody listens there: whoever asks such a node for logs shall not reach a stranger by its address. IPv6 has
+one loopback address only, and a range for what is to be discarded (RFC 6666)."""
 log = logs.get("argosy.api_only.control_plane")
 
 
@@ -43,7 +45,8 @@ class ControlPlane:
         self._flags = {item.kind: item.arguments[3:] for item in processes.control_plane(layout, config, topology)}
         """By kind, without interpreter and module."""
         if config.hollow_nodes:
-            self._flags["hollow"] = (*self._flags["hollow"], "--first-ip", FIRST_NODE_IP)
+            first = ",".join(in_order(FIRST_NODE_IPS, config.families))
+            self._flags["hollow"] = (*self._flags["hollow"], "--first-ip", first)
         self._flags["apiserver"] = ("--listen-fds", str(listening), *self._flags["apiserver"])
         self._stopping = asyncio.Event()
         self.ready = asyncio.Event()

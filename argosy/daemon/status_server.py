@@ -89,7 +89,9 @@ class StatusServer:
         told = False
         while True:
             try:
-                listener = socket.create_server((host, int(port)), family=family, backlog=MAX_CONNECTIONS)
+                listener = socket.create_server(
+                    (host, int(port)), family=family, backlog=MAX_CONNECTIONS, dualstack_ipv6=host == "::"
+                )
             except OSError as error:
                 if not told:
                     log.warning("cannot listen, tried again", address=self._address, error=error)

@@ -15,7 +15,7 @@ from typing import Final
 
 from argosy.network_policy.policy import Block, Peer, Ports, Rule
 from argosy.objects import meta, names
-from argosy.objects.endpoint_slice import CLIENTS_ANNOTATION, DNS_SLICE, INGRESS_SLICE
+from argosy.objects.endpoint_slice import CLIENTS_ANNOTATION, DNS_SLICE, INGRESS_SLICES
 from argosy.objects.types import JsonObject
 
 
@@ -32,14 +32,15 @@ class PodIdentity:
 
 
 _INGRESS: Final = {"app.kubernetes.io/name": "ingress-nginx", "app.kubernetes.io/instance": "ingress-nginx"}
+_NGINX: Final = PodIdentity(
+    "ingress-nginx",
+    {**_INGRESS, "app.kubernetes.io/part-of": "ingress-nginx", "app.kubernetes.io/component": "controller"},
+    {**_INGRESS, "kubernetes.io/metadata.name": "ingress-nginx"},
+    {"http": 80, "https": 443},
+)
 IDENTITIES: Final[Mapping[str, PodIdentity]] = {
     DNS_SLICE: PodIdentity("kube-system", {"k8s-app": "kube-dns"}, {}, {"dns": 53, "dns-tcp": 53, "metrics": 9153}),
-    INGRESS_SLICE: PodIdentity(
-        "ingress-nginx",
-        {**_INGRESS, "app.kubernetes.io/part-of": "ingress-nginx", "app.kubernetes.io/component": "controller"},
-        {**_INGRESS, "kubernetes.io/metadata.name": "ingress-nginx"},
-        {"http": 80, "https": 443},
-    ),
+    **dict.fromkeys(INGRESS_SLICES, _NGINX),
 }
 """By the name of their slice."""
 

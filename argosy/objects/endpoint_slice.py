@@ -17,6 +17,7 @@ BUILT_IN: Final = "argosy"
 """Manages the slices of what serves the cluster without being a pod; all are in kube-system."""
 DNS_SLICE: Final = "kube-dns-argosy"
 INGRESS_SLICE: Final = "ingress-nginx-argosy"
+INGRESS_SLICES: Final = (INGRESS_SLICE, f"{INGRESS_SLICE}-2")
 TRIGGER_ANNOTATION: Final = "endpoints.kubernetes.io/last-change-trigger-time"
 """When what changed the slice last did so, where a controller made it."""
 CLIENTS_ANNOTATION: Final = "argosy.dev/client-addresses"

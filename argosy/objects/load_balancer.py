@@ -11,6 +11,7 @@ import ipaddress
 from collections.abc import Iterator
 from typing import Final
 
+from argosy.ip_families import family_of
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
@@ -57,10 +58,10 @@ def annotated_ranges(service: JsonObject) -> list[str]:
     return [cidr.strip() for cidr in text.split(",")] if text.strip() else []
 
 
-def address(service: JsonObject) -> str:
-    """The address it was given; empty for none."""
+def addresses(service: JsonObject) -> tuple[str, ...]:
+    """Those it was given: at most one for each IP family, where the load balancer is ours."""
     ingress = (meta.status(service).get("loadBalancer") or {}).get("ingress") or ()
-    return str(ingress[0].get("ip") or "") if ingress else ""
+    return tuple(str(item["ip"]) for item in ingress if item.get("ip"))
 
 
 def node(service: JsonObject) -> tuple[str, bool]:
@@ -79,25 +80,32 @@ def addresses_of(lease: JsonObject) -> frozenset[str]:
 
 
 class Pool:
-    """IPv4 addresses from `10.77.200.0/24` or `192.168.1.200-192.168.1.220`. Raises ValueError for anything else."""
+    """Addresses of one family: `10.77.200.0/24`, `fd00::100/120` or `192.168.1.200-192.168.1.220`.
+
+    Of a large IPv6 range it takes the first `MAX_POOL`. Raises ValueError for anything else.
+    """
 
     def __init__(self, text: str) -> None:
+        self.family = family_of(text)
+        self._address = ipaddress.IPv6Address if self.family == "IPv6" else ipaddress.IPv4Address
         first, dash, last = text.partition("-")
         if dash:
-            self._first, self._last = int(ipaddress.IPv4Address(first)), int(ipaddress.IPv4Address(last))
+            self._first, self._last = int(self._address(first)), int(self._address(last))
         else:
-            network = ipaddress.IPv4Network(text)
-            inner = network.prefixlen < 31
+            network = ipaddress.ip_network(text)
+            inner = network.num_addresses > 2
             self._first = int(network.network_address) + inner
             self._last = int(network.broadcast_address) - inner
+            if network.version == 6:
+                self._last = min(self._last, self._first + MAX_POOL - 1)
         if not 0 <= self._last - self._first < MAX_POOL:
             raise ValueError(f"{text}: between 1 and {MAX_POOL} addresses")
 
     def __contains__(self, text: str) -> bool:
         try:
-            return self._first <= int(ipaddress.IPv4Address(text)) <= self._last
+            return self._first <= int(self._address(text)) <= self._last
         except ValueError:
             return False
 
     def __iter__(self) -> Iterator[str]:
-        return (str(ipaddress.IPv4Address(number)) for number in range(self._first, self._last + 1))
+        return (str(self._address(number)) for number in range(self._first, self._last + 1))

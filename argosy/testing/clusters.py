@@ -105,12 +105,18 @@ class Cluster:
         flags: Sequence[str] = (),
         kubectl: str = "kubectl",
         api_only: bool = False,
+        ip_family: str = "",
     ) -> Cluster:
-        """`argosy up`; returns once every node is Ready. With `api_only` nodes pretend, and nothing is on disk."""
+        """`argosy up`; returns once every node is Ready. With `api_only` nodes pretend, and nothing is on disk.
+
+        `ip_family` is `ipv4`, as without it, `ipv6` or `dual`.
+        """
         cluster = cls._called(name or leftovers.new_name(), kubectl, api_only=api_only)
         kind = ["--nodes", str(nodes), "--stores", str(stores), "--no-uplink"]
         if api_only:
             kind = ["--api-only", "--in-memory", "--hollow-nodes", str(nodes)]
+        if ip_family:
+            kind += ["--ip-family", ip_family]
         try:
             cluster.argosy("up", *kind, *flags, timeout_s=180.0)
             cluster._record()

@@ -79,7 +79,9 @@ def cluster(cluster_kubectl: str, cluster_flags: Sequence[str], pytestconfig: py
         if is_there:
             running = Cluster.use(name, kubectl=cluster_kubectl)
         else:
-            running = Cluster.start(name, kubectl=cluster_kubectl, flags=cluster_flags, api_only=api_only)
+            # IPv4 goes unsaid, so that a file among `cluster_flags` may say another.
+            family = ("--ip-family", options.ip_family) if options.ip_family != "ipv4" else ()
+            running = Cluster.start(name, kubectl=cluster_kubectl, flags=(*family, *cluster_flags), api_only=api_only)
         stack.callback(running.leave if is_there or options.keep_cluster else running.stop)
         if options.keep_cluster:
             up, down = (f"`argosy {command}{places.which(name)}`" for command in ("up", "down"))

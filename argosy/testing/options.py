@@ -18,6 +18,7 @@ _CHOICES: Final = {
         ("fail", "skip"),
         "what becomes of tests that need containers where there are none; by default they fail",
     ),
+    "ip_family": (("ipv4", "ipv6", "dual"), "of the nodes, pods and Services of `cluster`; by default ipv4"),
     "keep": (("failed", "always", "never"), "of which tests the cluster's logs are kept; by default of failed ones"),
     "recording": (
         ("failed", "always", "never"),
@@ -34,6 +35,7 @@ SHORT: Final = ("--keep-cluster", "--cluster-name")
 class Options:
     cluster: str
     containers: str
+    ip_family: str
     keep: str
     recording: str
     results: Path
@@ -47,8 +49,9 @@ OPTIONS: Final = pytest.StashKey[Options]()
 def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("argosy", "clusters of Argosy")
     for name, (choices, text) in _CHOICES.items():
-        group.addoption(f"--argosy-{name}", choices=choices, help=text)
-        parser.addini(f"argosy_{name}", f"as --argosy-{name}")
+        flag = f"--argosy-{name.replace('_', '-')}"
+        group.addoption(flag, choices=choices, help=text)
+        parser.addini(f"argosy_{name}", f"as {flag}")
     group.addoption("--argosy-results", metavar="FOLDER", help=f"where they are kept; by default {RESULTS}")
     parser.addini("argosy_results", "as --argosy-results", default=RESULTS)
     group.addoption(

@@ -1,6 +1,7 @@
-"""Addresses that move between the machines of a segment: listening on one that is elsewhere, and what ARP says of it.
+"""Addresses that move between the machines of a segment: listening on one that is elsewhere, and telling of it.
 
-Load balancers' addresses are such, and the virtual IP of several control planes. Frames are those of RFC 5227.
+Load balancers' addresses are such, and the virtual IP of several control planes. ARP's frames are those of RFC 5227;
+for IPv6 it is neighbour discovery, RFC 4861.
 """
 
 from __future__ import annotations
@@ -21,6 +22,12 @@ _SENDER: Final = slice(28, 32)
 _MOST_FRAMES: Final = 100
 """That are read for one probe: others' questions arrive, too."""
 _IP_FREEBIND: Final = 15
+_SOLICITATION: Final = 135
+_ADVERTISEMENT: Final = 136
+_OVERRIDE: Final = 0x20
+_TARGET: Final = slice(8, 24)
+_ON_LINK: Final = 255
+"""The hop limit without which neighbours do not listen."""
 
 
 def allow(sock: socket.socket) -> None:
@@ -30,7 +37,7 @@ def allow(sock: socket.socket) -> None:
 
 def bound(host: str, port: int) -> socket.socket:
     """A TCP socket that gets connections whenever this machine has that address. Raises OSError."""
-    sock = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
+    sock = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET, socket.SOCK_STREAM)
     try:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         allow(sock)
@@ -50,11 +57,16 @@ def announce(device: str, addresses: Iterable[str]) -> None:
     """Neighbours and switches learn at once who answers now. Best effort."""
     with contextlib.suppress(OSError), _on(device) as (sock, hardware):
         for address in addresses:
-            sock.send(announcement(hardware, address))
+            if ":" in address:
+                _advertise(device, hardware, address)
+            else:
+                sock.send(announcement(hardware, address))
 
 
 def is_taken(device: str, address: str) -> bool:
     """Whether another machine answers for it. Raises OSError."""
+    if ":" in address:
+        return _is_advertised(device, address)
     with _on(device) as (sock, hardware):
         for _ in range(PROBES):
             sock.send(_request(hardware, "0.0.0.0", address))  # noqa: S104  # a probe has no sender
@@ -64,6 +76,40 @@ def is_taken(device: str, address: str) -> bool:
                 if sock.recv(64)[_SENDER] == socket.inet_aton(address):
                     return True
     return False
+
+
+def _advertise(device: str, hardware: bytes, address: str) -> None:
+    """To all neighbours, unasked."""
+    target = socket.inet_pton(socket.AF_INET6, address)
+    message = bytes((_ADVERTISEMENT, 0, 0, 0, _OVERRIDE, 0, 0, 0)) + target + b"\x02\x01" + hardware
+    with _discovery(device) as sock:
+        sock.sendto(message, ("ff02::1", 0, 0, socket.if_nametoindex(device)))
+
+
+def _is_advertised(device: str, address: str) -> bool:
+    target = socket.inet_pton(socket.AF_INET6, address)
+    group = socket.inet_ntop(socket.AF_INET6, bytes.fromhex("ff0200000000000000000001ff") + target[-3:])
+    with _discovery(device) as sock:
+        for _ in range(PROBES):
+            sock.sendto(bytes((_SOLICITATION, *bytes(7))) + target, (group, 0, 0, socket.if_nametoindex(device)))
+            for _ in range(_MOST_FRAMES):
+                if not select.select([sock], [], [], PROBE_S)[0]:
+                    break
+                answer = sock.recv(64)
+                if answer[0] == _ADVERTISEMENT and answer[_TARGET] == target:
+                    return True
+    return False
+
+
+@contextlib.contextmanager
+def _discovery(device: str) -> Iterator[socket.socket]:
+    """A socket for neighbour discovery; the kernel fills in the checksums."""
+    with socket.socket(socket.AF_INET6, socket.SOCK_RAW, socket.IPPROTO_ICMPV6) as sock:
+        sock.setblocking(False)
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, device.encode())
+        sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_HOPS, _ON_LINK)
+        sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_LOOP, 0)
+        yield sock
 
 
 def _request(hardware: bytes, sender: str, target: str) -> bytes:

@@ -105,7 +105,7 @@ class Config:
             try:
                 load_balancer.Pool(text)
             except ValueError as error:
-                raise ValueError(f"--load-balancer-pool: an IPv4 CIDR or FIRST-LAST: {error}") from None
+                raise ValueError(f"--load-balancer-pool: a CIDR or FIRST-LAST: {error}") from None
         if not 1 <= self.max_endpoints_per_slice <= 1000:
             raise ValueError("--max-endpoints-per-slice must be between 1 and 1000")
         if not 1 <= self.mirroring_max_endpoints_per_subset <= 1000:

@@ -37,12 +37,15 @@ def reverse(ip: str) -> str:
 
 
 def address_label(ip: str) -> str:
-    """An address as a label: `10-244-1-7`; IPv6 with dashes for colons."""
-    return ip.replace(".", "-").replace(":", "-")
+    """An address as a label: `10-244-1-7`; IPv6 with dashes for colons, and a 0 where it would end in one."""
+    label = ip.replace(".", "-").replace(":", "-")
+    return f"{label}0" if label.endswith("-") else label
 
 
 def label_address(label: str) -> str:
     """The address that a pod's label means; empty for none."""
+    if "%" in label:
+        return ""  # it would pass for an address with a zone
     for candidate in (label.replace("-", "."), label.replace("-", ":")):
         try:
             return str(ipaddress.ip_address(candidate))

@@ -15,7 +15,7 @@ class Config:
     certificate: str = option("", "PEM file of this process's client certificate", needs=("ca", "key"))
     key: str = option("", "PEM file of its key", needs=("ca", "certificate"))
     identity: str = option("", "name in the leader's lease; empty: a random one")
-    listen: str = option("0.0.0.0", "IP that nginx listens on")  # noqa: S104  # it is for everybody
+    listen: str = option("0.0.0.0", "IPs that nginx listens on, comma-separated")  # noqa: S104  # it is for everybody
     client_address: str = option("", "IP that nginx dials pods from, which is nobody else's; empty: any of this host")
     http_port: int = option(80, "its port for HTTP")
     https_port: int = option(443, "its port for HTTPS")
@@ -23,8 +23,10 @@ class Config:
     publish_address: tuple[str, ...] = option((), "addresses for the status of Ingresses")
     ingresses: bool = option(True, "serve Ingresses")
     gateway_api: bool = option(False, "serve the Gateway API", needs=("gateway_ranges", "own_gateway_range"))
-    gateway_ranges: tuple[str, ...] = option((), "addresses for Gateways: an IPv4 range of each replica, /24 at most")
-    own_gateway_range: str = option("", "the one of them whose addresses this host has")
+    gateway_ranges: tuple[str, ...] = option(
+        (), "addresses for Gateways: a range of 256 at most for each replica and IP family"
+    )
+    own_gateway_range: str = option("", "those of them whose addresses this host has, comma-separated")
     workers: int = option(2, "nginx's worker processes")
     reload_period_s: float = option(
         0.5, "least time between two reloads, seconds; longer while many old workers finish"

@@ -15,6 +15,7 @@ from argosy.control_plane.ingress.nginx_text import quote
 from argosy.control_plane.ingress.path_expressions import is_expression
 from argosy.control_plane.ingress.paths import PathMatch
 from argosy.control_plane.ingress.routes import Location, Routes, Server
+from argosy.ip_families import host_port
 
 KEPT_CONNECTIONS: Final = 64
 """Idle ones to a Service's pods, of each worker."""
@@ -121,7 +122,8 @@ def text(
     client_address: str = "",
     addition: Addition = NOTHING,
 ) -> str:
-    """`folder` is nginx's own. The first server of each port answers 404 to hosts that nobody claims.
+    """`folder` is nginx's own; `ip` may be several, with commas. The first server of each port answers 404 to hosts
+    that nobody claims.
 
     With a `local_domain` each HOST is also served as HOST.LOCAL_DOMAIN, unless that is another's.
     """
@@ -135,9 +137,11 @@ def text(
         lines += [f"  {module}_bind {client_address};" for module in ("proxy", "grpc")]
     for name, addresses in sorted(routes.upstreams.items()):
         lines += _upstream(name, addresses, routes.hashed.get(name, ""))
-    machine = Machine(ip, http_port, https_port, tuple(resolvers))
+    ips = ip.split(",")
+    machine = Machine(ips[0], http_port, https_port, tuple(resolvers))
     lines += _shared(routes, machine)
-    plain, secure = f"{ip}:{http_port}", f"{ip}:{https_port} ssl http2"
+    plain = [host_port(each, http_port) for each in ips]
+    secure = [f"{host_port(each, https_port)} ssl http2" for each in ips]
     tls_port = "" if https_port == HTTPS_PORT else f":{https_port}"
     if local_domain:
         lines.append(TLS_PORT.format(default=tls_port, http_port=http_port))
@@ -147,9 +151,9 @@ def text(
     names = {host: _names(server, local_domain, routes) for host, server in servers}
     for host, server in servers:
         mark = "" if host else " default_server"
-        lines += _server(server, names[host], plain + mark, routes, machine, redirect)
+        lines += _server(server, names[host], [each + mark for each in plain], routes, machine, redirect)
         if server.certificate:
-            lines += _server(server, names[host], secure + mark, routes, machine)
+            lines += _server(server, names[host], [each + mark for each in secure], routes, machine)
     lines += _refusing([(host, names[host]) for host, server in servers if not server.certificate], secure)
     return "\n".join(filter(None, [addition.first, *lines, addition.http, "}", addition.last])) + "\n"
 
@@ -174,9 +178,9 @@ def _shared(routes: Routes, machine: Machine) -> Iterator[str]:
     yield from dict.fromkeys(nginx_location.prefix_map(each) for each in served if nginx_location.has_prefix(each))
     asking = [each.options.asks for each in served if each.options.asks]
     if asking:
-        ip = "127.0.0.1" if machine.ip == "0.0.0.0" else machine.ip  # noqa: S104  # compared, not listened on
-        yield from _upstream(OWN_HTTP, [f"{ip}:{machine.http_port}"])
-        yield from _upstream(OWN_HTTPS, [f"{ip}:{machine.https_port}"])
+        ip = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(machine.ip, machine.ip)  # noqa: S104  # compared, not listened on
+        yield from _upstream(OWN_HTTP, [host_port(ip, machine.http_port)])
+        yield from _upstream(OWN_HTTPS, [host_port(ip, machine.https_port)])
         if machine.resolvers:
             yield f"  resolver {' '.join(machine.resolvers)} valid=30s;"
     if any(asks.signin for asks in asking):
@@ -195,11 +199,11 @@ def _names(server: Server, local_domain: str, routes: Routes) -> list[str]:
 
 
 def _server(
-    server: Server, names: Sequence[str], listen: str, routes: Routes, machine: Machine, redirect: str = ""
+    server: Server, names: Sequence[str], listen: Sequence[str], routes: Routes, machine: Machine, redirect: str = ""
 ) -> Iterator[str]:
     """`redirect` is where plain HTTP is sent that should have been HTTPS; without it this is HTTPS."""
     yield "  server {"
-    yield f"    listen {listen};"
+    yield from (f"    listen {each};" for each in listen)
     yield from (f"    server_name {name};" for name in names)
     yield "    set $proxy_upstream_name -;"
     if not redirect:
@@ -220,7 +224,7 @@ def _server(
     yield "  }"
 
 
-def _refusing(hosts: Sequence[tuple[str, Sequence[str]]], listen: str) -> Iterator[str]:
+def _refusing(hosts: Sequence[tuple[str, Sequence[str]]], listen: Sequence[str]) -> Iterator[str]:
     """Hosts, with their names, without a certificate: else a wildcard's or the default server would answer for them.
 
     One server for all of them, as each costs nginx a TLS context: a thousand took most of a reload's time. 421 is for
@@ -228,7 +232,8 @@ def _refusing(hosts: Sequence[tuple[str, Sequence[str]]], listen: str) -> Iterat
     """
     if hosts:
         yield "  server {"
-        yield f"    listen {listen}{'' if all(host for host, _ in hosts) else ' default_server'};"
+        mark = "" if all(host for host, _ in hosts) else " default_server"
+        yield from (f"    listen {each}{mark};" for each in listen)
         yield from (f"    server_name {name};" for _, names in hosts for name in names)
         yield "    ssl_reject_handshake on;"
         yield "    return 421;"

@@ -19,7 +19,7 @@ LEAST_CPUS: Final = 0.1
 
 _SIZE: Final = Text(check=checks.size, example="size, such as 4Gi")
 _PORT: Final = Number(1, 65535)
-_SUBNET: Final = Text(check=checks.subnet, example="IPv4 range")
+_SUBNET: Final = Text(check=checks.subnets, example="range, or two with a comma")
 _MAPPING: Final = Text(check=port_mapping.parse, example="[ADDRESS:]PORT:NODE_PORT[/udp][@NODE]")
 _LABELS: Final = Table(Text(check=checks.label_value), checks.label_key)
 _TAINTS: Final = Many(Text(check=checks.taint, example="KEY=VALUE:EFFECT"))
@@ -99,6 +99,7 @@ CLUSTER: Final = Record(
         Field("apiNames", Many(Text(example="name or address")), "further ones in the API server's certificate"),
         Field("uplink", Boolean(), "a way out for nodes and pods", "if there is one", "--uplink"),
         Field("proxyMode", Text(("iptables", "nftables")), "how Services are routed", "iptables", "--proxy-mode"),
+        Field("ipFamily", Text(("ipv4", "ipv6", "dual")), "of nodes, pods and Services", "ipv4", "--ip-family"),
         Field("podSubnet", _SUBNET, "addresses of pods", "10.244.0.0/16"),
         Field("serviceSubnet", _SUBNET, "addresses of Services", "10.96.0.0/16"),
         Field("dnsSearch", Many(Text(example="domain")), "domains in which nodes look names up"),
@@ -146,6 +147,7 @@ def read(document: Document, name: str = "", *, skip: bool = False) -> FileSetti
         "port": data.get("port"),
         "uplink": data.get("uplink"),
         "proxy_mode": data.get("proxyMode"),
+        "ip_family": data.get("ipFamily"),
         "gateway": data.get("gateway"),
         "ingress": data.get("ingress"),
         "ingress_port": data.get("ingressPort"),

@@ -81,20 +81,27 @@ def seconds(text: str) -> float:
 
 
 def address(text: str) -> str:
-    """An IPv4 address."""
+    """Of IPv4 or IPv6."""
     try:
-        ipaddress.IPv4Address(text)
+        ipaddress.ip_address(text)
     except ValueError:
-        raise ValueError(f"{text!r}: an IPv4 address is wanted") from None
+        raise ValueError(f"{text!r}: an IP address is wanted") from None
     return text
 
 
-def subnet(text: str) -> ipaddress.IPv4Network:
-    """`10.244.0.0/16`."""
+def subnets(text: str) -> tuple[ipaddress.IPv4Network | ipaddress.IPv6Network, ...]:
+    """`10.244.0.0/16`, `fd00:10:244::/56`, or one of each with a comma between."""
     try:
-        return ipaddress.IPv4Network(text, strict=False)
+        found = tuple(ipaddress.ip_network(part.strip(), strict=False) for part in text.split(","))
     except ValueError:
-        raise ValueError(f"{text!r}: an IPv4 range such as 10.244.0.0/16 is wanted") from None
+        raise ValueError(f"{text!r}: a range such as 10.244.0.0/16 or fd00:10:244::/56 is wanted") from None
+    if len({item.version for item in found}) < len(found):
+        raise ValueError(f"{text!r}: one range for each IP family is wanted")
+    for item in found:
+        first = item.network_address
+        if item.version == 6 and (first.is_link_local or first.is_multicast or first.is_reserved):
+            raise ValueError(f"{text!r}: {item} is not routed; unique local addresses begin with fd")
+    return found
 
 
 def _check(what: str, problems: list[str]) -> None:

@@ -17,6 +17,7 @@ from argosy.deploy.config.kubeadm import Patches
 from argosy.deploy.config.kubelet import NodePatch
 from argosy.deploy.spec.cluster import Mount, check_node_name
 from argosy.deploy.spec.layout import DEFAULT_NAME, check_cluster_name
+from argosy.ip_families import url_host
 from argosy.places import RELEASE
 
 VERSION: Final = "kind.x-k8s.io/v1alpha4"
@@ -82,17 +83,11 @@ NODE: Final = Record(
 )
 NETWORKING: Final = Record(
     (
-        Field(
-            "ipFamily",
-            Text(("ipv4", "ipv6", "dual")),
-            "",
-            "ipv4",
-            refuse=_only("clusters on one machine have IPv4 only", "ipv4"),
-        ),
+        Field("ipFamily", Text(("ipv4", "ipv6", "dual")), "", "ipv4"),
         Field("apiServerPort", _PORT, "of this machine", "the first free from 6443"),
         Field("apiServerAddress", Text(check=checks.address), "of this machine", "127.0.0.1"),
-        Field("podSubnet", Text(check=checks.subnet), "", "10.244.0.0/16"),
-        Field("serviceSubnet", Text(check=checks.subnet), "", "10.96.0.0/16"),
+        Field("podSubnet", Text(check=checks.subnets), "", "10.244.0.0/16"),
+        Field("serviceSubnet", Text(check=checks.subnets), "", "10.96.0.0/16"),
         Field(
             "disableDefaultCNI",
             Boolean(),
@@ -210,6 +205,7 @@ class _Reader:
         networking = {**data.get("networking", {}), **patches.cluster.networking}
         if networking.get("apiServerPort", 0) > 0:
             flags["port"] = networking["apiServerPort"]
+        flags["ip_family"] = networking.get("ipFamily")
         if "kubeProxyMode" in networking:
             flags["proxy_mode"] = networking["kubeProxyMode"]
         cluster = {
@@ -274,7 +270,7 @@ class _Reader:
             for at, item in enumerate(node.get("extraPortMappings", ())):
                 path = ("nodes", number, "extraPortMappings", at)
                 address = item.get("listenAddress") or "127.0.0.1"
-                if address == "::":
+                if address == "::" and self._data.get("networking", {}).get("ipFamily", "ipv4") == "ipv4":
                     address = "0.0.0.0"  # noqa: S104  # asked for
                 try:
                     checks.address(address)
@@ -287,7 +283,7 @@ class _Reader:
                         path, "a port that is left to chance is not to be had: name hostPort and containerPort"
                     )
                     continue
-                result.append(f"{address}:{host_port}:{port}/{item.get('protocol', 'TCP')}@{names[number]}")
+                result.append(f"{url_host(address)}:{host_port}:{port}/{item.get('protocol', 'TCP')}@{names[number]}")
         return result
 
     def _features(self, patches: Patches) -> None:

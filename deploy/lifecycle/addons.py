@@ -161,7 +161,7 @@ async def _clear(layout: Layout, before: ClusterConfig, gone: Sequence[Addon]) -
                 for number in range(1, before.apiservers + 1):
                     shutil.rmtree(layout.ingress(number), ignore_errors=True)
             if item == INGRESS:
-                own = [group.ip for group in topology_of(layout, before).control]
+                own = [ip for group in topology_of(layout, before).control for ip in group.ips]
                 attempt = partial(_forget_addresses, api, own)
                 stays.append(await bring_up.until(attempt, "Ingresses keep addresses", READY_S))
             if item == LOAD_BALANCER:

@@ -28,6 +28,7 @@ from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import DNS_METRICS_PORT, DNS_PORT, HOLLOW_LABEL, Layout
 from argosy.deploy.spec.topology import DnsPlace
 from argosy.errors import UserError
+from argosy.ip_families import family_of
 from argosy.objects import meta
 from argosy.objects.endpoint_slice import BUILT_IN, DNS_SLICE, MANAGED_BY_LABEL, SERVICE_LABEL
 from argosy.objects.errors import ApiError
@@ -175,8 +176,9 @@ async def ensure_objects(api: Client, layout: Layout, config: ClusterConfig, tim
         await until(partial(gateway_api.install, api), "the Gateway API's kinds cannot be made", timeout_s)
         wanted.append(addon_objects.gateway_class())
     if config.has_nginx:
-        clients = [item.ingress_client_ip for item in topology.control]
-        wanted.append(addon_objects.ingress_addresses([item.ip for item in topology.control], clients))
+        clients = [ip for item in topology.control for ip in item.ingress_client_ips]
+        for at in range(len(config.families)):
+            wanted.append(addon_objects.ingress_addresses([item.ips[at] for item in topology.control], clients, at))
     if not config.is_on_lan:
         wanted += cluster_info.rules()
     making = []
@@ -342,7 +344,7 @@ def dns_objects(dns: DnsPlace, address: str, servers: Sequence[str] = ()) -> lis
                 MANAGED_BY_LABEL: BUILT_IN,
             },
         },
-        "addressType": "IPv4",
+        "addressType": family_of(servers[0]),
         "endpoints": [{"addresses": [ip], "conditions": ready} for ip in servers],
         "ports": ports,
     }

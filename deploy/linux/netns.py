@@ -102,13 +102,22 @@ def inside(path: str, action: Callable[[], T]) -> T:
     return results[0]
 
 
+def socket_for(host: str, kind: socket.SocketKind) -> socket.socket:
+    """Of that address's family. One that is bound to `::` takes IPv4 as well. Raises OSError."""
+    if ":" not in host:
+        return socket.socket(socket.AF_INET, kind)
+    sock = socket.socket(socket.AF_INET6, kind)
+    sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
+    return sock
+
+
 def listening(path: str, host: str, port: int, protocol: str = "TCP") -> socket.socket:
     """A socket listening on host:port inside the namespace at `path`; empty: the caller's. Raises OSError."""
 
     def make() -> socket.socket:
         if protocol == "UDP":
             return _bound(host, port)
-        sock = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
+        sock = socket_for(host, socket.SOCK_STREAM)
         try:
             sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             sock.bind((host, port))
@@ -124,7 +133,7 @@ def listening(path: str, host: str, port: int, protocol: str = "TCP") -> socket.
 
 def _bound(host: str, port: int) -> socket.socket:
     """Raises OSError."""
-    sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+    sock = socket_for(host, socket.SOCK_DGRAM)
     try:
         sock.bind((host, port))
         sock.setblocking(False)

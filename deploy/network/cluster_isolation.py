@@ -14,7 +14,7 @@ from typing import Final
 from argosy import logs
 from argosy.deploy.linux import netns
 from argosy.deploy.network import ranges
-from argosy.deploy.spec.layout import Layout
+from argosy.deploy.spec.layout import Layout, lan_ipv6
 
 log = logs.get("deploy.cluster_isolation")
 
@@ -27,10 +27,11 @@ PROTOCOL: Final = 183
 class ClusterIsolation:
     """`run` lasts until cancelled; the routes go with the LAN's namespace."""
 
-    def __init__(self, layout: Layout, lan: str) -> None:
-        """`lan` is the cluster's own range."""
+    def __init__(self, layout: Layout, lan: str, *, ipv6: bool = False) -> None:
+        """`lan` is the cluster's own range. Without `ipv6` its LAN forwards none of that."""
         self._layout = layout
         self._lan = lan
+        self._ipv6 = ipv6
         self._refused: Collection[str] | None = None
 
     async def run(self) -> None:
@@ -47,6 +48,8 @@ class ClusterIsolation:
         if found == self._refused:
             return
         own = self._layout.namespace("lan")
-        netns.tool(["ip", "-n", own, "-4", "route", "flush", "type", "unreachable", "proto", str(PROTOCOL)])
-        netns.batch([f"route add unreachable {lan} proto {PROTOCOL}" for lan in sorted(found)], own)
+        for family in ("-4", "-6") if self._ipv6 else ("-4",):
+            netns.tool(["ip", "-n", own, family, "route", "flush", "type", "unreachable", "proto", str(PROTOCOL)])
+        refused = sorted([*found, *(map(lan_ipv6, found) if self._ipv6 else ())])
+        netns.batch([f"route add unreachable {lan} proto {PROTOCOL}" for lan in refused], own)
         self._refused = found

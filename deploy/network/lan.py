@@ -24,9 +24,12 @@ from argosy.deploy.spec.layout import (
     SERVICE_CIDR,
     UPLINK,
     Layout,
+    lan_ipv6,
     on,
+    twin,
 )
 from argosy.deploy.spec.topology import NetworkMember
+from argosy.ip_families import IPV6, family_of, of_family
 
 log = logs.get("deploy.lan")
 
@@ -42,14 +45,28 @@ _NODE = {
     "ipv4/conf/all/route_localnet": "1",
     "ipv4/conf/all/accept_redirects": "0",
 }
+_IPV6 = {
+    "ipv6/conf/all/disable_ipv6": "0",
+    # Nobody else gives out these addresses, so nothing waits a second to find out.
+    **{f"ipv6/conf/{which}/{name}": "0" for which in ("all", "default") for name in ("accept_dad", "accept_ra")},
+    "ipv6/conf/default/accept_redirects": "0",
+}
+_FORWARDING = {"ipv6/conf/all/forwarding": "1"}
+_UPLINK_IPV6 = {"ipv6/conf/default/accept_ra": "2"}
+"""For the link that comes later: its address and route are advertised, also to one that forwards."""
+_MAPPED = "::ffff:0:0/96"
+"""IPv4 addresses in IPv6's form, by which the uplink would reach what is refused in IPv4's."""
+LINK_BITS_IPV6 = 64
+NGINX_USER = "www-data"
+NGINX_TABLE = 80
 _READY_DIRECTORY = "lan"
 BRIDGE = "br0"
 BRIDGE_ADDRESS = "02:00:0a:4d:00:01"
-_MASQUERADE = f"""
-table ip argosy {{
+_MASQUERADE = """
+table {family} argosy {{
   chain way-out {{
     type nat hook postrouting priority srcnat;
-    oifname {UPLINK} masquerade
+    oifname {uplink} masquerade
   }}
 }}
 """
@@ -65,15 +82,19 @@ class Lan:
         *,
         uplink: bool = False,
         lan: str = LAN_CIDR,
-        pods: str = CLUSTER_CIDR,
-        services: str = SERVICE_CIDR,
+        pods: Sequence[str] = (CLUSTER_CIDR,),
+        services: Sequence[str] = (SERVICE_CIDR,),
     ) -> None:
-        """`lan` is its range. With `uplink`, nodes and pods may leave by the link `UPLINK`."""
+        """`lan` is its range. With `uplink`, nodes and pods may leave by the link `UPLINK`.
+
+        It always has IPv4, and IPv6 too where one of the pods' ranges does.
+        """
         self._layout = layout
         self._lan = lan
         self._gateway = on(lan, GATEWAY)
         self._uplink = uplink
         self._pods, self._services = pods, services
+        self._has_ipv6 = bool(of_family(pods, IPV6))
         self._marks = f"{layout.run}/{_READY_DIRECTORY}"
         self._further: dict[str, tuple[str, ...]] = {}
         """Addresses that members were given beside their own."""
@@ -90,16 +111,35 @@ class Lan:
         if missing:
             self._make_members(missing)
         for member in members:
-            if member.further_ips:
-                # Not on its cable, where the kernel might choose one for what asks for no address. A range on
-                # `lo` makes every address of it the member's.
-                commands = [f"addr replace {ipaddress.ip_interface(ip)} dev lo" for ip in member.further_ips]
-                netns.batch(commands, self._layout.namespace(member.name))
-            gone = set(self._further.get(member.name, ())) - set(member.further_ips)
-            if gone:
-                commands = [f"addr del {ipaddress.ip_interface(ip)} dev lo" for ip in gone]
-                netns.batch(commands, self._layout.namespace(member.name), force=True)
-            self._further[member.name] = member.further_ips
+            self._give_further(member)
+
+    def _give_further(self, member: NetworkMember) -> None:
+        """Not on its cable, where the kernel might choose one for what asks for no address."""
+        own, lan = self._layout.namespace(member.name), self._layout.namespace("lan")
+        gone = set(self._further.get(member.name, ())) - set(member.further_ips)
+        netns.batch([_on_loopback("del", ip) for ip in gone], own, force=True)
+        netns.batch([f"route del {ip}" for ip in gone if family_of(ip) == IPV6], lan, force=True)
+        netns.batch([_on_loopback("replace", ip) for ip in member.further_ips], own)
+        routed = [ip for ip in member.further_ips if family_of(ip) == IPV6]
+        netns.batch([f"route replace {ip} via {twin(member.ip, IPV6)}" for ip in routed], lan)
+        self._further[member.name] = member.further_ips
+        for address in member.dials_from:
+            self._dial_pods_from(own, address)
+
+    def _dial_pods_from(self, namespace: str, address: str) -> None:
+        """What nginx's workers send to pods takes a route of their own, which names that source."""
+        import pwd
+
+        try:
+            user = pwd.getpwnam(NGINX_USER).pw_uid
+        except KeyError:
+            raise netns.CommandError(f"this machine has no user {NGINX_USER}, whom nginx runs as") from None
+        family = family_of(address)
+        ip = ["ip", "-n", namespace, "-6" if family == IPV6 else "-4"]
+        route = f"{of_family(self._pods, family)} via {twin(self._gateway, family)} src {address} table {NGINX_TABLE}"
+        netns.tool([*ip, "route", "replace", *route.split()])
+        if not netns.tool([*ip, "rule", "show", "table", str(NGINX_TABLE)]):
+            netns.tool([*ip, "rule", "add", "uidrange", f"{user}-{user}", "table", str(NGINX_TABLE)])
 
     def remove_member(self, name: str) -> None:
         """Unplug a member and remove its namespace; whatever it held goes with it."""
@@ -145,30 +185,44 @@ class Lan:
     def _make_bridge(self) -> None:
         lan = self._layout.namespace("lan")
         netns.batch([f"netns add {lan}"])
-        netns.set_sysctls(self._layout.namespace_path("lan"), _ROUTER)
+        netns.set_sysctls(
+            self._layout.namespace_path("lan"), _ROUTER | (_IPV6 | _FORWARDING if self._has_ipv6 else {})
+        )
+        refused = (*self._pods, *self._services, *((lan_ipv6(self._lan), _MAPPED) if self._has_ipv6 else ()))
         netns.batch(
             [
                 "link set lo up",
                 # Its own address: without one it takes a port's, and another one whenever ports come and go.
                 f"link add {BRIDGE} address {BRIDGE_ADDRESS} type bridge",
-                f"addr add {self._gateway}/{LAN_PREFIX_BITS} dev {BRIDGE}",
+                *(f"addr add {address} dev {BRIDGE}" for address in self._on_link(self._gateway)),
                 f"link set {BRIDGE} up",
-                *(f"route add unreachable {cidr}" for cidr in (self._pods, self._services)),
+                *(f"route add unreachable {cidr}" for cidr in refused),
             ],
             lan,
         )
         if self._uplink:
-            netns.tool(
-                ["nsenter", f"--net={self._layout.namespace_path('lan')}", "--", "nft", "-f", "-"], stdin=_MASQUERADE
-            )
+            self._prepare_uplink()
         self._mark("lan")
+
+    def _prepare_uplink(self) -> None:
+        path = self._layout.namespace_path("lan")
+        families = ("ip", "ip6") if self._has_ipv6 else ("ip",)
+        rules = "".join(_MASQUERADE.format(family=family, uplink=UPLINK) for family in families)
+        netns.tool(["nsenter", f"--net={path}", "--", "nft", "-f", "-"], stdin=rules)
+        if self._has_ipv6:
+            netns.set_sysctls(path, _UPLINK_IPV6)
+
+    def _on_link(self, address: str) -> list[str]:
+        """A member's addresses with their prefixes."""
+        six = [f"{twin(address, IPV6)}/{LINK_BITS_IPV6}"] if self._has_ipv6 else []
+        return [f"{address}/{LAN_PREFIX_BITS}", *six]
 
     def _connect_machine(self) -> None:
         """The cluster does without, where something else has its range by now."""
         if machine_link.is_there(self._layout):
             return
         try:
-            machine_link.make(self._layout, self._lan, BRIDGE)
+            machine_link.make(self._layout, self._lan, BRIDGE, ipv6=self._has_ipv6)
         except (ranges.TakenError, netns.CommandError) as error:
             log.warning("this machine does not reach the cluster's addresses", error=error)
 
@@ -180,6 +234,10 @@ class Lan:
         netns.batch([f"link del {cable(member.name)}" for member in members], lan, force=True)
         self._delete(stale)
         netns.batch([f"netns add {layout.namespace(member.name)}" for member in members])
+        if self._has_ipv6:
+            for member in members:  # before its link is made, which takes the defaults
+                settings = _IPV6 | (_FORWARDING if member.is_node else {"ipv6/ip_nonlocal_bind": "1"})
+                netns.set_sysctls(layout.namespace_path(member.name), settings)
         cables = []
         for member in members:
             device = cable(member.name)
@@ -192,9 +250,10 @@ class Lan:
             netns.batch(
                 [
                     "link set lo up",
-                    f"addr add {member.ip}/{LAN_PREFIX_BITS} dev eth0",
+                    *(f"addr add {address} dev eth0" for address in self._on_link(member.ip)),
                     "link set eth0 up",
                     f"route add default via {self._gateway}",
+                    *([f"route add default via {twin(self._gateway, IPV6)}"] if self._has_ipv6 else []),
                 ],
                 layout.namespace(member.name),
             )
@@ -221,6 +280,13 @@ class Lan:
     def _unmark(self, member: str) -> None:
         with contextlib.suppress(FileNotFoundError):
             os.unlink(f"{self._marks}/{member}")
+
+
+def _on_loopback(verb: str, ip: str) -> str:
+    """In IPv4 a range on `lo` makes every address of it the member's; in IPv6 only a route does."""
+    if family_of(ip) == IPV6 and "/" in ip:
+        return f"route {verb} local {ip} dev lo"
+    return f"addr {verb} {ipaddress.ip_interface(ip)} dev lo"
 
 
 def cable(member: str) -> str:

@@ -8,6 +8,8 @@ in that direction only, and for the machine only:
 - The machine sends from an address that it uses on this cable alone. Its scope keeps the kernel from choosing that
   one for what the machine forwards and masquerades for others, and the LAN takes packets from no other address. So
   neither other machines nor a container runtime's networks get in.
+- IPv6 has no such scope. There the machine sends with the highest hop limit, which nothing that it forwards can have
+  (RFC 5082).
 
 Cable, address and route are one device of the machine; they go with it, and it goes with the LAN's namespace.
 """
@@ -19,7 +21,8 @@ import socket
 
 from argosy.deploy.linux import netns
 from argosy.deploy.network import ranges
-from argosy.deploy.spec.layout import GATEWAY, MACHINE_IP, Layout, on
+from argosy.deploy.spec.layout import GATEWAY, MACHINE_IP, Layout, lan_ipv6, on, twin
+from argosy.ip_families import IPV6
 
 LAN_END = "machine"
 _RULES = """
@@ -36,6 +39,25 @@ table ip argosy-machine {{
   }}
 }}
 """
+_RULES_IPV6 = """
+add table ip6 argosy-machine
+delete table ip6 argosy-machine
+table ip6 argosy-machine {{
+  chain from-machine {{
+    type filter hook prerouting priority filter;
+    icmpv6 type {{ nd-neighbor-solicit, nd-neighbor-advert }} accept
+    iifname {end} ip6 saddr != {machine} drop
+    iifname {end} ct state new ip6 hoplimit != {hops} drop
+  }}
+  chain to-machine {{
+    type filter hook postrouting priority filter;
+    icmpv6 type {{ nd-neighbor-solicit, nd-neighbor-advert }} ip6 hoplimit {hops} accept
+    oifname {end} ct state != {{ established, related }} drop
+  }}
+}}
+"""
+_HOPS = 255
+_LAN_LOCAL, _MACHINE_LOCAL = "fe80::1", "fe80::2"
 
 
 def device(layout: Layout) -> str:
@@ -49,12 +71,12 @@ def is_there(layout: Layout) -> bool:
     return any(name == device(layout) for _, name in socket.if_nameindex())
 
 
-def make(layout: Layout, lan: str, bridge: str) -> None:
+def make(layout: Layout, lan: str, bridge: str, *, ipv6: bool = False) -> None:
     """Connect the machine to the LAN's namespace, whose other members are on `bridge`.
 
     Raises TakenError, having changed nothing, when something else of this machine has the LAN's range; CommandError.
     """
-    ranges.check(lan)
+    ranges.check(lan, ipv6=ipv6)
     own, inside = device(layout), layout.namespace("lan")
     machine, gateway = on(lan, MACHINE_IP), on(lan, GATEWAY)
     rules = _RULES.format(end=LAN_END, machine=machine)
@@ -63,7 +85,7 @@ def make(layout: Layout, lan: str, bridge: str) -> None:
     netns.set_sysctls(layout.namespace_path("lan"), {f"ipv4/neigh/{bridge}/proxy_delay": "0"})
     netns.batch([f"link add {own} type veth peer name {LAN_END} netns {inside}"])
     try:
-        # No addresses of IPv6, which the rules do not speak of. A kernel without it refuses to hear of it.
+        # No addresses of IPv6 but those given below. A kernel without it refuses to hear of it.
         netns.batch([f"link set {own} addrgenmode none"], force=True)
         netns.batch([f"link set {LAN_END} addrgenmode none"], inside, force=True)
         netns.batch(
@@ -82,9 +104,39 @@ def make(layout: Layout, lan: str, bridge: str) -> None:
                 f"route add {lan} via {gateway} dev {own} src {machine}",
             ]
         )
+        if ipv6:
+            _add_ipv6(layout, lan, bridge)
     except netns.CommandError:
         remove(layout)
         raise
+
+
+def _add_ipv6(layout: Layout, lan: str, bridge: str) -> None:
+    """Raises CommandError."""
+    own, path, machine = device(layout), layout.namespace_path("lan"), twin(on(lan, MACHINE_IP), IPV6)
+    rules = _RULES_IPV6.format(end=LAN_END, machine=machine, hops=_HOPS)
+    netns.tool(["nsenter", f"--net={path}", "--", "nft", "-f", "-"], stdin=rules)
+    proxying = {f"ipv6/conf/{which}/proxy_ndp": "1" for which in ("all", bridge)}
+    netns.set_sysctls(
+        path, {**proxying, f"ipv6/neigh/{bridge}/proxy_delay": "0", f"ipv6/conf/{LAN_END}/accept_ra": "0"}
+    )
+    netns.set_sysctls("/proc/self/ns/net", {f"ipv6/conf/{own}/{name}": "0" for name in ("accept_ra", "disable_ipv6")})
+    netns.batch(
+        [
+            f"addr add {_LAN_LOCAL}/64 dev {LAN_END} nodad",
+            f"route add {machine} via {_MACHINE_LOCAL} dev {LAN_END}",
+            f"neigh add proxy {machine} dev {bridge}",
+        ],
+        layout.namespace("lan"),
+    )
+    netns.batch(
+        [
+            f"addr add {_MACHINE_LOCAL}/64 dev {own} nodad",
+            # Deprecated from the start: the machine sends from it only where a route says so.
+            f"addr add {machine}/128 dev {own} nodad preferred_lft 0",
+            f"route add {lan_ipv6(lan)} via {_LAN_LOCAL} dev {own} src {machine} hoplimit {_HOPS}",
+        ]
+    )
 
 
 def remove(layout: Layout) -> None:

@@ -22,6 +22,7 @@ from argosy.deploy.network import pod_bridge
 from argosy.deploy.spec.layout import CLUSTER_CIDR, SERVICE_CIDR, Layout
 from argosy.deploy.spec.topology import LOOPBACK, NetworkMember, Surroundings
 from argosy.errors import UserError
+from argosy.ip_families import IPV6, family_of, of_family
 from argosy.places import POD_BRIDGE
 
 SETTINGS: Final = {
@@ -29,25 +30,26 @@ SETTINGS: Final = {
     "ipv4/conf/all/route_localnet": "1",
 }
 """What a node needs, below /proc/sys/net."""
+FORWARDING_IPV6: Final = "ipv6/conf/all/forwarding"
 ROUTE_PROTOCOL: Final = 185
 ROUTE_METRIC: Final = 4096
 """The control plane's routes to pods give way to those of a node on the same machine."""
 TABLE: Final = "argosy"
 _RULES: Final = """
-add table ip {table}
-flush table ip {table}
-table ip {table} {{
+add table {ip} {table}
+flush table {ip} {table}
+table {ip} {table} {{
   chain way-out {{
     type nat hook postrouting priority srcnat;
-    ip saddr {pods} ip daddr != {pods} oifname != "{bridge}" masquerade
+    {ip} saddr {pods} {ip} daddr != {pods} oifname != "{bridge}" masquerade
   }}
   chain kept {{
     type filter hook forward priority filter + 10;
-    ip daddr {services} drop
+    {ip} daddr {services} drop
   }}
   chain kept-own {{
     type filter hook output priority filter + 10;
-    ip daddr {services} drop
+    {ip} daddr {services} drop
   }}
 }}
 """
@@ -68,12 +70,16 @@ class MachineNetwork:
     """What one cluster does to the network that its processes are in. Runs in that network."""
 
     def __init__(
-        self, layout: Layout, address: str = "", cluster_cidr: str = CLUSTER_CIDR, services: str = SERVICE_CIDR
+        self,
+        layout: Layout,
+        addresses: Sequence[str] = (),
+        pods: Sequence[str] = (CLUSTER_CIDR,),
+        services: Sequence[str] = (SERVICE_CIDR,),
     ) -> None:
-        """`address` is this machine's own; removing needs none."""
+        """`addresses` are this machine's own; removing needs none. Of each there is one for each IP family."""
         self._marks = f"{layout.run}/machine"
-        self._address = address
-        self._cluster_cidr = cluster_cidr
+        self._addresses = addresses
+        self._pods = pods
         self._services = services
 
     def ensure(self, members: Sequence[NetworkMember]) -> None:
@@ -84,24 +90,28 @@ class MachineNetwork:
                 with open(f"{self._marks}/nodes/{member.name}", "w", encoding="ascii"):
                     pass
                 self._set()
-                pod_bridge.make("", self._cluster_cidr)
+                pod_bridge.make("", self._pods)
                 self._open_way_out()
 
     def _open_way_out(self) -> None:
         """Let pods reach what is not of the cluster. Raises CommandError."""
-        rules = _RULES.format(table=TABLE, pods=self._cluster_cidr, services=self._services, bridge=POD_BRIDGE)
-        netns.tool(["nft", "-f", "-"], stdin=rules)
+        for pods in self._pods:
+            family = family_of(pods)
+            ip, services = "ip6" if family == IPV6 else "ip", of_family(self._services, family)
+            rules = _RULES.format(ip=ip, table=TABLE, pods=pods, services=services, bridge=POD_BRIDGE)
+            netns.tool(["nft", "-f", "-"], stdin=rules)
         own = f"proto {ROUTE_PROTOCOL} metric {KEPT_METRIC}"
-        netns.batch([f"route replace unreachable {self._cluster_cidr} {own}"])
+        netns.batch(f"route replace unreachable {pods} {own}" for pods in self._pods)
 
     def remove_member(self, name: str) -> None:
         """Take away what a node put into the network. Raises CommandError."""
         if os.path.exists(f"{self._marks}/nodes/{name}"):
             environment = [f"{key}={value}" for key, value in children.inherit_environment(("PYTHONPATH",)).items()]
             netns.tool(["env", *environment, sys.executable, "-m", "argosy.node_agent.cleanup"])
-            netns.tool(["nft", "-f", "-"], stdin=f"add table ip {TABLE}\ndelete table ip {TABLE}\n")
             pod_bridge.remove()
-            netns.tool(["ip", "-4", "route", "flush", "type", "unreachable", "proto", str(ROUTE_PROTOCOL)])
+            for ip, family in (("ip", "-4"), ("ip6", "-6"))[: 1 + has_ipv6()]:
+                netns.tool(["nft", "-f", "-"], stdin=f"add table {ip} {TABLE}\ndelete table {ip} {TABLE}\n")
+                netns.tool(["ip", family, "route", "flush", "type", "unreachable", "proto", str(ROUTE_PROTOCOL)])
             os.unlink(f"{self._marks}/nodes/{name}")
 
     def remove(self) -> None:
@@ -111,7 +121,7 @@ class MachineNetwork:
                 self.remove_member(name)
         if os.path.exists(f"{self._marks}/routes"):
             self._delete_routes()
-        for name, value in self._read_notes().items():
+        for name, value in reversed(self._read_notes().items()):
             _write(name, value)
         shutil.rmtree(self._marks, ignore_errors=True)
 
@@ -126,24 +136,27 @@ class MachineNetwork:
         netns.batch(
             f"route replace {cidr} via {gateway} proto {ROUTE_PROTOCOL} metric {ROUTE_METRIC}"
             for cidr, gateway in sorted(routes.items())
-            if gateway != self._address
+            if gateway not in self._addresses
         )
 
     def remove_pod_routes(self, cidrs: Sequence[str]) -> None:
         netns.batch([f"route del {cidr} proto {ROUTE_PROTOCOL} metric {ROUTE_METRIC}" for cidr in cidrs], force=True)
 
     def _delete_routes(self) -> None:
-        shown = netns.tool(["ip", "-4", "route", "show", "root", self._cluster_cidr, "proto", str(ROUTE_PROTOCOL)])
-        self.remove_pod_routes([line.split()[0] for line in shown.splitlines() if line[:1].isdigit()])
+        for pods in self._pods:
+            family = "-6" if family_of(pods) == IPV6 else "-4"
+            shown = netns.tool(["ip", family, "route", "show", "root", pods, "proto", str(ROUTE_PROTOCOL)])
+            self.remove_pod_routes([line.split()[0] for line in shown.splitlines() if " via " in line])
 
     def _set(self) -> None:
         """Write the settings; what they were before the first time is noted before that."""
+        settings = SETTINGS | (_settings_ipv6() if of_family(self._pods, IPV6) else {})
         if not os.path.exists(self._notes):
-            found = {name: value for name in SETTINGS if (value := _read(name)) is not None}
+            found = {name: value for name in settings if (value := _read(name)) is not None}
             with open(self._notes + ".new", "w", encoding="ascii") as file:
                 json.dump(found, file)
             os.rename(self._notes + ".new", self._notes)
-        for name, value in SETTINGS.items():
+        for name, value in settings.items():
             if _read(name) not in (None, value):
                 _write(name, value)
 
@@ -158,6 +171,20 @@ class MachineNetwork:
         except (FileNotFoundError, ValueError):
             return {}
         return found
+
+
+def has_ipv6() -> bool:
+    """Whether the kernel does."""
+    return _read(FORWARDING_IPV6) is not None
+
+
+def _settings_ipv6() -> dict[str, str]:
+    """Forwarding, in this order: a machine that forwards ignores its router's advertisements, and drops the default
+    route that it has by them, unless a link's `accept_ra` is 2."""
+    links = [name for _, name in socket.if_nameindex() if name != "lo"]
+    listening = [name for name in links if _read(f"ipv6/conf/{name}/forwarding") == "0"]
+    switches = [f"ipv6/conf/{name}/accept_ra" for name in listening]
+    return {**{name: "2" for name in switches if _read(name) == "1"}, FORWARDING_IPV6: "1"}
 
 
 def _read(name: str) -> str | None:

@@ -41,9 +41,9 @@ class Network(Protocol):
 def network_of(layout: Layout, config: ClusterConfig) -> Network:
     if config.is_on_lan:
         return Lan(
-            layout, uplink=config.uplink, lan=config.lan, pods=config.cluster_cidr, services=config.service_cidr
+            layout, uplink=config.uplink, lan=config.lan, pods=config.pod_ranges, services=config.service_ranges
         )
-    return MachineNetwork(layout, config.address, config.cluster_cidr, config.service_cidr)
+    return MachineNetwork(layout, config.addresses, config.pod_ranges, config.service_ranges)
 
 
 def every_network(layout: Layout) -> tuple[Network, ...]:

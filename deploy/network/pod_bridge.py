@@ -10,24 +10,37 @@ from __future__ import annotations
 
 import contextlib
 import json
+from collections.abc import Sequence
 from typing import Final
 
 from argosy.deploy.linux import netns
+from argosy.ip_families import IPV6, family_of, of_family
 from argosy.places import POD_BRIDGE
 
 ADDRESS: Final = "02:00:0a:f4:00:01"
 TABLE: Final = "bridge argosy-pods"
 BR_NETFILTER: Final = "/proc/sys/net/bridge/bridge-nf-call-iptables"
+BR_NETFILTER_IPV6: Final = "/proc/sys/net/bridge/bridge-nf-call-ip6tables"
 _RULES: Final = """
 add table {table}
 delete table {table}
 table {table} {{
   chain route {{
     type filter hook prerouting priority dstnat;
-    meta pkttype other ip daddr {pods} ether daddr set {address} meta pkttype set host
+    icmpv6 type {{ nd-neighbor-solicit, nd-neighbor-advert }} accept
+    {routed}
+  }}
+  chain between {{
+    type filter hook forward priority filter;
+    icmpv6 type {{ nd-neighbor-solicit, nd-neighbor-advert }} accept
+    icmpv6 type {{ nd-router-advert, nd-redirect }} drop
+    ip6 daddr fe80::/10 drop
   }}
 }}
 """
+"""Neighbour discovery stays on the link, as ARP does. Every pod has a link-local address, which no policy knows and
+no router carries: pods do not reach each other by it."""
+_ROUTED: Final = "meta pkttype other {ip} daddr {pods} ether daddr set {address} meta pkttype set host"
 MISSING: Final = (
     "between pods of one node neither network policies nor Services would hold: this kernel lacks nftables' bridge"
     " family (CONFIG_NF_TABLES_BRIDGE), and its module br_netfilter is not there or switched off"
@@ -37,25 +50,34 @@ MISSING: Final = (
 
 def check() -> None:
     """Changes nothing, as it tries in a network of its own. Raises CommandError, naming what the kernel lacks."""
-    _apply(["unshare", "--net", "--"], _RULES.format(table=TABLE, pods="10.0.0.0/8", address=ADDRESS))
+    _apply(["unshare", "--net", "--"], ["10.0.0.0/8"], ADDRESS)
 
 
-def make(path: str, pods: str) -> None:
-    """In the network namespace at `path`; empty: this one. `pods` are their addresses. Idempotent; a bridge that is
+def make(path: str, pods: Sequence[str]) -> None:
+    """In the network namespace at `path`; empty: this one. `pods` are their ranges. Idempotent; a bridge that is
     there stays. Raises CommandError as `check` does."""
     inside = ["nsenter", f"--net={path}", "--"] if path else []
     with contextlib.suppress(netns.CommandError):
         netns.tool([*inside, "ip", "link", "add", POD_BRIDGE, "address", ADDRESS, "type", "bridge"])
     (link,) = json.loads(netns.tool([*inside, "ip", "-j", "link", "show", POD_BRIDGE]))
-    _apply(inside, _RULES.format(table=TABLE, pods=pods, address=link["address"]))
+    if of_family(pods, IPV6):
+        # The first pod would wait for its gateway's address, and no pod is to tell its node of routes.
+        own = {f"ipv6/conf/{POD_BRIDGE}/{name}": "0" for name in ("disable_ipv6", "accept_dad", "accept_ra")}
+        netns.set_sysctls(path or "/proc/self/ns/net", own)
+    _apply(inside, pods, link["address"])
 
 
-def _apply(inside: list[str], rules: str) -> None:
+def _apply(inside: list[str], pods: Sequence[str], address: str) -> None:
+    routed = [
+        _ROUTED.format(ip="ip6" if family_of(cidr) == IPV6 else "ip", pods=cidr, address=address) for cidr in pods
+    ]
+    rules = _RULES.format(table=TABLE, routed="\n    ".join(routed))
     try:
         netns.tool([*inside, "nft", "-f", "-"], stdin=rules)
     except netns.CommandError as error:
         _load_br_netfilter()
-        if not _has_br_netfilter(inside):
+        switches = [BR_NETFILTER_IPV6 if family_of(cidr) == IPV6 else BR_NETFILTER for cidr in pods]
+        if not all(_is_on(inside, switch) for switch in switches):
             raise netns.CommandError(f"{MISSING} ({error})") from None
 
 
@@ -65,10 +87,10 @@ def _load_br_netfilter() -> None:
         netns.tool(["modprobe", "br_netfilter"])
 
 
-def _has_br_netfilter(inside: list[str]) -> bool:
-    """Its switch is one of the network namespace."""
+def _is_on(inside: list[str], switch: str) -> bool:
+    """br_netfilter's switches are those of the network namespace."""
     with contextlib.suppress(netns.CommandError):
-        return netns.tool([*inside, "cat", BR_NETFILTER]).strip() == "1"
+        return netns.tool([*inside, "cat", switch]).strip() == "1"
     return False
 
 

@@ -16,8 +16,9 @@ from urllib.parse import urlsplit
 from argosy.deploy.linux import netns
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
-from argosy.deploy.spec.layout import LAN_CIDR, Layout
+from argosy.deploy.spec.layout import LAN_CIDR, Layout, lan_ipv6
 from argosy.errors import UserError
+from argosy.ip_families import IPV6
 
 CANDIDATES: Final = (
     *(f"10.{number}.0.0/16" for number in range(77, 96)),
@@ -26,6 +27,9 @@ CANDIDATES: Final = (
 )
 LEAST_BITS: Final = 8
 """Wider routes are for the whole world, as `0.0.0.0/1` and `128.0.0.0/1` of VPNs."""
+LEAST_BITS_IPV6: Final = 16
+"""A route for all unique local addresses, `fc00::/7`, claims none of them."""
+Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 
 
 class TakenError(UserError):
@@ -40,31 +44,37 @@ def choose(config: ClusterConfig) -> str:
     named = _addresses_in(config)
     if any(address in ipaddress.ip_network(LAN_CIDR) for address in named):
         return LAN_CIDR
-    own = (ipaddress.ip_network(config.cluster_cidr), ipaddress.ip_network(config.service_cidr))
+    ipv6 = IPV6 in config.families
+    own = map(ipaddress.ip_network, (*config.pod_ranges, *config.service_ranges))
     others = map(ipaddress.ip_network, of_others(config.name).values())
-    taken = [*_networks(), *others, *map(ipaddress.ip_network, named), *own]
+    taken = [*_networks(ipv6), *others, *map(ipaddress.ip_network, named), *own]
     for candidate in CANDIDATES:
-        if not any(ipaddress.ip_network(candidate).overlaps(network) for network in taken):
+        if not any(wanted.overlaps(network) for wanted in _of_lan(candidate, ipv6) for network in taken):
             return candidate
     return LAN_CIDR
 
 
-def check(lan: str) -> None:
+def check(lan: str, *, ipv6: bool = False) -> None:
     """Raises TakenError when a network of this machine overlaps the range, CommandError."""
-    wanted = ipaddress.ip_network(lan)
-    for network, device in _networks().items():
-        if network.overlaps(wanted):
-            raise TakenError(f"{lan} is in use on this machine: it has a route for {network} by {device}")
+    for network, device in _networks(ipv6).items():
+        for wanted in _of_lan(lan, ipv6):
+            if network.overlaps(wanted):
+                raise TakenError(f"{wanted} is in use on this machine: it has a route for {network} by {device}")
 
 
-def _networks() -> dict[ipaddress.IPv4Network, str]:
+def _of_lan(lan: str, ipv6: bool) -> list[Network]:
+    return [ipaddress.ip_network(text) for text in ((lan, lan_ipv6(lan)) if ipv6 else (lan,))]
+
+
+def _networks(ipv6: bool) -> dict[Network, str]:
     """Where this machine's routes lead, those to its own addresses among them, and by which device."""
     found = {}
-    for route in json.loads(netns.tool(["ip", "-json", "-4", "route", "show", "table", "all"]) or "[]"):
-        with contextlib.suppress(ValueError):
-            network = ipaddress.IPv4Network(route["dst"])
-            if network.prefixlen >= LEAST_BITS:
-                found[network] = str(route.get("dev") or route.get("type") or "another table")
+    for family, least_bits in (("-4", LEAST_BITS), ("-6", LEAST_BITS_IPV6))[: 1 + ipv6]:
+        for route in json.loads(netns.tool(["ip", "-json", family, "route", "show", "table", "all"]) or "[]"):
+            with contextlib.suppress(ValueError):
+                network = ipaddress.ip_network(route["dst"])
+                if network.prefixlen >= least_bits:
+                    found[network] = str(route.get("dev") or route.get("type") or "another table")
     return found
 
 

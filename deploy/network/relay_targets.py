@@ -2,7 +2,8 @@
 
 A target is `HOST:PORT`; several hosts with `|` between them are tried in turn, and `HOST:PORT/TLS_PORT` has a port of
 its own for connections that begin with TLS. `@NODE` is a node of the relay's cluster, `@` the first that answers of
-those that run: nodes come, go and crash while the relay runs. A node is tried before other hosts.
+those that run: nodes come, go and crash while the relay runs. A node is tried before other hosts. An IPv6 address
+may be in brackets.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from typing import Final, TypeVar
 
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig
-from argosy.deploy.spec.layout import Layout, node_ip
+from argosy.deploy.spec.layout import Layout, node_ip, twin
 
 CONNECT_TIMEOUT_S: Final = 5.0
 NEXT_AFTER_S: Final = 0.3
@@ -50,7 +51,7 @@ class Target:
         """Raises ValueError."""
         host, _, ports = text.rpartition(":")
         port, _, tls_port = ports.partition("/")
-        return cls(host, int(port), int(tls_port or 0))
+        return cls(host.strip("[]"), int(port), int(tls_port or 0))
 
     def __str__(self) -> str:
         return f"{self.host}:{self.port}" + (f"/{self.tls_port}" if self.tls_port else "")
@@ -87,7 +88,8 @@ class Addresses:
         if config is None:
             return []
         nodes = [item for item in config.nodes if item.is_wanted and name in ("", item.name)]
-        return [node_ip(item.number, config.lan) for item in nodes]
+        # A Service or a pod's host port may be of either family alone.
+        return [twin(node_ip(item.number, config.lan), family) for item in nodes for family in config.families]
 
     def _current(self) -> ClusterConfig | None:
         """The cluster's configuration, read anew when it has changed. Raises ConfigError."""

@@ -15,6 +15,7 @@ from argosy import logs
 from argosy.deploy.linux.netns import CommandError
 from argosy.deploy.network.network import Network
 from argosy.deploy.spec.layout import HOLLOW_LABEL, Layout
+from argosy.ip_families import family_of, of_family
 from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
@@ -29,11 +30,11 @@ log = logs.get("deploy.routes")
 
 
 def routes_of(node: JsonObject) -> dict[str, str]:
-    """IPv4 pod CIDR → node address."""
+    """Pod CIDR → the node's address of the same family."""
     addresses = node.get("status", {}).get("addresses") or []
-    ip = next((item["address"] for item in addresses if item["type"] == "InternalIP"), "")
+    ips = [item["address"] for item in addresses if item["type"] == "InternalIP"]
     cidrs = node.get("spec", {}).get("podCIDRs") or []
-    return {cidr: ip for cidr in cidrs if ip and ":" not in cidr}
+    return {cidr: ip for cidr in cidrs if (ip := of_family(ips, family_of(cidr)))}
 
 
 class Routes:

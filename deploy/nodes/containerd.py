@@ -20,7 +20,8 @@ from argosy.deploy.config.registry_hosts import CERTS
 from argosy.deploy.images.builtin import PAUSE_IMAGE
 from argosy.deploy.linux import programs
 from argosy.deploy.spec.cluster import ClusterConfig, Mount
-from argosy.deploy.spec.layout import Layout
+from argosy.deploy.spec.layout import Layout, lan_ipv6
+from argosy.ip_families import IPV6
 from argosy.wire.loopback import is_loopback
 
 SOCKET: Final = "/run/containerd/containerd.sock"
@@ -124,7 +125,8 @@ def proxies(config: ClusterConfig) -> dict[str, str]:
     if not said:
         return {}
     within = ("localhost", "127.0.0.0/8", config.lan, config.cluster_cidr, config.service_cidr, config.cluster_domain)
-    return {**said, "NO_PROXY": ",".join(filter(None, (_variable("NO_PROXY"), *within)))}
+    own = (*within, "::1", lan_ipv6(config.lan)) if IPV6 in config.families else within
+    return {**said, "NO_PROXY": ",".join(filter(None, (_variable("NO_PROXY"), *own)))}
 
 
 def unreachable_proxies() -> list[str]:

@@ -27,8 +27,9 @@ from argosy.deploy.nodes import containerd, disks
 from argosy.deploy.spec import node_stop
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import AGENT_PORT, Layout
-from argosy.deploy.spec.topology import Topology
+from argosy.deploy.spec.topology import NodePlace, Topology
 from argosy.errors import UserError
+from argosy.ip_families import IPV6, host_port
 from argosy.places import PACKAGES
 
 BOOT: Final = str(Path(__file__).with_name("boot.py"))
@@ -119,12 +120,19 @@ def credentials(config: ClusterConfig) -> Credentials:
     return LAID_OUT if config.has_control_plane else JOINED
 
 
-def _agent_flags(config: ClusterConfig, node: NodeConfig, ip: str, secrets: Credentials) -> list[str]:
+def _agent_flags(config: ClusterConfig, node: NodeConfig, place: NodePlace, secrets: Credentials) -> list[str]:
     # The others are given to its Node by the administrator (`argosy.deploy.lifecycle.bring_up`).
     labels = [label for label in node.labels if checks.is_self_given(label)]
     return [
-        *("--node-name", node.name, "--node-ip", ip, "--runtime-endpoint", f"unix:{containerd.SOCKET}"),
-        *("--root-dir", "/var/lib/kubelet", "--listen", f"{ip}:{AGENT_PORT}"),
+        *(
+            "--node-name",
+            node.name,
+            "--node-ip",
+            ",".join(place.ips),
+            "--runtime-endpoint",
+            f"unix:{containerd.SOCKET}",
+        ),
+        *("--root-dir", "/var/lib/kubelet", "--listen", host_port(place.ip, AGENT_PORT)),
         *("--server-certificate", f"{secrets.server}.crt", "--server-key", f"{secrets.server}.key"),
         *(["--rotate-certificates"] if secrets.renewed_by_node else []),
         *("--client-ca", f"{PKI_IN_NODE}/ca.crt", "--node-cpus", f"{node.cpus:g}"),
@@ -144,7 +152,7 @@ def _agent_flags(config: ClusterConfig, node: NodeConfig, ip: str, secrets: Cred
 
 def services(config: ClusterConfig, topology: Topology, node: NodeConfig, cni_bin: str) -> dict[str, Any]:
     """What the node's PID 1 runs, as `argosy.node_agent.init` reads it."""
-    ip, secrets = topology.nodes[node.name].ip, credentials(config)
+    place, secrets = topology.nodes[node.name], credentials(config)
     api = ["--api-servers", ",".join(topology.servers), "--ca", f"{PKI_IN_NODE}/ca.crt"]
 
     def process(module: str, name: str, identity: str, *flags: str) -> list[str]:
@@ -155,13 +163,14 @@ def services(config: ClusterConfig, topology: Topology, node: NodeConfig, cni_bi
             *config.flags.get(name, []),
         ]
 
-    agent = process("argosy.node_agent", "agent", secrets.agent, *_agent_flags(config, node, ip, secrets))
+    agent = process("argosy.node_agent", "agent", secrets.agent, *_agent_flags(config, node, place, secrets))
     proxy = process(
         "argosy.node_agent.proxy",
         "proxy",
         secrets.proxy,
-        *("--node-name", node.name, "--node-ip", ip, "--cluster-cidr", config.cluster_cidr),
+        *("--node-name", node.name, "--node-ip", ",".join(place.ips), "--cluster-cidr", config.cluster_cidr),
         *("--proxy-mode", config.proxy_mode),
+        *(("--healthz-bind-address", "[::]:10256") if IPV6 in config.families else ()),
     )
 
     def service(name: str, arguments: list[str], log: str, stop_order: int) -> dict[str, Any]:

@@ -15,7 +15,7 @@ from argosy.deploy.spec.addon_objects import METRICS_SERVICE, NAMESPACE
 from argosy.deploy.spec.cluster import GATEWAY_FLAG, ClusterConfig
 from argosy.deploy.spec.layout import LOCAL_REGISTRY_PORT
 from argosy.deploy.spec.processes import REGISTRY_PROGRAM
-from argosy.objects.endpoint_slice import INGRESS_SLICE
+from argosy.objects.endpoint_slice import INGRESS_SLICES
 
 Reference = tuple[str, str, str, str, str]
 """(group, version, plural, name, namespace)"""
@@ -98,7 +98,7 @@ class Addon:
 
 
 _OF_NGINX: Final = (
-    ("discovery.k8s.io", "v1", "endpointslices", INGRESS_SLICE, NAMESPACE),
+    *(("discovery.k8s.io", "v1", "endpointslices", name, NAMESPACE) for name in INGRESS_SLICES),
     ("coordination.k8s.io", "v1", "leases", "argosy-ingress", NAMESPACE),
 )
 GATEWAY: Final = Addon(

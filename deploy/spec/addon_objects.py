@@ -11,12 +11,13 @@ from collections.abc import Sequence
 from typing import Final
 
 from argosy.control_plane.ingress.gateway import names as gateway
+from argosy.ip_families import family_of
 from argosy.kinds.networking.ingress import DEFAULT_CLASS
 from argosy.objects import meta
 from argosy.objects.endpoint_slice import (
     BUILT_IN,
     CLIENTS_ANNOTATION,
-    INGRESS_SLICE,
+    INGRESS_SLICES,
     MANAGED_BY_LABEL,
     SERVICE_LABEL,
 )
@@ -79,17 +80,20 @@ def gateway_class() -> Resource:
     return gateway.GROUP, "v1", "gatewayclasses", {"apiVersion": f"{gateway.GROUP}/v1", **obj}
 
 
-def ingress_addresses(listening: Sequence[str], dialling: Sequence[str]) -> Resource:
-    """Where the ingress is, for network policies; it has no Service, as Ingresses say where it answers."""
+def ingress_addresses(listening: Sequence[str], dialling: Sequence[str], family_at: int = 0) -> Resource:
+    """Where the ingress is, for network policies; it has no Service, as Ingresses say where it answers.
+
+    A slice holds one IP family: `family_at` is 1 for the cluster's second.
+    """
     metadata: JsonObject = {
-        "name": INGRESS_SLICE,
+        "name": INGRESS_SLICES[family_at],
         "namespace": NAMESPACE,
         "labels": {MANAGED_BY_LABEL: BUILT_IN},
         "annotations": {CLIENTS_ANNOTATION: ",".join(dialling)},
     }
     ports = [{"name": name, "port": port, "protocol": "TCP"} for name, port in (("http", 80), ("https", 443))]
     endpoints = [{"addresses": [address], "conditions": {"ready": True}} for address in listening]
-    obj = {"metadata": metadata, "addressType": "IPv4", "endpoints": endpoints, "ports": ports}
+    obj = {"metadata": metadata, "addressType": family_of(listening[0]), "endpoints": endpoints, "ports": ports}
     slice_ = {"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", **obj}
     return "discovery.k8s.io", "v1", "endpointslices", slice_
 
@@ -121,7 +125,7 @@ def service(name: str, addresses: Sequence[str], port: int, target_port: int) ->
                         MANAGED_BY_LABEL: BUILT_IN,
                     },
                 },
-                "addressType": "IPv4",
+                "addressType": family_of(addresses[0]),
                 "endpoints": [{"addresses": [address], "conditions": {"ready": True}} for address in addresses],
                 "ports": ports,
             },

@@ -25,6 +25,7 @@ from argosy.deploy.spec.layout import (
 )
 from argosy.deploy.spec.port_mapping import PortMapping
 from argosy.errors import UserError
+from argosy.ip_families import Family, family_of, host_port
 from argosy.places import RUN_ROOT, STATE_ROOT, which
 
 LOOPBACK: Final = "127.0.0.1"
@@ -137,7 +138,7 @@ class Endpoint:
     """The control planes hold it in turn; otherwise it is a load balancer or a name of the user's."""
 
     def __str__(self) -> str:
-        return f"{self.host}:{self.port}"
+        return host_port(self.host, self.port)
 
 
 @dataclass(frozen=True)
@@ -188,17 +189,19 @@ class ClusterConfig:
     """Where the parts are, unless `address` is given; an own range for each cluster."""
     address: str = ""
     """This machine's address, where the parts are in its own network; empty: on a LAN of their own."""
+    second_address: str = ""
+    """With two IP families, this machine's address in the second; `address` is in the first."""
     endpoint: Endpoint | None = None
     """With it this control plane is one of several: of the store it has one member, in the machine's network."""
     store_peers: tuple[str, ...] = ()
     """Of a control plane that joined: NAME=HOST:PORT of the store's members that it found."""
     cluster_cidr: str = CLUSTER_CIDR
-    """Addresses of pods."""
+    """Addresses of pods: one range for each IP family, with a comma between two."""
     cluster_dns: str = DNS_SERVICE_IP
     """The DNS service's address."""
     cluster_domain: str = CLUSTER_DOMAIN
     service_cidr: str = SERVICE_CIDR
-    """Addresses of Services; `cluster_dns` is one of them."""
+    """Addresses of Services, written the same way; `cluster_dns` is in the first range."""
     listen_address: str = LOOPBACK
     """Of this machine, where the API listens."""
     api_names: tuple[str, ...] = ()
@@ -215,6 +218,24 @@ class ClusterConfig:
     """Of those that are made here; the authorities live longer. Tests have short ones."""
     flags: dict[str, list[str]] = field(default_factory=dict)
     """Further flags by process kind (`apiserver`, `controllers`, …) or by one process's name (`etcd-1`)."""
+
+    @property
+    def pod_ranges(self) -> tuple[str, ...]:
+        return tuple(self.cluster_cidr.split(","))
+
+    @property
+    def service_ranges(self) -> tuple[str, ...]:
+        return tuple(self.service_cidr.split(","))
+
+    @property
+    def families(self) -> tuple[Family, ...]:
+        """The primary one comes first: that of the first range of Services."""
+        return tuple(map(family_of, self.service_ranges))
+
+    @property
+    def addresses(self) -> tuple[str, ...]:
+        """Of this machine, one for each family; none on a LAN of its own."""
+        return tuple(filter(None, (self.address, self.second_address)))
 
     @property
     def serves_externalgrpc(self) -> bool:
@@ -244,7 +265,7 @@ class ClusterConfig:
     @property
     def api_address(self) -> str:
         """HOST:PORT by which other machines reach the API of `argosy server`."""
-        return str(self.endpoint or f"{self.address}:{self.port}")
+        return str(self.endpoint or host_port(self.address, self.port))
 
     @property
     def members_of_store(self) -> tuple[StoreConfig, ...]:
@@ -293,7 +314,13 @@ def save(config: ClusterConfig, layout: Layout) -> None:
     os.makedirs(layout.state, mode=0o700, exist_ok=True)
     written = asdict(config)
     later = (("store_members", ()), ("certificate_life_s", YEAR_S), ("metrics", True), ("local_registry_port", 0))
-    for name, usual in (*later, ("load_balancer", True), ("endpoint", None), ("store_peers", ())):
+    for name, usual in (
+        *later,
+        ("second_address", ""),
+        ("load_balancer", True),
+        ("endpoint", None),
+        ("store_peers", ()),
+    ):
         if written[name] == usual:
             del written[name]  # an older release reads the rest
     if not config.kubelet:

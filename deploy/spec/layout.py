@@ -6,11 +6,13 @@ command line.
 
 from __future__ import annotations
 
+import ipaddress
 import os
 import re
 from dataclasses import dataclass
 from typing import Final
 
+from argosy.ip_families import IPV4
 from argosy.places import DEFAULT_NAME as DEFAULT_NAME
 from argosy.places import LOGS_ROOT, RUN_ROOT, STATE_ROOT
 
@@ -29,6 +31,10 @@ CLUSTER_CIDR: Final = "10.244.0.0/16"
 WIDE_CLUSTER_CIDR: Final = "10.240.0.0/12"
 """For more nodes than a /24 each of the other would do for."""
 SERVICE_CIDR: Final = "10.96.0.0/16"
+CLUSTER_CIDR_IPV6: Final = "fd00:10:244::/56"
+WIDE_CLUSTER_CIDR_IPV6: Final = "fd00:10:240::/48"
+SERVICE_CIDR_IPV6: Final = "fd00:10:96::/112"
+"""Unique local addresses (RFC 4193), the ones that kind uses."""
 DNS_SERVICE_IP: Final = "10.96.0.10"
 LOAD_BALANCER_POOL: Final = "10.77.200.0/24"
 """Of the LAN's addresses."""
@@ -36,6 +42,7 @@ CLUSTER_DOMAIN: Final = "cluster.local"
 UPLINK: Final = "tap0"
 """The LAN's link to the world outside."""
 UPLINK_DNS: Final = "10.0.2.3"
+UPLINK_DNS_IPV6: Final = "fd00::3"
 
 ETCD_CLIENT_PORT: Final = 2379
 ETCD_PEER_PORT: Final = 2380
@@ -57,6 +64,7 @@ REGISTRY_KEY_HEADER: Final = "Argosy-Registry-Key"
 MAX_MEMBERS: Final = 250
 """Stores, API servers or nodes of one cluster: the last byte of an address counts them."""
 FIRST_HOLLOW_IP: Final = "10.77.16.1"
+HOLLOW_RANGE: Final = "10.77.16.0/20"
 HOLLOW_LABEL: Final = "argosy.dev/hollow=true"
 MAX_HOLLOW_NODES: Final = 3500
 """Each has a /24 of the wide cluster network, and the real ones have theirs."""
@@ -82,6 +90,33 @@ def check_cluster_name(name: str) -> str:
 def on(lan: str, address: str) -> str:
     """What `address` of the LAN 10.77.0.0/16, or a range there, is on another LAN."""
     return ".".join(lan.split(".")[:2] + address.split(".")[2:])
+
+
+def lan_ipv6(lan: str) -> str:
+    """All IPv6 addresses of a LAN. They are spelled like its IPv4 ones: 10.77.0.0/16 has fd00:10:77::/48."""
+    return str(ipaddress.IPv6Network("fd00:{}:{}::/48".format(*lan.split("."))))
+
+
+def twin(address: str, family: str) -> str:
+    """A member's address on the LAN in that family: beside 10.77.3.1 it has fd00:10:77::3:1. A /24 becomes a /120."""
+    return _twin("fd00:{}:{}::{}:{}", address, family)
+
+
+def routed_twin(address: str, family: str) -> str:
+    """The same for an address that is not on the member's link: beside 10.77.4.1 it has fd00:10:77:4::1.
+
+    ARP answers for every address of a host, neighbour discovery only for those on the link. So these lie outside the
+    link's /64, and the LAN's router knows the way.
+    """
+    return _twin("fd00:{}:{}:{}::{}", address, family)
+
+
+def _twin(pattern: str, address: str, family: str) -> str:
+    if family == IPV4:
+        return address
+    host, _, bits = address.partition("/")
+    found = ipaddress.IPv6Address(pattern.format(*host.split(".")))
+    return f"{found}/{int(bits) + 96}" if bits else str(found)
 
 
 def store_ip(number: int, lan: str = LAN_CIDR) -> str:

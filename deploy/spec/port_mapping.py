@@ -6,8 +6,11 @@ import ipaddress
 import re
 from dataclasses import dataclass
 
+from argosy.ip_families import url_host
+
 _WRITTEN = re.compile(
-    r"(?:(?P<address>[0-9.]+):)?(?P<host>[0-9]{1,9}):(?P<port>[0-9]{1,9})(?:/(?P<protocol>[A-Za-z]+))?(?:@(?P<node>.+))?"
+    r"(?:(?P<address>[0-9.]+|\[[0-9A-Fa-f:]+\]):)?(?P<host>[0-9]{1,9}):(?P<port>[0-9]{1,9})"
+    r"(?:/(?P<protocol>[A-Za-z]+))?(?:@(?P<node>.+))?"
 )
 
 
@@ -24,29 +27,30 @@ class PortMapping:
 
     def __str__(self) -> str:
         """As `parse` takes it, without what goes without saying."""
-        address = "" if self.address == "127.0.0.1" else f"{self.address}:"
+        address = "" if self.address == "127.0.0.1" else f"{url_host(self.address)}:"
         protocol = "" if self.protocol == "TCP" else f"/{self.protocol.lower()}"
         return f"{address}{self.host_port}:{self.port}{protocol}{'@' if self.node else ''}{self.node}"
 
 
 def parse(text: str) -> PortMapping:
-    """`[ADDRESS:]HOST_PORT:PORT[/PROTOCOL][@NODE]`. Raises ValueError."""
+    """`[ADDRESS:]HOST_PORT:PORT[/PROTOCOL][@NODE]`, an IPv6 address in brackets. Raises ValueError."""
     found = _WRITTEN.fullmatch(text)
     if found is None:
         raise ValueError(f"-p {text}: [ADDRESS:]PORT:NODE_PORT[/udp][@NODE] is needed, such as 8080:30080")
+    written = (found["address"] or "127.0.0.1").strip("[]")
+    try:
+        address = str(ipaddress.ip_address(written))
+    except ValueError:
+        raise ValueError(f"-p {text}: {written} is not an IP address") from None
     mapping = PortMapping(
         int(found["host"]),
         int(found["port"]),
         found["node"] or "",
-        found["address"] or "127.0.0.1",
+        address,
         (found["protocol"] or "TCP").upper(),
     )
     if not 0 < mapping.host_port < 1 << 16 or not 0 < mapping.port < 1 << 16:
         raise ValueError(f"-p {text}: ports are between 1 and 65535")
-    try:
-        ipaddress.IPv4Address(mapping.address)
-    except ValueError:
-        raise ValueError(f"-p {text}: {mapping.address} is not an IPv4 address") from None
     if mapping.protocol not in ("TCP", "UDP"):
         raise ValueError(f"-p {text}: tcp or udp")
     return mapping

@@ -19,7 +19,6 @@ from argosy.deploy.spec.layout import (
     AGENT_PORT,
     CONTROLLERS_PORT,
     EXTERNALGRPC_PORT,
-    FIRST_HOLLOW_IP,
     HOLLOW_LABEL,
     LOAD_BALANCER_POOL,
     SCHEDULER_PORT,
@@ -36,8 +35,11 @@ from argosy.deploy.spec.topology import (
     DnsPlace,
     StorePlace,
     Topology,
+    first_hollow_ips,
+    lan_addresses,
     port_socket,
 )
+from argosy.ip_families import IPV6, host_port
 
 NODE_PORT_RANGE: Final = "30000-32767"
 HTTP_PORT: Final = 80
@@ -130,7 +132,7 @@ def etcd_addresses(config: ClusterConfig, topology: Topology) -> list[str]:
     """`host:port` of the store's members, as the API server dials them."""
     if config.etcd_servers:
         return [f"{host}:{port}" for host, port in map(external_store.address, config.etcd_servers)]
-    return [f"{item.ip}:{item.client_port}" for item in topology.stores if item.serves]
+    return [host_port(item.ip, item.client_port) for item in topology.stores if item.serves]
 
 
 def _log(layout: Layout, name: str) -> tuple[str, str]:
@@ -150,8 +152,8 @@ def _store(layout: Layout, config: ClusterConfig, topology: Topology, item: Stor
         python(
             "argosy.etcd",
             *("--name", name, "--data-dir", layout.store(name)),
-            *("--listen-client", f"{item.ip}:{item.client_port}"),
-            *("--listen-peer", f"{item.ip}:{item.peer_port}"),
+            *("--listen-client", host_port(item.ip, item.client_port)),
+            *("--listen-peer", host_port(item.ip, item.peer_port)),
             *("--initial-cluster", ",".join(item.cluster), "--cluster-token", f"argosy-{config.name}"),
             *(("--initial-cluster-state", "existing") if item.joins else ()),
             *("--ca", f"{layout.pki}/etcd-ca.crt", "--certificate", f"{layout.pki}/{name}.crt"),
@@ -188,14 +190,14 @@ def _api_server(
     else:
         store += ["--etcd-ca", f"{pki}/etcd-ca.crt", "--etcd-certificate", f"{pki}/apiserver-etcd-client.crt"]
         store += ["--etcd-key", f"{pki}/apiserver-etcd-client.key"]
-    grpc = [f"{ip}:{item.grpc_port}", f"unix:{layout.api_socket(number)}"]
+    grpc = [host_port(ip, item.grpc_port), f"unix:{layout.api_socket(number)}"]
     several = []
     if config.endpoint is not None:
         # Its own member lives and dies with it: a call to another machine's could wait for one that is dead.
         several = ["--no-etcd-follow-members", "--endpoint-lease-s", "0"]
         if config.endpoint.is_virtual:
             several += ["--listen", f"floating:{config.endpoint}"]
-            grpc.append(f"floating:{config.endpoint.host}:{item.grpc_port}")
+            grpc.append(f"floating:{host_port(config.endpoint.host, item.grpc_port)}")
     return Process(
         name,
         "apiserver",
@@ -228,7 +230,7 @@ def _client(
 ) -> list[str]:
     """Flags of a client of the API servers; its own group's first."""
     order = sorted(topology.control, key=lambda other: (other != nearest, other.name))
-    servers = ",".join(f"{other.ip}:{other.grpc_port}" for other in order)
+    servers = ",".join(host_port(other.ip, other.grpc_port) for other in order)
     return [
         *("--api-servers", servers, "--ca", f"{layout.pki}/ca.crt"),
         *("--certificate", f"{layout.pki}/{kind}.crt", "--key", f"{layout.pki}/{kind}.key"),
@@ -241,6 +243,7 @@ def _controllers(
     layout: Layout, config: ClusterConfig, topology: Topology, item: ControlPlace, number: int
 ) -> Process:
     name, pki = f"controllers-{number}", layout.pki
+    pools = ",".join(lan_addresses(config, on(config.lan, LOAD_BALANCER_POOL)))
     return Process(
         name,
         "controllers",
@@ -251,7 +254,7 @@ def _controllers(
             *("--cluster-signing-certificate", f"{pki}/ca.crt", "--cluster-signing-key", f"{pki}/ca.key"),
             *_unproven(config),
             *_told_at(layout, item, CONTROLLERS_PORT),
-            *(("--load-balancer-pool", on(config.lan, LOAD_BALANCER_POOL)) if config.is_on_lan else ()),
+            *(("--load-balancer-pool", pools) if config.is_on_lan else ()),
             *(() if config.load_balancer else ("--no-load-balancer",)),
             *_client(layout, config, topology, item, name, "controllers"),
         ),
@@ -264,7 +267,8 @@ def _unproven(config: ClusterConfig) -> tuple[str, ...]:
     addresses that are not known here, and that may be those which clients dial."""
     found = [name for name in config.api_names if _is_address(name)]
     if config.endpoint is not None:
-        found.append(config.endpoint.host if config.endpoint.is_virtual else "0.0.0.0/0")
+        everything = ["0.0.0.0/0", "::/0"] if IPV6 in config.families else ["0.0.0.0/0"]
+        found += [config.endpoint.host] if config.endpoint.is_virtual else everything
     return ("--unproven-addresses", ",".join(found)) if found else ()
 
 
@@ -288,14 +292,21 @@ def _scheduler(layout: Layout, config: ClusterConfig, topology: Topology, item: 
 def _told_at(layout: Layout, item: ControlPlace, port: int) -> tuple[str, ...]:
     """Metrics and health of a process, on upstream's port."""
     shown = f"{layout.pki}/components"
-    return "--listen", f"{item.ip}:{port}", "--server-certificate", f"{shown}.crt", "--server-key", f"{shown}.key"
+    return (
+        "--listen",
+        host_port(item.ip, port),
+        "--server-certificate",
+        f"{shown}.crt",
+        "--server-key",
+        f"{shown}.key",
+    )
 
 
 def _metrics(layout: Layout, config: ClusterConfig, topology: Topology, item: ControlPlace, number: int) -> Process:
     name, pki = f"metrics-{number}", layout.pki
     arguments = python(
         "argosy.control_plane.metrics",
-        *("--listen", f"{item.ip}:{METRICS_PORT}", "--server-certificate", f"{pki}/metrics-server.crt"),
+        *("--listen", host_port(item.ip, METRICS_PORT), "--server-certificate", f"{pki}/metrics-server.crt"),
         *("--server-key", f"{pki}/metrics-server.key"),
         *_client(layout, config, topology, item, name, "metrics"),
     )
@@ -308,7 +319,7 @@ def _autoscaler(
 ) -> Process:
     name, pki = f"autoscaler-{number}", layout.pki
     flags = [
-        *("--webhook-listen", f"{item.ip}:{WEBHOOK_PORT}"),
+        *("--webhook-listen", host_port(item.ip, WEBHOOK_PORT)),
         *("--webhook-certificate", f"{pki}/vpa-webhook.crt", "--webhook-key", f"{pki}/vpa-webhook.key"),
         *(("--node-provider", f"unix:{layout.node_groups_socket}") if config.node_groups else ()),
         *(_externalgrpc(layout, item) if config.serves_externalgrpc else ()),
@@ -320,7 +331,7 @@ def _autoscaler(
 def _externalgrpc(layout: Layout, item: ControlPlace) -> tuple[str, ...]:
     files = f"{layout.pki}/externalgrpc"
     return (
-        *("--externalgrpc-listen", f"{item.ip}:{EXTERNALGRPC_PORT}", "--externalgrpc-ca", f"{files}-ca.crt"),
+        *("--externalgrpc-listen", host_port(item.ip, EXTERNALGRPC_PORT), "--externalgrpc-ca", f"{files}-ca.crt"),
         *("--externalgrpc-certificate", f"{files}-server.crt", "--externalgrpc-key", f"{files}-server.key"),
     )
 
@@ -330,14 +341,17 @@ def _ingress(
 ) -> list[Process]:
     if not config.has_nginx:
         return []
-    name, ranges = f"ingress-{number}", ",".join(other.gateway_range for other in topology.control)
+    name, ranges = f"ingress-{number}", [cidr for other in topology.control for cidr in other.gateway_ranges]
+    gateways = ("--gateway-ranges", ",".join(ranges), "--own-gateway-range", ",".join(item.gateway_ranges))
     arguments = python(
         "argosy.control_plane.ingress",
-        *("--listen", item.ip, "--publish-address", ",".join(other.ip for other in topology.control)),
-        *("--client-address", item.ingress_client_ip, "--folder", layout.ingress(number)),
+        *("--listen", ",".join(item.ips), "--folder", layout.ingress(number)),
+        *("--publish-address", ",".join(ip for other in topology.control for ip in other.ips)),
+        # nginx binds to one address only: with two, the LAN's routes choose (`NetworkMember.dials_from`).
+        *(("--client-address", *item.ingress_client_ips) if len(item.ingress_client_ips) == 1 else ()),
         *(("--local-domain", local_domain(config)) if config.ingress_port else ()),
         *(() if config.ingress else ("--no-ingresses",)),
-        *(("--gateway-ranges", ranges, "--own-gateway-range", item.gateway_range) if config.gateway else ()),
+        *(gateways if config.gateway else ()),
         *_client(layout, config, topology, item, name, "ingress"),
     )
     return [Process(name, "ingress", arguments, namespace=item.namespace)]
@@ -349,14 +363,8 @@ def _hollow_nodes(layout: Layout, config: ClusterConfig, topology: Topology) -> 
     name, first = "hollow-nodes", topology.control[0]
     port = AGENT_PORT if config.is_on_lan else 0
     flags = [
-        *(
-            "--count",
-            str(config.hollow_nodes),
-            "--first-ip",
-            on(config.lan, FIRST_HOLLOW_IP),
-            "--labels",
-            HOLLOW_LABEL,
-        ),
+        *("--count", str(config.hollow_nodes), "--first-ip", ",".join(first_hollow_ips(config))),
+        *("--labels", HOLLOW_LABEL),
         *(("--taints", f"{HOLLOW_LABEL}:NoSchedule") if config.nodes or config.node_groups else ()),
         *("--listen-port", str(port), "--server-certificate", f"{layout.pki}/hollow-server.crt"),
         *("--server-key", f"{layout.pki}/hollow-server.key"),
@@ -409,8 +417,8 @@ def _dns(layout: Layout, config: ClusterConfig, topology: Topology, item: DnsPla
     upstream = ["--upstream", ",".join(item.upstream)] if item.upstream else []
     arguments = python(
         "argosy.control_plane.dns",
-        *("--listen", f"{item.ip}:{item.port}", "--cluster-domain", config.cluster_domain, *upstream),
-        *("--metrics-bind-address", f"{item.ip}:{item.metrics_port}"),
+        *("--listen", host_port(item.ip, item.port), "--cluster-domain", config.cluster_domain, *upstream),
+        *("--metrics-bind-address", host_port(item.ip, item.metrics_port)),
         *_client(layout, config, topology, topology.control[0], name, "dns"),
     )
     return Process(name, "dns", arguments, namespace=item.namespace, stop_order=2)
@@ -441,6 +449,7 @@ def _uplink(layout: Layout, config: ClusterConfig) -> list[Process]:
         return []
     arguments = (
         *("slirp4netns", "--configure", "--mtu=1500", "--disable-host-loopback", "--netns-type=path"),
+        *(("--enable-ipv6",) if IPV6 in config.families else ()),
         *(layout.namespace_path("lan"), UPLINK),
     )
     return [Process("uplink", "uplink", arguments, stop_order=5, rotates=False)]

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field, replace
 from typing import Final
 
 from argosy.deploy.spec import external_store
-from argosy.deploy.spec.cluster import ClusterConfig
+from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import (
     API_GRPC_PORT,
     API_PORT,
@@ -21,16 +21,23 @@ from argosy.deploy.spec.layout import (
     DNS_PORT,
     ETCD_CLIENT_PORT,
     ETCD_PEER_PORT,
+    FIRST_HOLLOW_IP,
+    HOLLOW_RANGE,
     UPLINK_DNS,
+    UPLINK_DNS_IPV6,
     Layout,
     control_ip,
     gateway_range,
     ingress_client_ip,
     node_ip,
+    on,
+    routed_twin,
     store_ip,
     store_name,
+    twin,
 )
 from argosy.deploy.spec.port_mapping import PortMapping
+from argosy.ip_families import IPV4, IPV6, host_port
 
 HOST_SOCKET: Final = "host"
 RELAY_SOCKET: Final = "relay-"
@@ -54,9 +61,12 @@ class NetworkMember:
 
     name: str
     ip: str
+    """On the LAN always of IPv4; where the cluster has IPv6, the member has the `twin` of it too."""
     is_node: bool = False
     further_ips: tuple[str, ...] = ()
-    """Others that are its own."""
+    """Other addresses and ranges that are its own."""
+    dials_from: tuple[str, ...] = ()
+    """Those of them from which its nginx dials pods, where the kernel has to choose them."""
 
 
 @dataclass(frozen=True)
@@ -81,14 +91,20 @@ class ControlPlace:
     """An API server with its controllers and scheduler."""
 
     name: str
-    ip: str
+    ips: tuple[str, ...]
+    """One for each IP family of the cluster, as are the two below."""
     port: int
     grpc_port: int
     namespace: str
-    ingress_client_ip: str = ""
+    ingress_client_ips: tuple[str, ...] = ()
     """Of its ingress, when it dials; empty: there is none."""
-    gateway_range: str = ""
+    gateway_ranges: tuple[str, ...] = ()
     """Its addresses for Gateways; empty: none are served."""
+
+    @property
+    def ip(self) -> str:
+        """Where its processes listen."""
+        return self.ips[0]
 
 
 @dataclass(frozen=True)
@@ -116,7 +132,8 @@ class DnsPlace:
 class NodePlace:
     """A node."""
 
-    ip: str
+    ips: tuple[str, ...]
+    """One for each IP family of the cluster."""
     namespace: str
     nameservers: tuple[str, ...]
     """Of the node's resolv.conf."""
@@ -125,6 +142,11 @@ class NodePlace:
     resolver_options: tuple[str, ...] = ()
     hosts: str = ""
     """The text of its /etc/hosts."""
+
+    @property
+    def ip(self) -> str:
+        """Where its agent listens."""
+        return self.ips[0]
 
 
 @dataclass(frozen=True)
@@ -163,15 +185,19 @@ def port_socket(mapping: PortMapping) -> str:
 
 def on_lan(layout: Layout, config: ClusterConfig, around: Surroundings = Surroundings()) -> Topology:
     """The parts of `argosy up`."""
+
+    def routed(address: str) -> tuple[str, ...]:
+        return tuple(routed_twin(address, family) for family in config.families)
+
     control = tuple(
         ControlPlace(
             name=f"cp-{number}",
-            ip=control_ip(number, config.lan),
+            ips=lan_addresses(config, control_ip(number, config.lan)),
             port=API_PORT,
             grpc_port=API_GRPC_PORT,
             namespace=layout.namespace_path(f"cp-{number}"),
-            ingress_client_ip=ingress_client_ip(number, config.lan) if config.has_nginx else "",
-            gateway_range=gateway_range(number, config.lan) if config.gateway else "",
+            ingress_client_ips=routed(ingress_client_ip(number, config.lan)) if config.has_nginx else (),
+            gateway_ranges=routed(gateway_range(number, config.lan)) if config.gateway else (),
         )
         for number in range(1, config.apiservers + 1)
     )
@@ -186,15 +212,17 @@ def on_lan(layout: Layout, config: ClusterConfig, around: Surroundings = Surroun
         ),
     )
     upstream = (UPLINK_DNS,) if config.uplink else ()
+    # Pods with the policy Default get the node's resolvers, and without IPv4 they do not reach the first.
+    resolvers = (*upstream, UPLINK_DNS_IPV6) if upstream and IPV4 not in config.families else upstream
     nodes = {
         item.name: NodePlace(
-            ip=node_ip(item.number, config.lan),
+            ips=(ips := lan_addresses(config, node_ip(item.number, config.lan))),
             namespace=layout.namespace_path(item.name),
             # Without an uplink a look-up must fail at once, not wait for a server that is not there.
-            nameservers=upstream or (LOOPBACK,),
+            nameservers=resolvers or (LOOPBACK,),
             search=config.dns_search or (around.search if upstream else ()),
             resolver_options=around.resolver_options if upstream else (),
-            hosts=f"{LOOPBACK} localhost\n{node_ip(item.number, config.lan)} {item.name}\n",
+            hosts=_localhost(config) + _hosts(ips, item.name),
         )
         for item in config.nodes
     }
@@ -204,17 +232,44 @@ def on_lan(layout: Layout, config: ClusterConfig, around: Surroundings = Surroun
         sockets=_sockets_on_lan(config, control),
         dns=DnsPlace(control[0].ip, DNS_PORT, control[0].namespace, upstream) if control else None,
         nodes=nodes,
-        servers=tuple(f"{item.ip}:{item.grpc_port}" for item in control),
+        servers=tuple(host_port(item.ip, item.grpc_port) for item in control),
         members=(
             *(NetworkMember(item.name, item.ip) for item in stores),
-            *(NetworkMember(item.name, item.ip, further_ips=_further_ips(item)) for item in control),
-            *(NetworkMember(item.name, nodes[item.name].ip, is_node=True) for item in config.nodes if item.is_wanted),
+            *(_control_member(config, item, number) for number, item in enumerate(control, start=1)),
+            *(node_member(config, item) for item in config.nodes if item.is_wanted),
         ),
     )
 
 
-def _further_ips(control: ControlPlace) -> tuple[str, ...]:
-    return tuple(filter(None, (control.ingress_client_ip, control.gateway_range)))
+def lan_addresses(config: ClusterConfig, address: str) -> tuple[str, ...]:
+    """An IPv4 address or range of the LAN, in each of the cluster's families."""
+    return tuple(twin(address, family) for family in config.families)
+
+
+def first_hollow_ips(config: ClusterConfig) -> tuple[str, ...]:
+    """Of the first hollow node; the others count up from there."""
+    return tuple(routed_twin(on(config.lan, FIRST_HOLLOW_IP), family) for family in config.families)
+
+
+def node_member(config: ClusterConfig, node: NodeConfig) -> NetworkMember:
+    return NetworkMember(node.name, config.address or node_ip(node.number, config.lan), is_node=True)
+
+
+def _control_member(config: ClusterConfig, control: ControlPlace, number: int) -> NetworkMember:
+    further = (*control.ingress_client_ips, *control.gateway_ranges)
+    if number == 1 and config.hollow_nodes and IPV6 in config.families:
+        further += (routed_twin(on(config.lan, HOLLOW_RANGE), IPV6),)
+    dials_from = control.ingress_client_ips if len(config.families) > 1 else ()
+    return NetworkMember(control.name, control_ip(number, config.lan), further_ips=further, dials_from=dials_from)
+
+
+def _localhost(config: ClusterConfig) -> str:
+    return _hosts((LOOPBACK, "::1") if IPV6 in config.families else (LOOPBACK,), "localhost")
+
+
+def _hosts(addresses: Sequence[str], name: str) -> str:
+    """Lines of /etc/hosts."""
+    return "".join(f"{address} {name}\n" for address in addresses)
 
 
 def _sockets_on_lan(config: ClusterConfig, control: Sequence[ControlPlace]) -> dict[str, Listener]:
@@ -236,7 +291,7 @@ def _stores(config: ClusterConfig, at: Callable[[int], StorePlace]) -> tuple[Sto
     return tuple(
         replace(
             at(item.number),
-            cluster=tuple(f"{other.name}={other.ip}:{other.peer_port}" for other in map(at, item.cluster)),
+            cluster=tuple(f"{other.name}={host_port(other.ip, other.peer_port)}" for other in map(at, item.cluster)),
             joins=item.joins,
             serves=item.serves,
         )
@@ -249,7 +304,7 @@ def _stores_on_machine(config: ClusterConfig) -> tuple[StorePlace, ...]:
     if config.endpoint is not None:
         (own,) = config.members_of_store
         name = store_name(own.number)
-        cluster = (*config.store_peers, f"{name}={config.address}:{ETCD_PEER_PORT}")
+        cluster = (*config.store_peers, f"{name}={host_port(config.address, ETCD_PEER_PORT)}")
         if not config.store_peers:
             # A founder's folder belongs to the names that it began with. Who of them has left is not dialled.
             former = [number for number in own.cluster if number != own.number]
@@ -274,22 +329,22 @@ def _peer_port(number: int) -> int:
 def on_machine(config: ClusterConfig, around: Surroundings) -> Topology:
     """The parts of `argosy server` or `argosy join`, in this machine's own network at `config.address`."""
     address, port = config.address, config.port
-    control = (ControlPlace("cp-1", address, port, port + 1, ""),) if config.apiservers else ()
+    control = (ControlPlace("cp-1", config.addresses, port, port + 1, ""),) if config.apiservers else ()
     dns = DnsPlace(address, MACHINE_DNS_PORT, "", around.nameservers, MACHINE_DNS_METRICS_PORT)
     nodes = {
         item.name: NodePlace(
-            ip=address,
+            ips=config.addresses,
             namespace="",
             nameservers=around.reachable_nameservers or (LOOPBACK,),
             search=config.dns_search or around.search,
             resolver_options=around.resolver_options,
-            hosts=f"{around.hosts}{address} {item.name}\n",
+            hosts=around.hosts + _hosts(config.addresses, item.name),
         )
         for item in config.nodes
     }
-    servers = tuple(f"{item.ip}:{item.grpc_port}" for item in control)
+    servers = tuple(host_port(item.ip, item.grpc_port) for item in control)
     if config.endpoint is not None:
-        servers = (f"{config.endpoint.host}:{config.endpoint.port + 1}",)
+        servers = (host_port(config.endpoint.host, config.endpoint.port + 1),)
     return Topology(
         stores=_stores_on_machine(config),
         control=control,
@@ -297,5 +352,5 @@ def on_machine(config: ClusterConfig, around: Surroundings) -> Topology:
         dns=dns if control else None,
         nodes=nodes,
         servers=config.api_servers or servers,
-        members=tuple(NetworkMember(item.name, address, is_node=True) for item in config.nodes if item.is_wanted),
+        members=tuple(node_member(config, item) for item in config.nodes if item.is_wanted),
     )

@@ -15,6 +15,7 @@ from argosy.deploy.linux import children, netns
 from argosy.deploy.linux.children import Running
 from argosy.deploy.spec.topology import Listener
 from argosy.errors import UserError
+from argosy.ip_families import host_port
 
 log = logs.get("deploy.listening_sockets")
 
@@ -69,4 +70,4 @@ def _made(listener: Listener) -> socket.socket:
     try:
         return netns.listening(*astuple(listener))
     except OSError as error:
-        raise CannotListen(f"cannot listen on {listener.ip}:{listener.port}: {error.strerror}") from None
+        raise CannotListen(f"cannot listen on {host_port(listener.ip, listener.port)}: {error.strerror}") from None

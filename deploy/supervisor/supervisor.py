@@ -35,7 +35,7 @@ from argosy.deploy.spec import cluster, node_stop, processes
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import Process
-from argosy.deploy.spec.topology import NetworkMember
+from argosy.deploy.spec.topology import node_member
 from argosy.deploy.supervisor import adoption, orphans
 from argosy.deploy.supervisor.listening_sockets import ListeningSockets
 from argosy.deploy.supervisor.node_removal import NodeRemovals
@@ -44,6 +44,7 @@ from argosy.deploy.supervisor.spawner import Spawner
 from argosy.deploy.supervisor.unit import FAILED_STARTS, Hooks, Unit
 from argosy.errors import UserError
 from argosy.host import real_host
+from argosy.ip_families import IPV6
 from argosy.log_rotation import rotate
 
 if TYPE_CHECKING:
@@ -145,7 +146,8 @@ class Supervisor:
             if self.config.is_on_lan and self.config.uplink:
                 from argosy.deploy.network.cluster_isolation import ClusterIsolation
 
-                tasks.append(asyncio.create_task(ClusterIsolation(self.layout, self.config.lan).run()))
+                isolation = ClusterIsolation(self.layout, self.config.lan, ipv6=IPV6 in self.config.families)
+                tasks.append(asyncio.create_task(isolation.run()))
             if self.config.has_control_plane:
                 from argosy.deploy.network.routes import Routes
 
@@ -351,9 +353,7 @@ class Supervisor:
         topology = self.topology
 
         async def start() -> Running:
-            await asyncio.to_thread(
-                self.network.ensure, [NetworkMember(item.name, topology.nodes[item.name].ip, is_node=True)]
-            )
+            await asyncio.to_thread(self.network.ensure, [node_member(self.config, item)])
             await asyncio.to_thread(self._reassert_faults)
             await self._lead_pulls(item.name)
             pid = await asyncio.to_thread(node.start, self.layout, self.config, topology, item, self._spawner.boot)

@@ -174,7 +174,7 @@ class HollowNetwork:
         self._runtime = runtime
 
     def configure(self, pod_cidrs: Sequence[str]) -> None:
-        self._runtime.set_pod_cidr(pod_cidrs[0])
+        self._runtime.set_pod_cidr(*pod_cidrs)
 
     def held(self) -> Mapping[str, str]:
         return self._runtime.held

@@ -68,7 +68,7 @@ class HollowServer:
         self._clock = clock
         self._access: dict[str, Access] = {}
         """Of the nodes that were asked."""
-        self.server = StatusServer(f"0.0.0.0:{port}", self.answer, tls)
+        self.server = StatusServer(f"[::]:{port}" if ":" in addresses.first else f"0.0.0.0:{port}", self.answer, tls)
 
     async def run(self) -> None:
         """Until cancelled."""

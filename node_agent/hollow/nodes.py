@@ -53,7 +53,7 @@ RESTART_S = 1.0
 @dataclass(frozen=True)
 class Config:
     count: int = option(help="how many nodes: hollow-1, hollow-2, …")
-    first_ip: str = option(help="address of the first; the others follow it")
+    first_ip: str = option(help="addresses of the first, one for each IP family; the others follow it")
     api_servers: tuple[str, ...] = option(help="gRPC addresses of the API servers, host:port,…")
     ca: str = option("", "PEM file of the cluster's authority")
     certificate: str = option("", "PEM file of the client certificate", needs=("ca", "key"))
@@ -87,7 +87,7 @@ class HollowNode:
         )
         self._config = AgentConfig(
             node_name=self.name,
-            node_ip=str(ipaddress.ip_address(config.first_ip) + number - 1),
+            node_ip=",".join(str(ipaddress.ip_address(ip) + number - 1) for ip in config.first_ip.split(",")),
             api_servers=config.api_servers,
             node_cpus=config.cpus,
             node_memory_bytes=config.memory_bytes,
@@ -190,8 +190,9 @@ def server_of(config: Config, nodes: Sequence[HollowNode], host: Host, client: C
     def tls() -> ssl.SSLContext:
         return server_context(config.server_certificate, config.server_key, config.ca)
 
-    agents = by_address(config.first_ip, {number: (node.name, agent_of(node)) for number, node in enumerate(nodes)})
-    addresses = AddressBlock(config.first_ip, config.count)
+    first = config.first_ip.partition(",")[0]
+    agents = by_address(first, {number: (node.name, agent_of(node)) for number, node in enumerate(nodes)})
+    addresses = AddressBlock(first, config.count)
     return HollowServer(addresses, config.listen_port, tls, agents, client, host.clock)
 
 

@@ -18,7 +18,7 @@ def document(config: Config) -> JsonObject:
         "kubeletconfig": {
             "apiVersion": "kubelet.config.k8s.io/v1beta1",
             "kind": "KubeletConfiguration",
-            "address": address.strip("[]"),
+            "address": address.strip("[]").strip("[]"),
             "port": int(port or 0),
             "authentication": {
                 "x509": {"clientCAFile": config.client_ca},

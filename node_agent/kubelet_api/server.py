@@ -94,7 +94,8 @@ class KubeletServer:
         host, _, port = self._config.listen.rpartition(":")
         config = self._config
         context = server_context(config.server_certificate, config.server_key, config.client_ca)
-        listener = socket.create_server((host.strip("[]"), int(port)), backlog=128)
+        family = socket.AF_INET6 if ":" in host else socket.AF_INET
+        listener = socket.create_server((host.strip("[]"), int(port)), family=family, backlog=128)
         listener.setblocking(False)
         runner: web.ServerRunner | None = None
         try:

@@ -23,7 +23,6 @@ from argosy.node_agent.proxy.lb_announcer import LanAddresses
 from argosy.node_agent.proxy.nftables import Nftables
 from argosy.node_agent.proxy.proxy import Config, Proxy
 from argosy.node_agent.proxy.proxy_status import ProxyStatus
-from argosy.node_agent.proxy.service_ports import Family, family_of
 from argosy.objects.load_balancer import FENCE_S
 
 SYSCTLS: Final = {
@@ -39,11 +38,8 @@ Mode = Iptables | Nftables
 
 def modes(config: Config) -> tuple[list[Mode], list[Mode]]:
     """(what applies the rules, what may have left rules behind). Raises SystemExit for a mode that there is not."""
-    families: list[Family] = ["IPv4"]
-    if "IPv6" in {family_of(text) for text in (*config.cluster_cidr, config.node_ip)}:
-        families.append("IPv6")
-    iptables: list[Mode] = [Iptables(family) for family in families]
-    nftables: list[Mode] = [Nftables(family) for family in families]
+    iptables: list[Mode] = [Iptables(family) for family in config.families]
+    nftables: list[Mode] = [Nftables(family) for family in config.families]
     if config.proxy_mode == "iptables":
         return iptables, nftables
     if config.proxy_mode == "nftables":
@@ -86,7 +82,7 @@ async def main(config: Config) -> None:
         sys.exit(f"--load-balancer-lease-s={config.load_balancer_lease_s} must be more than {FENCE_S}")
     host, calls = real_host(), ApiCalls(real_host().clock)
     async with client_of(config, "kube-proxy", calls) as client:
-        addresses = LanAddresses(config.node_ip)
+        addresses = LanAddresses(config.node_ips[0])
         proxy = Proxy(config, host, client, BothFamilies(used), addresses=addresses, liberal=is_liberal())
         proxy.metrics.rule_counts = [mode.rule_counts for mode in used if isinstance(mode, Iptables)]
         enforcer = Enforcer(config.node_name, host, client, PolicyTable())

@@ -84,6 +84,8 @@ def frame(family: Family, node: NodeFacts) -> Frame:
     node_ports = (
         '-m comment --comment "kubernetes service nodeports; NOTE: this must be the last rule in this chain" '
     )
+    if family == "IPv6":
+        node_ports += "! -d ::1/128 "  # nothing like route_localnet carries it on: a connection would hang
     chains: dict[Chain, Lines] = {
         NAT_SERVICES: (node_ports + "-m addrtype --dst-type LOCAL -j KUBE-NODEPORTS",),
         NAT_NODE_PORTS: (),

@@ -18,6 +18,7 @@ from argosy import logs
 from argosy.client import Client
 from argosy.host import Host
 from argosy.informer import Informer
+from argosy.ip_families import IPV6, family_of
 from argosy.node_agent.network import command
 from argosy.objects import load_balancer as lb
 from argosy.objects import meta
@@ -34,6 +35,8 @@ ANY: Final = "*"
 LABEL: Final = "lb"
 """Of addresses, so that those of a proxy before this one are found: `ip` shows it as DEVICE:lb."""
 LABEL_CHARS: Final = 15
+METRIC: Final = 184
+"""Marks those of IPv6, which have no labels."""
 RENEWALS: Final = 4
 """In the time of one lease."""
 
@@ -49,7 +52,11 @@ def by_balancer(service: JsonObject) -> Iterable[str]:
 
 def balancer_addresses(services: Iterable[JsonObject]) -> list[str]:
     """Addresses of Services that name this node."""
-    return sorted({address for address in map(lb.address, services) if address})
+    return sorted({address for service in services for address in lb.addresses(service)})
+
+
+def _alone(address: str) -> str:
+    return f"{address}/{128 if family_of(address) == IPV6 else 32}"
 
 
 class LanAddresses:
@@ -63,15 +70,19 @@ class LanAddresses:
     async def hold(self, addresses: Sequence[str], life_s: int) -> None:
         """Take or keep them for `life_s`. Raises CommandError."""
         device = await self._find()
-        life = f"valid_lft {life_s} preferred_lft {life_s}"
-        lines = [f"addr replace {ip}/32 dev {device} label {device}:{LABEL} {life}" for ip in addresses]
+        four = f"label {device}:{LABEL} valid_lft {life_s} preferred_lft {life_s}"
+        # Deprecated from the start, or the node would send from it; the lease has said that nobody else has it.
+        six = f"metric {METRIC} nodad noprefixroute valid_lft {life_s} preferred_lft 0"
+        lines = [
+            f"addr replace {_alone(ip)} dev {device} {six if family_of(ip) == IPV6 else four}" for ip in addresses
+        ]
         if lines:
             await self._run(["ip", "-batch", "-"], "\n".join(lines) + "\n")
 
     async def drop(self, addresses: Sequence[str]) -> None:
         """Raises CommandError."""
         device = await self._find()
-        lines = [f"addr del {ip}/32 dev {device}" for ip in addresses]
+        lines = [f"addr del {_alone(ip)} dev {device}" for ip in addresses]
         if not lines:
             return
         try:
@@ -84,18 +95,23 @@ class LanAddresses:
     async def assigned_addresses(self) -> set[str]:
         """Raises CommandError."""
         device = await self._find()
-        found = json.loads(await self._run(["ip", "-json", "-4", "addr", "show", "dev", device], "") or "[]")
+        found = json.loads(await self._run(["ip", "-json", "addr", "show", "dev", device], "") or "[]")
         label = f"{device}:{LABEL}"
-        return {str(item["local"]) for link in found for item in link["addr_info"] if item.get("label") == label}
+        return {
+            str(item["local"])
+            for link in found
+            for item in link["addr_info"]
+            if item.get("label") == label or (item.get("prefixlen"), item.get("metric")) == (128, METRIC)
+        }
 
     async def announce(self, addresses: Sequence[str]) -> None:
-        """Gratuitous ARP: neighbours and switches learn at once who answers now. Best effort."""
+        """Neighbours and switches learn at once who answers now. Best effort."""
         floating.announce(await self._find(), addresses)
 
     async def _find(self) -> str:
         """The device that has the node's own address."""
         if not self._device:
-            found = json.loads(await self._run(["ip", "-json", "-4", "addr", "show"], "") or "[]")
+            found = json.loads(await self._run(["ip", "-json", "addr", "show"], "") or "[]")
             for link in found:
                 if any(item.get("local") == self._node_ip for item in link["addr_info"]):
                     name = str(link["ifname"])
@@ -167,7 +183,7 @@ class LoadBalancerAnnouncer:
             self._wake.set()
 
     def _updated(self, old: JsonObject, new: JsonObject) -> None:
-        if (lb.node(old), lb.address(old)) != (lb.node(new), lb.address(new)) or not self._held:
+        if (lb.node(old), lb.addresses(old)) != (lb.node(new), lb.addresses(new)) or not self._held:
             self._changed(new)
 
     async def _step(self) -> None:

@@ -72,7 +72,8 @@ def frame(family: Family, node: NodeFacts) -> list[str]:
             f"{target} @external-ips {MARK}",
             f"{target} @local-ips fib saddr type local {MARK}",
             f"{target} vmap @services",
-            "fib daddr type local jump find-port",
+            # As in iptables_rules.py, there are no node ports on IPv6's loopback.
+            ("ip6 daddr != ::1 " if family == "IPv6" else "") + "fib daddr type local jump find-port",
         ],
         "find-port": [
             f"meta l4proto . th dport @external-ports {MARK}",

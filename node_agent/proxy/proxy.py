@@ -17,6 +17,7 @@ from argosy.client import Client
 from argosy.daemon.flags import option
 from argosy.host import Host
 from argosy.informer import Informer
+from argosy.ip_families import of_family
 from argosy.node_agent.network.command import CommandError
 from argosy.node_agent.proxy import conntrack, service_ports
 from argosy.node_agent.proxy.conntrack import Conntrack, Deletion
@@ -48,7 +49,7 @@ class Config:
     """Flags of the service proxy."""
 
     node_name: str = option(help="name of this node's Node object")
-    node_ip: str = option(help="address of this node")
+    node_ip: str = option(help="addresses of this node, one for each IP family, comma-separated")
     api_servers: tuple[str, ...] = option(help="gRPC addresses of API servers, host:port or unix:PATH")
     ca: str = option("", help="PEM file of the cluster's authority")
     certificate: str = option("", help="PEM file of this client's certificate", needs=("ca", "key"))
@@ -69,6 +70,16 @@ class Config:
     )
     log_level: str = option("info", help="debug, info, warning or error")
     log_file: str = option("", help="file for logs instead of stderr")
+
+    @property
+    def node_ips(self) -> tuple[str, ...]:
+        return tuple(filter(None, self.node_ip.split(",")))
+
+    @property
+    def families(self) -> tuple[Family, ...]:
+        """Those whose rules are written."""
+        known = (*self.cluster_cidr, *self.node_ips)
+        return tuple(family for family in FAMILIES if of_family(known, family))
 
     @property
     def patience_s(self) -> float:
@@ -110,7 +121,7 @@ class Proxy:
         self._nodes = Informer(client.nodes, host, fields=f"metadata.name={config.node_name}", transform=slim)
         self._service_cidrs = Informer(client.servicecidrs, host, transform=slim)
         self._node = NodeFacts(
-            config.node_name, config.cluster_cidr, address=config.node_ip, drops_invalid=not liberal
+            config.node_name, config.cluster_cidr, addresses=config.node_ips, drops_invalid=not liberal
         )
         self._dirty: dict[str, None] = {}
         """Services that changed since the last sync began."""
@@ -126,8 +137,7 @@ class Proxy:
                 NodeLease(config.node_name, config.load_balancer_lease_s),
                 *(host, client, self._services, self._nodes, addresses),
             )
-        families = ["IPv4"] + ["IPv6"] * any(":" in item for item in (*config.cluster_cidr, config.node_ip))
-        self.metrics = ProxyMetrics(host.clock, tuple(families))
+        self.metrics = ProxyMetrics(host.clock, config.families)
         self._health.proxy_is_well = lambda: self.metrics.keeps_up(config.patience_s)
         self.syncs = 0
         """Successful ones, for tests and logs."""
@@ -286,5 +296,6 @@ class Proxy:
         service = self._services.get(key) if ports else None
         spec = service["spec"] if service else {}
         number = spec.get("healthCheckNodePort") if spec.get("externalTrafficPolicy") == "Local" else None
-        local = len({ip for port in ports for ip in port.ready_here})
+        # A pod with two addresses is one endpoint.
+        local = max(len({ip for port in ports if port.family == each for ip in port.ready_here}) for each in FAMILIES)
         await self._health.set(key, number if isinstance(number, int) else 0, local)

@@ -10,19 +10,21 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from typing import Final, Literal
+from typing import Final
 
+from argosy.ip_families import Family as Family
+from argosy.ip_families import host_port
 from argosy.objects import load_balancer
 from argosy.objects.endpoint_slice import is_ready
 from argosy.objects.types import JsonObject
-
-Family = Literal["IPv4", "IPv6"]
 
 PROXY_NAME_LABEL: Final = "service.kubernetes.io/service-proxy-name"
 HEADLESS_LABEL: Final = "service.kubernetes.io/headless"
 ZONE_LABEL: Final = "topology.kubernetes.io/zone"
 PROTOCOLS: Final = ("TCP", "UDP", "SCTP")
 AFFINITY_DEFAULT_S: Final = 10_800
+NOBODY: Final = {"IPv4": "0.0.0.0/32", "IPv6": "::/128"}
+"""A source range that no client is in."""
 
 
 @dataclass(frozen=True)
@@ -37,7 +39,8 @@ class NodeFacts:
     """This node's part of them, once it is known."""
     service_cidrs: tuple[str, ...] = ()
     """Where cluster IPs come from: nothing that is sent there may leave the cluster."""
-    address: str = ""
+    addresses: tuple[str, ...] = ()
+    """Its own, at most one a family."""
     drops_invalid: bool = True
     """Packets that connection tracking cannot place are not forwarded, unless the kernel is told to be liberal."""
 
@@ -63,7 +66,7 @@ class Endpoint:
 
     @property
     def address(self) -> str:
-        return f"[{self.ip}]:{self.port}" if ":" in self.ip else f"{self.ip}:{self.port}"
+        return host_port(self.ip, self.port)
 
 
 @dataclass(frozen=True)
@@ -168,10 +171,12 @@ def _service_port(
     node: NodeFacts,
     family: Family,
 ) -> ServicePort:
-    external_ips = tuple(ip for ip in spec.get("externalIPs") or () if family_of(ip) == family)
+    external_ips = tuple(
+        dict.fromkeys(_canonical(ip) for ip in spec.get("externalIPs") or () if family_of(ip) == family)
+    )
     ingress = ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
     balancer_ips = tuple(
-        str(item["ip"])
+        _canonical(str(item["ip"]))
         for item in ingress
         if item.get("ip") and item.get("ipMode") != "Proxy" and family_of(str(item["ip"])) == family
     )
@@ -206,13 +211,18 @@ def _service_port(
 
 
 def _source_ranges(service: JsonObject, addresses: Sequence[str], node: NodeFacts, family: Family) -> tuple[str, ...]:
-    """The annotation is for whoever makes the load balancer; of our own, these rules are the only firewall."""
+    """The annotation is for whoever makes the load balancer; of our own, these rules are the only firewall.
+
+    So there a family without ranges of its own is closed. Upstream's proxy leaves it open, for the cloud to close.
+    """
     given = [text.strip() for text in service["spec"].get("loadBalancerSourceRanges") or ()]
     if not given and load_balancer.is_ours(service):
         given = load_balancer.annotated_ranges(service)
     ranges = tuple(cidr for cidr in given if family_of(cidr) == family)
+    if given and not ranges and load_balancer.is_ours(service):
+        return (NOBODY[family],)
     networks = (ipaddress.ip_network(cidr, strict=False) for cidr in ranges)
-    if node.address and any(ipaddress.ip_address(node.address) in network for network in networks):
+    if any(ipaddress.ip_address(own) in network for network in networks for own in node.addresses):
         # A node that holds the address uses it as the source of its own connections.
         return (*ranges, *addresses)
     return ranges
@@ -267,7 +277,7 @@ def _candidate(item: JsonObject, port: int, node: NodeFacts) -> Candidate | None
     serving = ready if serving is None else bool(serving)
     hints = item.get("hints") or {}
     return Candidate(
-        Endpoint(str(addresses[0]), port, bool(node.name) and item.get("nodeName") == node.name),
+        Endpoint(_canonical(str(addresses[0])), port, bool(node.name) and item.get("nodeName") == node.name),
         ready,
         serving and bool(conditions.get("terminating")),
         tuple(str(zone.get("name")) for zone in hints.get("forZones") or ()),
@@ -309,7 +319,12 @@ def _affinity_s(spec: JsonObject) -> int:
 
 def _cluster_ips(spec: JsonObject) -> list[str]:
     ips = spec.get("clusterIPs") or [spec.get("clusterIP")]
-    return [str(ip) for ip in ips if ip]
+    return [_canonical(str(ip)) for ip in ips if ip]
+
+
+def _canonical(address: str) -> str:
+    """The kernel knows one address by all its spellings, and refuses to be given it twice."""
+    return str(ipaddress.ip_address(address)) if ":" in address else address
 
 
 def _port(value: object) -> int:

@@ -89,7 +89,7 @@ class FakeRuntime:
         self._images: dict[str, rt.Image] = {}
         self._listeners: list[asyncio.Queue[str]] = []
         self._count = 0
-        self._addresses: list[str] = []
+        self._ranges: list[ipaddress.IPv4Network | ipaddress.IPv6Network] = []
         self.held: dict[str, str] = {}
         """Sandbox by address."""
         """Sandbox ids by address; taken before the sandbox is listed, as containerd does it."""
@@ -112,11 +112,16 @@ class FakeRuntime:
         for image in images:
             self._add_image(image)
 
-    def set_pod_cidr(self, cidr: str) -> None:
-        """Addresses of further sandboxes: .2 and up."""
-        hosts = ipaddress.ip_network(cidr).hosts()
-        next(hosts)
-        self._addresses = [str(address) for address in hosts]
+    def set_pod_cidr(self, *cidrs: str) -> None:
+        """Ranges of further sandboxes, which get an address of each: .2 and up."""
+        self._ranges = [ipaddress.ip_network(cidr) for cidr in cidrs]
+
+    def _free_address(self, network: ipaddress.IPv4Network | ipaddress.IPv6Network) -> str:
+        """Raises RuntimeFailure."""
+        for address in map(str, itertools.islice(network.hosts(), 1, None)):
+            if address not in self.held:
+                return address
+        raise rt.RuntimeFailure("no pod address is left")
 
     def crash(self) -> None:
         """The node goes down: every container is dead, no sandbox is left."""
@@ -147,7 +152,7 @@ class FakeRuntime:
 
     async def health(self) -> rt.RuntimeHealth:
         self._check()
-        if not self._addresses:
+        if not self._ranges:
             return rt.RuntimeHealth(
                 True, False, "NetworkReady=false reason:NetworkPluginNotReady message:no pod CIDR"
             )
@@ -172,11 +177,10 @@ class FakeRuntime:
         ips: tuple[str, ...] = ()
         sandbox_id = self._new_id("s")
         if not host_network:
-            free = next((address for address in self._addresses if address not in self.held), None)
-            if free is None:
+            if not self._ranges:
                 raise rt.RuntimeFailure("no pod address is left")
-            self.held[free] = sandbox_id
-            ips = (free,)
+            ips = tuple(map(self._free_address, self._ranges))
+            self.held.update(dict.fromkeys(ips, sandbox_id))
         await self._work("run_sandbox", self.times.sandbox_s)
         sandbox = rt.Sandbox(
             sandbox_id,

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from argosy.ip_families import family_of
 from argosy.node_agent.runtime.interface import NOT_FOUND, ContainerStatus, Runtime, RuntimeFailure, Sandbox, State
 from argosy.node_agent.runtime.pod_state import PodState, observe
 
@@ -31,7 +32,7 @@ class Observer:
                 or (row.ready and not sandbox.ips and not sandbox.host_network)
             ):
                 try:
-                    sandbox = await self._runtime.sandbox_status(row.id)
+                    sandbox = self._in_order(await self._runtime.sandbox_status(row.id))
                 except RuntimeFailure as failure:
                     if failure.reason == NOT_FOUND:
                         continue
@@ -56,3 +57,10 @@ class Observer:
         self._containers = {item.id: item for item in containers}
         self.last = observe(sandboxes, containers, sandbox_of)
         return self.last
+
+    def _in_order(self, sandbox: Sandbox) -> Sandbox:
+        """A pod's first address is of the family of its node's first, whichever the runtime prefers."""
+        if len(sandbox.ips) < 2 or not self._host_ips:
+            return sandbox
+        primary = family_of(self._host_ips[0])
+        return replace(sandbox, ips=tuple(sorted(sandbox.ips, key=lambda ip: family_of(ip) != primary)))

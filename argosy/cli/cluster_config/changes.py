@@ -5,7 +5,14 @@ from __future__ import annotations
 from dataclasses import fields, replace
 from typing import TYPE_CHECKING
 
-from argosy.cli.cluster_config import flag_values, kubelet_file, node_groups, process_flags, scheduler_file
+from argosy.cli.cluster_config import (
+    address_ranges,
+    flag_values,
+    kubelet_file,
+    node_groups,
+    process_flags,
+    scheduler_file,
+)
 from argosy.places import anew, which
 
 if TYPE_CHECKING:
@@ -28,7 +35,7 @@ def applied(existing: ClusterConfig, layout: Layout, options: Options, wanted: F
     groups = options.node_group
     if groups and node_groups.node_groups(groups, own_nodes(existing)) != existing.node_groups:
         raise ValueError(f"cluster {existing.name!r} is there with other node groups; {anew(existing.name)}")
-    for key, value in wanted.cluster.items():
+    for key, value in address_ranges.as_stored(wanted.cluster).items():
         if value != getattr(existing, key) and not (key == "kubelet" and options.kubelet_config):
             there = f"{key.replace('_', ' ')} cannot change from {getattr(existing, key)}"
             raise ValueError(f"{_said(wanted)}: {there}; {anew(existing.name)}")
@@ -105,6 +112,7 @@ def _check_ways(existing: ClusterConfig, options: Options) -> None:
     flag_values.refuse_others(
         existing,
         ("--proxy-mode", bool(options.proxy_mode), options.proxy_mode == existing.proxy_mode),
+        address_ranges.asked_of(existing, options.ip_family),
         ("--uplink", options.uplink is not None, options.uplink == existing.uplink),
         ("--flag", bool(options.flag), has_flags(existing, process_flags.read(options.flag or []))),
         (

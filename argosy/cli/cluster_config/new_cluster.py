@@ -2,28 +2,22 @@
 
 from __future__ import annotations
 
-import ipaddress
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from argosy.cli.cluster_config import flag_values, kubelet_file, node_groups, process_flags
+from argosy.cli.cluster_config import address_ranges, flag_values, kubelet_file, node_groups, process_flags
 
 if TYPE_CHECKING:
     from argosy.cli.cluster_config.up_options import Options
     from argosy.deploy.config.file_settings import FileSettings, NodeSettings
     from argosy.deploy.spec.cluster import ClusterConfig
 
-NODE_RANGE_BITS = 24
-"""Each node has such a part of the pods' addresses."""
-DNS_ADDRESS = 10
-"""Of the addresses of Services, as kubeadm has it."""
-
 
 def config(options: Options, wanted: FileSettings, *, uplink: bool) -> ClusterConfig:
     """Raises ValueError naming the flag that cannot be."""
     from argosy.deploy.spec import port_mapping
     from argosy.deploy.spec.cluster import ClusterConfig
-    from argosy.deploy.spec.layout import CLUSTER_CIDR, MAX_HOLLOW_NODES, MAX_MEMBERS, WIDE_CLUSTER_CIDR
+    from argosy.deploy.spec.layout import MAX_HOLLOW_NODES, MAX_MEMBERS
 
     nodes = node_list(options, wanted)
     stores = 3 if options.stores is None else options.stores
@@ -52,7 +46,6 @@ def config(options: Options, wanted: FileSettings, *, uplink: bool) -> ClusterCo
         store_disk_bytes=0 if external else flag_values.disk_size(options.store_disk, "--store-disk"),
         apiservers=apiservers,
         hollow_nodes=hollow_nodes,
-        cluster_cidr=WIDE_CLUSTER_CIDR if hollow_nodes else CLUSTER_CIDR,
         proxy_mode=proxy_mode,
         ingress=ingress,
         ingress_port=options.ingress_port,
@@ -65,7 +58,8 @@ def config(options: Options, wanted: FileSettings, *, uplink: bool) -> ClusterCo
         flags=process_flags.read(options.flag or []),
         manifests=flag_values.manifest_paths(options.manifests or []),
     )
-    result = flag_values.with_gateway(with_ranges(replace(result, **wanted.cluster), len(nodes)), options.gateway)
+    result = address_ranges.chosen(replace(result, **wanted.cluster), options.ip_family, wanted.cluster, len(nodes))
+    result = flag_values.with_gateway(result, options.gateway)
     if options.kubelet_config:
         result = replace(result, kubelet=kubelet_file.read(options.kubelet_config))
     for node in nodes:
@@ -102,23 +96,3 @@ def node_list(options: Options, wanted: FileSettings) -> tuple[NodeSettings, ...
         raise ValueError(f"--nodes {options.nodes}: between 0 and 250")
     named = (wanted.nodes or ())[: options.nodes]
     return named + (NodeSettings(),) * (options.nodes - len(named))
-
-
-def with_ranges(config: ClusterConfig, nodes: int) -> ClusterConfig:
-    """With the address of the DNS service. Raises ValueError where ranges overlap, or are too small."""
-    pods, services = (
-        ipaddress.IPv4Network(config.cluster_cidr, False),
-        ipaddress.IPv4Network(config.service_cidr, False),
-    )
-    if pods.overlaps(services):
-        raise ValueError(f"podSubnet {pods} overlaps serviceSubnet {services}")
-    if pods.prefixlen > NODE_RANGE_BITS or 1 << (NODE_RANGE_BITS - pods.prefixlen) < nodes:
-        raise ValueError(f"podSubnet {pods}: too small for {nodes} nodes, of which each has a /{NODE_RANGE_BITS}")
-    if not 12 <= services.prefixlen <= 28:
-        raise ValueError(f"serviceSubnet {services}: between /12 and /28")
-    return replace(
-        config,
-        cluster_cidr=str(pods),
-        service_cidr=str(services),
-        cluster_dns=str(services.network_address + DNS_ADDRESS),
-    )

@@ -8,6 +8,7 @@ from typing import Annotated
 import typer
 
 from argosy.cli.cluster_config import node_groups
+from argosy.cli.cluster_config.address_ranges import IpFamilyOption
 from argosy.cli.cluster_config.kubelet_file import KubeletConfigOption
 from argosy.cli.cluster_config.scheduler_file import SchedulerConfigOption
 from argosy.cli.options import DEFAULT_NAME, NAME_VARIABLE, KubeconfigOption, known_clusters
@@ -53,6 +54,7 @@ class Options:
         ""
     )
     proxy_mode: Annotated[str, typer.Option(help="How services are routed: iptables or nftables.")] = ""
+    ip_family: IpFamilyOption = ""
     node_group: Annotated[list[str] | None, typer.Option(help=node_groups.HELP)] = None
     hollow_nodes: Annotated[
         int | None, typer.Option(help="Nodes that only pretend to run their pods, for scale. [default: 0]")

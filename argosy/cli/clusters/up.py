@@ -139,15 +139,16 @@ def _up_api_only(
     layout: Layout, options: Options, wanted: FileSettings, known: ClusterConfig | None, objects: Sequence[Manifest]
 ) -> None:
     """Raises ValueError naming what is for clusters with nodes only."""
+    from argosy.cli.cluster_config import address_ranges
     from argosy.cli.startup import api_only, manifests
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.spec import cluster
 
-    if wanted.nodes or wanted.cluster or wanted.registries or wanted.faults:
+    if wanted.nodes or wanted.cluster.keys() - address_ranges.FIELDS.keys() or wanted.registries or wanted.faults:
         raise ValueError(f"{wanted.file}: asks for nodes, or for what only those have, and --api-only is without")
     plain = replace(options, config="", skip_unsupported=False, manifests=None)
     with launch.changing(layout):
-        api_only.up(layout, plain, known, DEFAULT_PORT)
+        api_only.up(layout, plain, known, DEFAULT_PORT, wanted.cluster)
         manifests.apply(layout, cluster.current(layout), objects, Progress())
 
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from argosy.cli.options import DEFAULT_NAME, KubeconfigOption, NameOption, no_logs, version_line
+from argosy.ip_families import host_port
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -138,7 +139,7 @@ def kubeconfig(
         if config.api_only:
             raise ValueError(f"--internal: cluster {name!r} is an API only, and has no other address than {server}")
         first = topology_of(layout, config).control[0]
-        server = f"https://{first.ip}:{first.port}"
+        server = f"https://{host_port(first.ip, first.port)}"
     source = context.get_parameter_source("file")
     if merge or (file and source is not None and source.name == "COMMANDLINE"):
         user_kubeconfigs.publish(os.environ, layout, server)

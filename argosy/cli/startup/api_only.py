@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Mapping
 from dataclasses import fields
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from argosy import extra, places
-from argosy.cli.cluster_config import changes, flag_values, process_flags, scheduler_file
+from argosy.cli.cluster_config import address_ranges, changes, flag_values, process_flags, scheduler_file
 from argosy.cli.options import own_name
 from argosy.cli.progress import Progress
 from argosy.cli.startup import processes
@@ -22,6 +23,7 @@ TAKEN: Final = {
     "api_only",
     "in_memory",
     "hollow_nodes",
+    "ip_family",
     "port",
     "flag",
     "audit_policy",
@@ -33,8 +35,10 @@ TAKEN: Final = {
 """Flags of `argosy up` that mean something here."""
 
 
-def up(layout: Layout, options: Options, existing: ClusterConfig | None, default_port: int) -> None:
-    """Raises ValueError naming the flag that cannot be, LaunchError."""
+def up(
+    layout: Layout, options: Options, existing: ClusterConfig | None, default_port: int, ranges: Mapping[str, Any]
+) -> None:
+    """`ranges` are those of a configuration file. Raises ValueError naming the flag that cannot be, LaunchError."""
     from argosy.deploy.lifecycle import audit, cleanup, launch
     from argosy.deploy.lifecycle.api_only import Starting
     from argosy.deploy.lifecycle.credentials import kubeconfig, user_kubeconfigs
@@ -42,9 +46,9 @@ def up(layout: Layout, options: Options, existing: ClusterConfig | None, default
     extra.check()
     progress = Progress()
     if existing is None:
-        config = scheduler_file.install(options.scheduler_config, layout, _new_config(options))
+        config = scheduler_file.install(options.scheduler_config, layout, _new_config(options, ranges))
     else:
-        _check_same(existing, options)
+        _check_same(existing, options, ranges)
         scheduler_file.check_same(options.scheduler_config, layout, existing)
         config = existing
         if launch.is_running(layout):
@@ -75,13 +79,18 @@ def up(layout: Layout, options: Options, existing: ClusterConfig | None, default
     print(f"    {own_name()} down{which}")
 
 
-def _check_same(existing: ClusterConfig, options: Options) -> None:
+def _check_same(existing: ClusterConfig, options: Options, ranges: Mapping[str, Any]) -> None:
     """A cluster that is there is not changed by other flags. Raises ValueError naming the first."""
     _check_flags(options)
     flag_values.refuse_others(
         existing,
         ("--in-memory", options.in_memory, existing.in_memory),
         ("--hollow-nodes", options.hollow_nodes is not None, options.hollow_nodes == existing.hollow_nodes),
+        address_ranges.asked_of(existing, options.ip_family),
+        *(
+            (address_ranges.FIELDS[key], True, value == getattr(existing, key))
+            for key, value in address_ranges.as_stored(ranges).items()
+        ),
         ("--port", options.port != 0, options.port == existing.port),
         ("--flag", bool(options.flag), changes.has_flags(existing, process_flags.read(options.flag or []))),
     )
@@ -110,23 +119,23 @@ def _check_flags(options: Options) -> None:
             )
 
 
-def _new_config(options: Options) -> ClusterConfig:
+def _new_config(options: Options, ranges: Mapping[str, Any]) -> ClusterConfig:
     """Raises ValueError naming the flag that cannot be."""
     from argosy.deploy.spec.cluster import ClusterConfig
-    from argosy.deploy.spec.layout import CLUSTER_CIDR, MAX_HOLLOW_NODES, WIDE_CLUSTER_CIDR
+    from argosy.deploy.spec.layout import MAX_HOLLOW_NODES
     from argosy.deploy.spec.topology import LOOPBACK
 
     _check_flags(options)
     hollow_nodes = options.hollow_nodes or 0
     if not 0 <= hollow_nodes <= MAX_HOLLOW_NODES:
         raise ValueError(f"--hollow-nodes {hollow_nodes}: between 0 and {MAX_HOLLOW_NODES}")
-    return ClusterConfig(
+    config = ClusterConfig(
         options.name,
         stores=1,
         api_only=True,
         in_memory=options.in_memory,
         hollow_nodes=hollow_nodes,
-        cluster_cidr=WIDE_CLUSTER_CIDR if hollow_nodes else CLUSTER_CIDR,
         address=LOOPBACK,
         flags=process_flags.read(options.flag or []),
     )
+    return address_ranges.chosen(config, options.ip_family, ranges, 0)

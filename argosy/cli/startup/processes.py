@@ -11,6 +11,7 @@ import os
 from typing import TYPE_CHECKING
 
 from argosy.cli.progress import Progress
+from argosy.ip_families import host_port
 from argosy.places import which as which
 
 if TYPE_CHECKING:
@@ -62,8 +63,8 @@ def api_url(config: ClusterConfig) -> str:
     """Of the API, as this machine reaches it."""
     if config.endpoint is not None:
         return f"https://{config.endpoint}"
-    is_everywhere = config.listen_address == "0.0.0.0"  # noqa: S104  # compared
-    return f"https://{'127.0.0.1' if is_everywhere else config.listen_address}:{config.port}"
+    is_everywhere = config.listen_address in ("0.0.0.0", "::")  # noqa: S104  # compared
+    return "https://" + host_port("127.0.0.1" if is_everywhere else config.listen_address, config.port)
 
 
 def _parts(config: ClusterConfig) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from argosy.ip_families import host_port
 from argosy.kinds import columns, warnings
 from argosy.kinds.kind import AGE_COLUMN, Kind
 from argosy.objects import names
@@ -103,10 +104,6 @@ def warn(obj: JsonObject) -> list[str]:
     ]
 
 
-def join_host_port(address: str, port: int) -> str:
-    return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
-
-
 def _format_addresses(obj: JsonObject) -> str:
     subsets = obj.get("subsets") or ()
     if not subsets:
@@ -116,7 +113,7 @@ def _format_addresses(obj: JsonObject) -> str:
         addresses = [str(item.get("ip", "")) for item in subset.get("addresses") or ()]
         ports = subset.get("ports") or ()
         if ports:
-            found += [join_host_port(address, port.get("port", 0)) for port in ports for address in addresses]
+            found += [host_port(address, port.get("port", 0)) for port in ports for address in addresses]
         else:
             found += addresses
     return columns.cut(found, SHOWN) if found else ""

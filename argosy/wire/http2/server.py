@@ -76,7 +76,7 @@ class Http2Server(ConnectionOwner):
                 host, _, port = address.removeprefix(floating.PREFIX).rpartition(":")
                 where: dict[str, Any] = {"host": host.strip("[]"), "port": int(port)}
                 if address.startswith(floating.PREFIX):
-                    where = {"sock": floating.bound(host, int(port))}
+                    where = {"sock": floating.bound(host.strip("[]"), int(port))}
                 server = await loop.create_server(
                     self.connection, **where, ssl=context, ssl_handshake_timeout=limit, backlog=BACKLOG
                 )

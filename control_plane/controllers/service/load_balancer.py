@@ -1,4 +1,4 @@
-"""Load balancers: an address from the cluster's pool for each Service that asks for one, and a node that answers.
+"""Load balancers: for each Service that asks, an address of each of its IP families, and a node that answers.
 
 Upstream's service controller (`staging/src/k8s.io/cloud-provider/controllers/service/controller.go`) with the LAN as
 its cloud: finalizer, status, events and node exclusion are its. An address is one node's at a time, as with MetalLB's
@@ -10,9 +10,13 @@ and touches nothing else, so that a cloud's controller can do the work.
 from __future__ import annotations
 
 import hashlib
+import ipaddress
+from collections.abc import Sequence
 from typing import Final
 
 from argosy.control_plane.controllers.base import Context, Controller
+from argosy.control_plane.controllers.service import pods
+from argosy.ip_families import family_of, of_family
 from argosy.objects import booleans, load_balancer, meta
 from argosy.objects.endpoint_slice import by_service
 from argosy.objects.errors import ApiError
@@ -49,9 +53,7 @@ class ServiceLbController(Controller):
         """Address to Service, until the cache shows it."""
         self._renewed: dict[str, tuple[object, float]] = {}
         """Node to its lease's renewTime and when that was first seen, by this process's clock."""
-        self._services.add_index(
-            ADDRESS_INDEX, lambda service: (load_balancer.address(service),) if load_balancer.address(service) else ()
-        )
+        self._services.add_index(ADDRESS_INDEX, load_balancer.addresses)
         self._services.add_index(BALANCER_INDEX, _balancers)
         self._slices.add_index(LOCAL_INDEX, by_service)
         self._services.add_handler(
@@ -66,9 +68,9 @@ class ServiceLbController(Controller):
         self._leases.add_handler(added=self._lease_changed, updated=lambda _old, new: self._lease_changed(new))
 
     def _touched(self, service: JsonObject) -> None:
-        address = load_balancer.address(service)
-        if address and self._given.get(address) == meta.key(service):
-            del self._given[address]
+        for address in load_balancer.addresses(service):
+            if self._given.get(address) == meta.key(service):
+                del self._given[address]
         if meta.spec(service).get("type") == "LoadBalancer" or FINALIZER in meta.finalizers(service):
             self.enqueue(service)
 
@@ -123,46 +125,57 @@ class ServiceLbController(Controller):
             annotations = {NODE_ANNOTATION: meta.annotations(service).get(NODE_ANNOTATION, "")}
             await self._patch(service, {"metadata": {"finalizers": finalizers, "annotations": annotations}})
             return None
-        address = self._address_for(service)
-        if not address:
+        addresses = self._addresses_for(service)
+        if not addresses:
             return EXHAUSTED_AGAIN_S
-        status = {"loadBalancer": {"ingress": [{"ip": address, "ipMode": "VIP"}]}}
-        if address != load_balancer.address(service):
+        status = {"loadBalancer": {"ingress": [{"ip": address, "ipMode": "VIP"} for address in addresses]}}
+        if addresses != load_balancer.addresses(service):
             if not await self._has_let_go(service):
                 return AGAIN_S
-            self._given[address] = key
+            self._given.update(dict.fromkeys(addresses, key))
             await self._patch(service, {"metadata": {"annotations": {NODE_ANNOTATION: ""}}, "status": status})
             self.events.event(service, "Normal", "EnsuredLoadBalancer", "Ensured load balancer")
             return None
         if meta.status(service)["loadBalancer"] != status["loadBalancer"]:
             await self._patch(service, {"status": status})
             return None
-        return await self._elect(service, address)
+        return await self._elect(service, addresses)
 
     # ---- addresses
 
-    def _address_for(self, service: JsonObject) -> str:
-        """The one it has, the one it asks for, or a free one; empty, with an event, when there is none."""
-        key, asked, present = (
-            meta.key(service),
-            str(meta.spec(service).get("loadBalancerIP") or ""),
-            load_balancer.address(service),
-        )
+    def _addresses_for(self, service: JsonObject) -> tuple[str, ...]:
+        """One for each of its families; none, with an event, when one cannot be had. A Service that only prefers two
+        families does without the one that has no pool."""
+        asked, families = str(meta.spec(service).get("loadBalancerIP") or ""), pods.families(service)
+        if meta.spec(service).get("ipFamilyPolicy") == "PreferDualStack":
+            families = [each for each in families if any(pool.family == each for pool in self._pools)] or families
+        if asked and not any(asked in pool for pool in self._pools):
+            self._failed(service, f"address {asked} is not in the load balancer pool")
+            return ()
+        if asked and family_of(asked) not in families:
+            self._failed(service, f"address {asked} is not of the Service's IP family, {families[0]}")
+            return ()
+        found = tuple(self._address_for(service, family, of_family([asked], family)) for family in families)
+        return found if all(found) else ()
+
+    def _address_for(self, service: JsonObject, family: str, asked: str) -> str:
+        """The one it asks for, the one it has, or a free one; empty, with an event, when there is none."""
+        key, present = meta.key(service), of_family(load_balancer.addresses(service), family)
+        pools = [pool for pool in self._pools if pool.family == family]
         if asked:
-            if not any(asked in pool for pool in self._pools):
-                self._failed(service, f"address {asked} is not in the load balancer pool")
-            elif not self._is_free(asked, key):
-                self._failed(service, f"address {asked} is already allocated")
-            else:
+            asked = str(ipaddress.ip_address(asked))
+            if self._is_free(asked, key):
                 return asked
+            self._failed(service, f"address {asked} is already allocated")
             return ""
-        if present and any(present in pool for pool in self._pools) and self._is_free(present, key):
+        if any(present in pool for pool in pools) and self._is_free(present, key):
             return present
-        for pool in self._pools:
+        for pool in pools:
             for address in pool:
                 if self._is_free(address, key):
                     return address
-        self._failed(service, "no address is free in the load balancer pool")
+        lack = "no address is free in the load balancer pool"
+        self._failed(service, lack if pools else f"the load balancer pool has no {family} addresses")
         return ""
 
     def _is_free(self, address: str, key: str) -> bool:
@@ -194,17 +207,17 @@ class ServiceLbController(Controller):
 
     # ---- who answers
 
-    async def _elect(self, service: JsonObject, address: str) -> float | None:
+    async def _elect(self, service: JsonObject, addresses: Sequence[str]) -> float | None:
         """Name a node when there is none, or when the one there is can no longer answer."""
         present, leaving = load_balancer.node(service)
         eligible = self._eligible(service)
         if present and not leaving and present in eligible:
             return max(AGAIN_S, self._left_s(present))
-        if not await self._has_let_go(service) or self._holders(address) or not eligible:
+        if not await self._has_let_go(service) or any(map(self._holders, addresses)) or not eligible:
             return AGAIN_S
-        chosen = max(eligible, key=lambda node: hashlib.sha256(f"{address} {node}".encode()).digest())
+        chosen = max(eligible, key=lambda node: hashlib.sha256(f"{addresses[0]} {node}".encode()).digest())
         await self._patch(service, {"metadata": {"annotations": {NODE_ANNOTATION: chosen}}})
-        self.events.event(service, "Normal", "NodeAssigned", f"Node {chosen} answers for {address}")
+        self.events.event(service, "Normal", "NodeAssigned", f"Node {chosen} answers for {' and '.join(addresses)}")
         return None
 
     async def _has_let_go(self, service: JsonObject) -> bool:
@@ -223,7 +236,7 @@ class ServiceLbController(Controller):
             return True
         if load_balancer.observed_revision(lease) < int(meta.resource_version(service)):
             return False
-        return load_balancer.address(service) not in load_balancer.addresses_of(lease)
+        return load_balancer.addresses_of(lease).isdisjoint(load_balancer.addresses(service))
 
     def _eligible(self, service: JsonObject) -> list[str]:
         local = meta.spec(service).get("externalTrafficPolicy") == "Local"

@@ -1,7 +1,8 @@
 """Which addresses a Gateway has. Pure.
 
-Each replica of the ingress process has a range; a Gateway has one slot, and so the same place in each range. Slots
-are kept in the Gateways' statuses, from which all replicas come to the same result, also after a restart.
+Each replica of the ingress process has a range in each IP family; a Gateway has one slot, and so the same place in
+each range. Slots are kept in the Gateways' statuses, from which all replicas come to the same result, also after a
+restart.
 """
 
 from __future__ import annotations
@@ -15,10 +16,10 @@ from argosy.objects.types import JsonObject
 
 
 class Ranges:
-    """Raises ValueError unless `texts` are IPv4 networks."""
+    """Raises ValueError unless `texts` are networks."""
 
     def __init__(self, texts: Sequence[str]) -> None:
-        self._networks = [ipaddress.IPv4Network(text) for text in texts]
+        self._networks = [ipaddress.ip_network(text) for text in texts]
         self.slots = range(1, min((each.num_addresses - 1 for each in self._networks), default=1))
 
     def __str__(self) -> str:
@@ -30,7 +31,7 @@ class Ranges:
     def slot(self, text: str) -> int:
         """0 for what is no address of a Gateway."""
         try:
-            address = ipaddress.IPv4Address(text)
+            address = ipaddress.ip_address(text)
         except ValueError:
             return 0
         offsets = (int(address) - int(network.network_address) for network in self._networks)

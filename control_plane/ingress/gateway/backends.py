@@ -67,7 +67,7 @@ class Backends:
             raise ProblemError("BackendNotFound", f"Service {key} has no {protocol} port {reference['port']}")
         port_name, speaks = str(port.get("name") or ""), str(port.get("appProtocol") or "").lower()
         name = f"{meta.namespace(service)}_{meta.name(service)}_{port['port']}"
-        addresses = ready_addresses(self._objects.slices(key), port_name, protocol)
+        addresses = ready_addresses(service, self._objects.slices(key), port_name, protocol)
         if route["kind"] in ("TCPRoute", "UDPRoute"):
             return Backend(f"{name}_{protocol.lower()}", addresses)
         policies = [each for part in dict.fromkeys((port_name, "")) for each in self._by_target.get((key, part), ())]

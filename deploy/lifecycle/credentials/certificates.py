@@ -22,8 +22,8 @@ from typing import Final
 from argosy import pki
 from argosy.deploy.spec.addon_objects import METRICS_HOST
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
-from argosy.deploy.spec.layout import EXTERNALGRPC_PORT, FIRST_HOLLOW_IP, Layout, on
-from argosy.deploy.spec.topology import Topology
+from argosy.deploy.spec.layout import EXTERNALGRPC_PORT, Layout
+from argosy.deploy.spec.topology import Topology, first_hollow_ips
 from argosy.host import Host
 
 RENEW_AT: Final = 2 / 3
@@ -77,7 +77,7 @@ def ensure(layout: Layout, config: ClusterConfig, topology: Topology, host: Host
     for node in config.nodes:
         # The folder of one that leaves may already be gone, and is not to come again.
         if not node.leaving:
-            _ensure_node(layout, node, topology.nodes[node.name].ip, authority, keep)
+            _ensure_node(layout, node, topology.nodes[node.name].ips, authority, keep)
 
 
 def ensure_store_client(layout: Layout, config: ClusterConfig, host: Host) -> pki.Authority:
@@ -106,7 +106,7 @@ def ending(layout: Layout, config: ClusterConfig, host: Host) -> dict[str, float
 
 def _server_names(config: ClusterConfig, topology: Topology) -> dict[str, list[str]]:
     """Names and addresses of the control plane's further servers."""
-    first = ipaddress.ip_address(on(config.lan, FIRST_HOLLOW_IP))
+    first = ipaddress.ip_address(first_hollow_ips(config)[0])
     hollow = [str(first + number) for number in range(config.hollow_nodes)]
     return {
         **({"hollow-server": hollow} if hollow else {}),
@@ -116,20 +116,20 @@ def _server_names(config: ClusterConfig, topology: Topology) -> dict[str, list[s
     }
 
 
-def _ensure_node(layout: Layout, node: NodeConfig, ip: str, authority: pki.Authority, keep: Keep) -> None:
+def _ensure_node(layout: Layout, node: NodeConfig, ips: Sequence[str], authority: pki.Authority, keep: Keep) -> None:
     """What one node is shown: the agent's and proxy's identities, and the certificate of its HTTPS server."""
     folder = f"{layout.node(node.name)}/pki"
     pki.write_file(f"{folder}/ca.crt", authority.certificate, 0o644)
     user = f"system:node:{node.name}"
     keep(f"{folder}/agent", partial(authority.issue, user, organizations=["system:nodes"]))
     keep(f"{folder}/proxy", partial(authority.issue, "system:kube-proxy"))
-    keep(f"{folder}/server", partial(authority.issue, user, hosts=[node.name, ip], server=True, client=False))
+    keep(f"{folder}/server", partial(authority.issue, user, hosts=[node.name, *ips], server=True, client=False))
 
 
 def api_hosts(config: ClusterConfig, topology: Topology) -> list[str]:
     """Every name and address that the API server is called by."""
     service = ["kubernetes", "kubernetes.default", "kubernetes.default.svc"]
-    service_ip = str(ipaddress.ip_network(config.service_cidr)[1])
+    service_ip = str(ipaddress.ip_network(config.service_ranges[0])[1])
     machine = [] if config.is_on_lan else [socket.gethostname()]
     found = [
         *("localhost", *service, f"kubernetes.default.svc.{config.cluster_domain}", *machine),

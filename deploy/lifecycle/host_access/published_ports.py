@@ -19,6 +19,7 @@ from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import leads_to_ingress
 from argosy.deploy.spec.topology import LOOPBACK
+from argosy.ip_families import family_of, host_port
 from argosy.places import which
 
 FIRST_INGRESS_PORT: Final = 8080
@@ -40,7 +41,9 @@ class Published:
 
     def meets(self, other: Published) -> bool:
         """Whether only one of them can be there."""
-        shares = self.address == other.address or ANYWHERE in (self.address, other.address)
+        both = (self.address, other.address)
+        is_alike = family_of(self.address) == family_of(other.address)
+        shares = self.address == other.address or (ANYWHERE in both and is_alike) or "::" in both
         return shares and (self.port, self.protocol) == (other.port, other.protocol)
 
 
@@ -120,7 +123,7 @@ def _problem(item: Published) -> str:
     try:
         netns.listening("", item.address, item.port, item.protocol).close()
     except OSError as error:
-        where = f"{item.address}:{item.port}" + ("/udp" if item.protocol == "UDP" else "")
+        where = host_port(item.address, item.port) + ("/udp" if item.protocol == "UDP" else "")
         if error.errno == errno.EADDRNOTAVAIL:
             return f"this machine does not have the address {item.address}"
         if error.errno == errno.EADDRINUSE:

@@ -8,6 +8,7 @@ from argosy.deploy.network import machine_link, ranges
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import local_domain
+from argosy.ip_families import IPV6
 from argosy.places import which
 
 
@@ -29,7 +30,7 @@ def limits(layout: Layout, config: ClusterConfig) -> str:
     if not config.is_on_lan or machine_link.is_there(layout):
         return ""
     try:
-        ranges.check(config.lan)
+        ranges.check(config.lan, ipv6=IPV6 in config.families)
     except ranges.TakenError as error:
         return (
             f"this machine does not reach the cluster's addresses: {error}. The cluster itself works; published ports"

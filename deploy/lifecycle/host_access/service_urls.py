@@ -15,11 +15,12 @@ from argosy.client import Client
 from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.network import machine_link
 from argosy.deploy.spec.cluster import ClusterConfig
-from argosy.deploy.spec.layout import HOLLOW_LABEL, Layout, control_ip
+from argosy.deploy.spec.layout import HOLLOW_LABEL, Layout, control_ip, twin
 from argosy.deploy.spec.port_mapping import PortMapping
 from argosy.deploy.spec.processes import HTTP_PORT, HTTPS_PORT, local_domain
 from argosy.deploy.spec.topology import LOOPBACK
 from argosy.errors import UserError
+from argosy.ip_families import family_of, host_port, url_host
 from argosy.objects import meta
 from argosy.objects.endpoint_slice import SERVICE_LABEL, is_ready
 from argosy.objects.errors import ApiError
@@ -152,12 +153,12 @@ def _of_port(
     scheme, node_port = _scheme(port, https), port.get("nodePort")
     if ways.lan and balancer:
         usual = {"http": 80, "https": HTTPS_PORT}.get(scheme) == port["port"]
-        return Url(name, f"{scheme}://{balancer[0]}" + ("" if usual else f":{port['port']}"))
+        return Url(name, f"{scheme}://{url_host(balancer[0])}" + ("" if usual else f":{port['port']}"))
     if ways.lan and node_port and node:
-        return Url(name, f"{scheme}://{node}:{node_port}")
+        return Url(name, f"{scheme}://{host_port(node, node_port)}")
     for item in ways.config.port_mappings:
         if node_port and (item.port, item.protocol) == (node_port, protocol):
-            return Url(name, f"{scheme}://{item.address}:{item.host_port}")
+            return Url(name, f"{scheme}://{host_port(item.address, item.host_port)}")
     address = str(meta.spec(service).get("clusterIP") or "None")
     if address == "None":
         key = f"-n {meta.namespace(service)} service/{meta.name(service)}"
@@ -165,7 +166,7 @@ def _of_port(
             f"Service {meta.key(service)} is headless, its pods are asked one by one:"
             f" `kubectl port-forward {key} {port['port']}` leads to one of them"
         )
-    return Carried(name, scheme, protocol, f"{address}:{port['port']}")
+    return Carried(name, scheme, protocol, host_port(address, port["port"]))
 
 
 def _scheme(port: JsonObject, https: bool) -> str:
@@ -178,11 +179,12 @@ def _scheme(port: JsonObject, https: bool) -> str:
 def _node_address(service: JsonObject, ready: Sequence[JsonObject], ways: Ways) -> str:
     """Of a node that answers at the Service's node ports; empty: none does."""
     local = meta.spec(service).get("externalTrafficPolicy") == "Local"
+    family = family_of(str(meta.spec(service).get("clusterIP") or ""))
     holders = {item.get("nodeName") for item in ready}
     for node in ways.nodes:
         if not local or meta.name(node) in holders:
             for item in meta.status(node).get("addresses") or ():
-                if item.get("type") == "InternalIP":
+                if item.get("type") == "InternalIP" and family_of(item["address"]) == family:
                     return str(item["address"])
     return ""
 
@@ -210,14 +212,14 @@ def of_ingress(ingress: JsonObject, ready: Sequence[JsonObject], ways: Ways, *, 
         if config.is_on_lan and not config.ingress:
             how = f"`argosy addons add ingress{which(config.name)}` brings what serves it"
         raise NoUrlError(f"{shown} is not served; {how}")
-    own = {control_ip(number, config.lan) for number in range(1, config.apiservers + 1)}
+    own = {twin(control_ip(number, config.lan), config.families[0]) for number in range(1, config.apiservers + 1)}
     port = config.ingress_port if own & set(addresses) else 0
     if not port and not ways.lan and addresses[0] != LOCALHOST:
         raise NoUrlError(f"{shown} answers at {addresses[0]}, which this machine does not reach")
     spec = meta.spec(ingress)
     for host, path in _hosts(spec).items():
         scheme = "https" if https or _has_tls(spec, host) else "http"
-        server = f"{LOOPBACK}:{port}" if port else addresses[0]
+        server = f"{LOOPBACK}:{port}" if port else url_host(addresses[0])
         if server == LOCALHOST:
             server = _published(config, shown, HTTPS_PORT if scheme == "https" else HTTP_PORT)
         name = host.replace("*", "www", 1)
@@ -225,7 +227,7 @@ def of_ingress(ingress: JsonObject, ready: Sequence[JsonObject], ways: Ways, *, 
             yield Url("*", f"{scheme}://{server}{path}")
             continue
         if scheme == "https":
-            hint = f"curl --connect-to ::{server if ':' in server else server + ':443'} https://{name}{path}"
+            hint = f"curl --connect-to ::{server if ':' in server.rpartition(']')[2] else server + ':443'} https://{name}{path}"
         else:
             hint = f"curl -H 'Host: {name}' http://{server}{path}"
         if not port:
@@ -240,7 +242,7 @@ def _published(config: ClusterConfig, shown: str, port: int) -> str:
     """Where this machine leads to a node's port. Raises NoUrlError."""
     for item in config.port_mappings:
         if (item.port, item.protocol) == (port, "TCP"):
-            return f"{item.address}:{item.host_port}"
+            return host_port(item.address, item.host_port)
     flags = " ".join(f"-p {item}" for item in (*config.port_mappings, PortMapping(port + 8000, port)))
     how = f"`argosy up{which(config.name)} {flags}` publishes it"
     raise NoUrlError(f"{shown} answers at port {port} of a node, which is not published; {how}")

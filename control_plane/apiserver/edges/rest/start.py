@@ -21,6 +21,7 @@ from argosy.control_plane.apiserver.state.api_paths import ApiPath
 from argosy.control_plane.apiserver.state.discovery import Discovery
 from argosy.control_plane.apiserver.state.request import User
 from argosy.host import Host
+from argosy.ip_families import host_port
 from argosy.wire import floating
 
 BACKLOG = 1024
@@ -31,7 +32,7 @@ async def listen(parts: Parts, config: Config, host: Host) -> tuple[Rest, list[t
     if not config.certificate or not config.key:
         raise ValueError("REST is served over TLS: --certificate and --key are needed")
     tls = server_tls(config.client_ca or config.ca, config.certificate, config.key)
-    address = f"{config.advertise_address or '127.0.0.1'}:{config.advertise_port}"
+    address = host_port(config.advertise_address or "127.0.0.1", config.advertise_port)
     aggregation = parts.aggregation
     own = Discovery(parts.resources, address)
     discovery = MergedDiscovery(own, aggregation.services, aggregation.documents)

@@ -8,11 +8,15 @@ from argosy.control_plane.ingress.gateway.nginx import servers, streams
 from argosy.control_plane.ingress.gateway.nginx.shared import Shared
 from argosy.control_plane.ingress.gateway.plan import Plan
 from argosy.control_plane.ingress.nginx_config import Addition
+from argosy.ip_families import host_port
 
 
 def addition(plan: Plan, own_range: str, client_address: str = "", stream_module: str = "") -> Addition:
-    """For the replica that has `own_range`. `stream_module` is the file to load, where nginx has it in one."""
-    ranges, of_http, of_streams = Ranges([own_range]), Shared(), Shared()
+    """For the replica that has `own_range`, or two with a comma.
+
+    `stream_module` is the file to load, where nginx has it in one.
+    """
+    ranges, of_http, of_streams = Ranges(own_range.split(",")), Shared(), Shared()
     http: list[str] = []
     stream: list[str] = []
     for gateway in plan.gateways:
@@ -21,11 +25,11 @@ def addition(plan: Plan, own_range: str, client_address: str = "", stream_module
             if not listener.unserved:
                 sockets.setdefault(listener.socket, []).append(listener)
         for (port, _), together in sockets.items():
-            address = f"{ranges.addresses(gateway.slot)[0]}:{port}"
+            addresses = [host_port(address, port) for address in ranges.addresses(gateway.slot)]
             if together[0].protocol in STREAMS:
-                stream += streams.of_port(of_streams, gateway, together, address)
+                stream += streams.of_port(of_streams, gateway, together, addresses)
             else:
-                http += servers.of_port(of_http, gateway, together, address)
+                http += servers.of_port(of_http, gateway, together, addresses)
     return Addition(
         first=f"load_module {stream_module};" if stream and stream_module else "",
         http="\n".join([servers.HEAD, *of_http.lines, *http]) if http else "",

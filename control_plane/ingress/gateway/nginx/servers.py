@@ -36,11 +36,15 @@ _COMMON: Final = (
 )
 
 
-def of_port(shared: Shared, gateway: Gateway, listeners: Sequence[Listener], address: str) -> Iterator[str]:
+def of_port(
+    shared: Shared, gateway: Gateway, listeners: Sequence[Listener], addresses: Sequence[str]
+) -> Iterator[str]:
     """A request belongs to the most specific listener that covers its host, and sees the routes of no other."""
     secure = listeners[0].protocol == "HTTPS"
     grpc = gateway.plain_kinds.get(listeners[0].port) == "GRPCRoute"
-    listen = address + (" ssl http2" if secure else " http2" if grpc else "")
+    how = " ssl http2" if secure else " http2" if grpc else ""
+    listen = [f"listen {address}{how};" for address in addresses]
+    as_default = [f"listen {address}{how} default_server;" for address in addresses]
     by_name = {each.hostname: each for each in listeners}
     numbers = {name: str(number) for number, name in enumerate(by_name, 1)}
     greeted = shared.by_host("$ssl_server_name", numbers) if secure and len(listeners) > 1 else ""
@@ -49,7 +53,7 @@ def of_port(shared: Shared, gateway: Gateway, listeners: Sequence[Listener], add
         for name in dict.fromkeys([listener.hostname, *routes]):
             if owner(by_name, name) is not listener:
                 continue
-            lines = [f"listen {listen};", f"server_name {name};"] if name else [f"listen {listen} default_server;"]
+            lines = [*listen, f"server_name {name};"] if name else [*as_default]
             lines += [*_tls(listener), *_COMMON]
             if greeted:
                 # A connection that was made for another listener.
@@ -60,7 +64,7 @@ def of_port(shared: Shared, gateway: Gateway, listeners: Sequence[Listener], add
             yield from _server(lines)
     if "" not in by_name:
         refusing = ["ssl_reject_handshake on;"] if secure else []
-        yield from _server([f"listen {listen} default_server;", *refusing, "return 404;"])
+        yield from _server([*as_default, *refusing, "return 404;"])
 
 
 def routes_by_name(listener: Listener) -> dict[str, list[Route]]:

@@ -30,7 +30,9 @@ def head(client_address: str) -> Iterator[str]:
         yield f"  proxy_bind {client_address};"
 
 
-def of_port(shared: Shared, gateway: Gateway, listeners: Sequence[Listener], address: str) -> Iterator[str]:
+def of_port(
+    shared: Shared, gateway: Gateway, listeners: Sequence[Listener], addresses: Sequence[str]
+) -> Iterator[str]:
     """Of routes that want the same connections the oldest has them."""
     first = listeners[0]
     if first.protocol != "TLS":
@@ -38,9 +40,9 @@ def of_port(shared: Shared, gateway: Gateway, listeners: Sequence[Listener], add
         target = _target(shared, routes[0]) if routes else ""
         if first.protocol == "UDP":
             # Without reuseport the datagrams of one client would come to any worker, each with a flow of its own.
-            yield _server(f"{address} udp reuseport", target, "proxy_timeout 30s;")
+            yield _server([f"{address} udp reuseport" for address in addresses], target, "proxy_timeout 30s;")
         else:
-            yield _server(address, target, "proxy_half_close on;")
+            yield _server(addresses, target, "proxy_half_close on;")
         return
     by_name = {each.hostname: each for each in listeners}
     targets: dict[str, str] = {}
@@ -53,10 +55,10 @@ def of_port(shared: Shared, gateway: Gateway, listeners: Sequence[Listener], add
             block, host = divmod(number, _HOSTS_A_BLOCK)
             inner = f"127.{block + 1}.{gateway.slot}.{host + 1}:{listener.port}"
             certificate = f"ssl_certificate {listener.certificate}; ssl_certificate_key {listener.certificate};"
-            yield _server(f"{inner} ssl", shared.by_host("$ssl_server_name", own), certificate)
+            yield _server([f"{inner} ssl"], shared.by_host("$ssl_server_name", own), certificate)
             own = dict.fromkeys(own, inner)
         targets |= {listener.hostname: "", **own}
-    yield _server(address, shared.by_host("$ssl_preread_server_name", targets), "ssl_preread on;")
+    yield _server(addresses, shared.by_host("$ssl_preread_server_name", targets), "ssl_preread on;")
 
 
 def _target(shared: Shared, route: Route) -> str:
@@ -70,6 +72,7 @@ def _target(shared: Shared, route: Route) -> str:
     return shared.weighted(_CHANCE, choices)
 
 
-def _server(listen: str, target: str, more: str) -> str:
+def _server(listen: Sequence[str], target: str, more: str) -> str:
     action = f"proxy_pass {target}" if target else f"return {quote('')}"
-    return f"  server {{ listen {listen}; {more} {action}; }}"
+    sockets = " ".join(f"listen {each};" for each in listen)
+    return f"  server {{ {sockets} {more} {action}; }}"

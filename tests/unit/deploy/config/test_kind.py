@@ -205,13 +205,12 @@ def test_another_version_is_said_once() -> None:
         ("nodes: [{extraPortMappings: [{containerPort: 80}]}]", "hostPort is missing"),
         ("nodes: [{extraPortMappings: [{containerPort: 80, hostPort: 0}]}]", "left to chance"),
         ("nodes: [{extraMounts: [{hostPath: /x}]}]", r"extraMounts\[0\]: containerPath is missing"),
-        ("networking: {ipFamily: ipv6}", "networking.ipFamily: clusters on one machine have IPv4 only"),
         (
             "networking: {disableDefaultCNI: true}",
             "others' cannot be installed; --skip-unsupported starts without it",
         ),
         ("networking: {kubeProxyMode: ipvs}", "iptables or nftables"),
-        ("networking: {podSubnet: here}", "'here': an IPv4 range such as"),
+        ("networking: {podSubnet: here}", "'here': a range such as"),
         ("featureGates: {DRAConsumableCapacity: true}", "there is no feature DRAConsumableCapacity in Argosy"),
         ("runtimeConfig: {nope.io/v1: 'true'}", "nope.io/v1 is not served by Argosy"),
         ("kubeadmConfigPatches: ['kind: Nonsense']", "kubeadm has no Nonsense"),
@@ -230,7 +229,7 @@ def test_what_cannot_be_is_refused_by_its_place(text: str, complaint: str) -> No
 
 def test_everything_wrong_is_said_at_once() -> None:
     with pytest.raises(Mistake) as caught:
-        read("nodez: []\nnetworking: {ipFamily: dual, kubeProxyMode: none}")
+        read("nodez: []\nnetworking: {ipFamily: both, kubeProxyMode: none}")
     assert len(str(caught.value).splitlines()) == 4
 
 

@@ -29,7 +29,7 @@ MASQUERADE = (
 @pytest.fixture
 def machine(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
     """The path of a namespace that is the machine: it has the way in, and a neighbour's packets pass through it."""
-    monkeypatch.setattr(machine_link, "make", lambda *_: None)
+    monkeypatch.setattr(machine_link, "make", lambda *_, **__: None)
     Lan(layout).ensure([NetworkMember("node-1", node_ip(1), is_node=True)])
     monkeypatch.undo()
     own, neighbour = (layout.namespace(name) for name in ("cp-8", "cp-9"))

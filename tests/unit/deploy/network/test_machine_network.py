@@ -43,7 +43,7 @@ def test_addresses_of_pods_and_services_end_on_the_machine_before_any_rule_of_a_
         return found
 
     assert reached(at_machine) == list(everywhere)
-    network = MachineNetwork(layout, MACHINE_IP)
+    network = MachineNetwork(layout, [MACHINE_IP])
     before = netns.tool(["ip", "-n", machine, "route"])
     netns.inside(at_machine, lambda: network.ensure([NetworkMember("node-1", MACHINE_IP, is_node=True)]))
     netns.batch(

@@ -53,10 +53,10 @@ def test_a_kernel_that_has_neither_is_refused_by_name(layout: Layout, monkeypatc
     monkeypatch.setattr(pod_bridge, "_RULES", "a table that no kernel has\n")
     monkeypatch.setattr(pod_bridge, "_load_br_netfilter", lambda: None)
     netns.set_sysctls(path, {"bridge/bridge-nf-call-iptables": "1"})
-    pod_bridge.make(path, "10.244.0.0/16")
+    pod_bridge.make(path, ["10.244.0.0/16"])
     netns.set_sysctls(path, {"bridge/bridge-nf-call-iptables": "0"})
     with pytest.raises(netns.CommandError, match=r"neither network policies nor Services .* br_netfilter"):
-        pod_bridge.make(path, "10.244.0.0/16")
+        pod_bridge.make(path, ["10.244.0.0/16"])
     monkeypatch.setattr(pod_bridge, "BR_NETFILTER", f"{layout.run}/none")
     with pytest.raises(preflight.NotReady, match="CONFIG_NF_TABLES_BRIDGE"):
         preflight.check(uplink=False)

@@ -13,10 +13,10 @@ from argosy.deploy.spec import port_mapping
         ("8080", "is needed, such as"),
         ("", "is needed, such as"),
         ("a:b", "is needed, such as"),
-        ("[::1]:80:80", "is needed, such as"),
+        ("::1:80:80", "is needed, such as"),
         ("0:80", "between 1 and 65535"),
         ("80:65536", "between 1 and 65535"),
-        ("1.2.3:80:80", "1.2.3 is not an IPv4 address"),
+        ("1.2.3:80:80", "1.2.3 is not an IP address"),
         ("80:80/sctp", "tcp or udp"),
     ],
 )

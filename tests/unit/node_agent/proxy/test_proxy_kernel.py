@@ -35,7 +35,7 @@ VIP = "10.96.0.80"
 NODE_IP = "172.31.0.10"
 CLIENT_IP = "172.31.0.20"
 PODS = ("10.244.1.11", "10.244.1.12", "10.244.1.13")
-NODE = NodeFacts("node-1", ("10.244.0.0/16",), service_cidrs=("10.96.0.0/16",), address=NODE_IP)
+NODE = NodeFacts("node-1", ("10.244.0.0/16",), service_cidrs=("10.96.0.0/16",), addresses=(NODE_IP,))
 
 
 def ports(

@@ -115,6 +115,10 @@ def service(name: str = "web", **spec: Any) -> JsonObject:
     }
 
 
+def address_of(obj: JsonObject) -> str:
+    return ",".join(load_balancer.addresses(obj))
+
+
 def found(world: World, name: str = "web") -> JsonObject:
     obj = world.api.one("services", f"default/{name}")
     assert obj is not None
@@ -184,12 +188,12 @@ async def test_the_pool_ends_and_goes_on(world: World, lan: Lan) -> None:
     for name in ("a", "b", "c"):
         world.api.put("services", service(name))
         await world.settle(3.0)
-    assert {load_balancer.address(found(world, name)) for name in "abc"} == {"10.77.200.1", "10.77.200.2", ""}
+    assert {address_of(found(world, name)) for name in "abc"} == {"10.77.200.1", "10.77.200.2", ""}
     assert "no address is free" in world.events("SyncLoadBalancerFailed")[0]
     world.api.change("services", "default/a", {"spec": {"type": "ClusterIP"}})
     await world.settle(40.0)
-    assert load_balancer.address(found(world, "a")) == "" and meta.finalizers(found(world, "a")) == []
-    assert load_balancer.address(found(world, "c")) == "10.77.200.1"
+    assert address_of(found(world, "a")) == "" and meta.finalizers(found(world, "a")) == []
+    assert address_of(found(world, "c")) == "10.77.200.1"
     assert len(lan.holders("10.77.200.1")) == 1
 
 
@@ -201,7 +205,7 @@ async def test_what_is_asked_for_is_given_or_refused(world: World, lan: Lan) -> 
     world.api.put("services", service("far", loadBalancerIP="192.0.2.1"))
     world.api.put("services", service("other", loadBalancerClass="example.com/else"))
     await world.settle(3.0)
-    addresses = [load_balancer.address(found(world, name)) for name in ("asks", "late", "far", "other")]
+    addresses = [address_of(found(world, name)) for name in ("asks", "late", "far", "other")]
     assert addresses == ["10.77.200.2", "", "", ""]
     prefix = "Error syncing load balancer: failed to ensure load balancer: address "
     assert set(world.events("SyncLoadBalancerFailed")) == {
@@ -297,7 +301,7 @@ async def test_switched_off_it_gives_up_what_it_has(world: World, lan: Lan) -> N
     world.controllers(NAME, load_balancer_pool=POOL, load_balancer=False)
     await world.settle(10.0)
     obj = found(world)
-    assert (lan.holders("10.77.200.1"), load_balancer.address(obj)) == ([], "")
+    assert (lan.holders("10.77.200.1"), address_of(obj)) == ([], "")
     assert (meta.finalizers(obj), meta.annotations(obj)) == ([], {})
 
 
@@ -337,7 +341,7 @@ def test_pools(text: str, first: str, count: int) -> None:
     )
 
 
-@pytest.mark.parametrize("text", ["", "10.0.0.9-10.0.0.1", "10.0.0.1/24", "fd00::/64", "10.0.0.0/8", "a-b"])
+@pytest.mark.parametrize("text", ["", "10.0.0.9-10.0.0.1", "10.0.0.1/24", "10.0.0.1-fd00::1", "10.0.0.0/8", "a-b"])
 def test_pools_that_cannot_be(text: str) -> None:
     with pytest.raises(ValueError, match="load-balancer-pool"):
         Config(api_servers=("x",), load_balancer_pool=(text,)).validate()

@@ -1,0 +1,88 @@
+"""The IP families of a new cluster, and its ranges for pods and Services: from `--ip-family` and a file's subnets."""
+
+from __future__ import annotations
+
+import ipaddress
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import TYPE_CHECKING, Annotated, Any, Final
+
+import typer
+
+if TYPE_CHECKING:
+    from argosy.deploy.spec.cluster import ClusterConfig
+
+IpFamilyOption = Annotated[str, typer.Option(help="Of nodes, pods and Services: ipv4, ipv6 or dual. [default: ipv4]")]
+Network = ipaddress.IPv4Network | ipaddress.IPv6Network
+
+VERSIONS: Final = {"ipv4": (4,), "ipv6": (6,), "dual": (4, 6)}
+FIELDS: Final = {"cluster_cidr": "podSubnet", "service_cidr": "serviceSubnet"}
+"""Those of a `ClusterConfig`, as files call them."""
+NODE_RANGE_BITS: Final = {4: 24, 6: 64}
+"""Each node has such a part of the pods' addresses."""
+SERVICE_BITS: Final = {4: (12, 28), 6: (64, 124)}
+DNS_ADDRESS: Final = 10
+"""Of the addresses of Services, as kubeadm has it."""
+
+
+def chosen(config: ClusterConfig, ip_family: str, said: Mapping[str, Any], nodes: int) -> ClusterConfig:
+    """With its ranges and the address of the DNS service. `said` holds a file's `FIELDS`, which give the families
+    where `ip_family` is empty. Raises ValueError where ranges are of other families, overlap, or are too small."""
+    from argosy.deploy.config import checks
+    from argosy.deploy.spec import layout
+
+    given = {key: checks.subnets(said[key]) for key in FIELDS if key in said}
+    name = _checked(ip_family) or next(map(_name_of, given.values()), "ipv4")
+    for key, found in given.items():
+        if _name_of(found) != name:
+            wanted = " and ".join(f"an IPv{version} range" for version in VERSIONS[name])
+            raise ValueError(f"{FIELDS[key]} {_text(found)}: the IP family is {name}, which takes {wanted}")
+
+    def usual(four: str, six: str) -> tuple[Network, ...]:
+        return tuple(ipaddress.ip_network(four if version == 4 else six) for version in VERSIONS[name])
+
+    wide = usual(layout.WIDE_CLUSTER_CIDR, layout.WIDE_CLUSTER_CIDR_IPV6) if config.hollow_nodes else ()
+    pods = given.get("cluster_cidr") or wide or usual(layout.CLUSTER_CIDR, layout.CLUSTER_CIDR_IPV6)
+    services = given.get("service_cidr") or usual(layout.SERVICE_CIDR, layout.SERVICE_CIDR_IPV6)
+    for network in pods:
+        _check_sizes(network, next(item for item in services if item.version == network.version), nodes)
+    dns = services[0].network_address + DNS_ADDRESS
+    return replace(config, cluster_cidr=_text(pods), service_cidr=_text(services), cluster_dns=str(dns))
+
+
+def asked_of(existing: ClusterConfig, ip_family: str) -> tuple[str, bool, bool]:
+    """For `flag_values.refuse_others`: a cluster keeps its families. Raises ValueError."""
+    there = _name_of(tuple(map(ipaddress.ip_network, existing.service_ranges)))
+    return "--ip-family", bool(ip_family), _checked(ip_family) == there
+
+
+def as_stored(said: Mapping[str, Any]) -> dict[str, Any]:
+    """A file's settings with the ranges spelled as `chosen` writes them. Raises ValueError."""
+    from argosy.deploy.config import checks
+
+    return {key: _text(checks.subnets(value)) if key in FIELDS else value for key, value in said.items()}
+
+
+def _checked(ip_family: str) -> str:
+    name = ip_family.strip().lower()
+    if ip_family and name not in VERSIONS:
+        raise ValueError(f"--ip-family {ip_family}: ipv4, ipv6 or dual")
+    return name
+
+
+def _name_of(ranges: tuple[Network, ...]) -> str:
+    return "dual" if len(ranges) > 1 else f"ipv{ranges[0].version}"
+
+
+def _text(ranges: tuple[Network, ...]) -> str:
+    return ",".join(map(str, ranges))
+
+
+def _check_sizes(pods: Network, services: Network, nodes: int) -> None:
+    bits, (least, most) = NODE_RANGE_BITS[pods.version], SERVICE_BITS[pods.version]
+    if pods.overlaps(services):
+        raise ValueError(f"podSubnet {pods} overlaps serviceSubnet {services}")
+    if pods.prefixlen > bits or 1 << (bits - pods.prefixlen) < nodes:
+        raise ValueError(f"podSubnet {pods}: too small for {nodes} nodes, of which each has a /{bits}")
+    if not least <= services.prefixlen <= most:
+        raise ValueError(f"serviceSubnet {services}: between /{least} and /{most}")
