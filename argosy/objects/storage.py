@@ -6,6 +6,7 @@ node agent alike.
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Iterable
 from typing import Final
 
@@ -26,6 +27,12 @@ BETA_STORAGE_PROVISIONER: Final = "volume.beta.kubernetes.io/storage-provisioner
 SELECTED_NODE: Final = "volume.kubernetes.io/selected-node"
 PVC_PROTECTION: Final = "kubernetes.io/pvc-protection"
 PV_PROTECTION: Final = "kubernetes.io/pv-protection"
+VAC_PROTECTION: Final = "kubernetes.io/vac-protection"
+PRE_RESIZE_CAPACITY: Final = "volume.alpha.kubernetes.io/pre-resize-capacity"
+"""On a volume that has grown: the size that its file system still has."""
+CONTROLLER_ATTACHES: Final = "volumes.kubernetes.io/controller-managed-attach-detach"
+"""On a node: its volumes are attached and detached by the controller manager."""
+CSI_PLUGIN: Final = "kubernetes.io/csi"
 
 NO_PROVISIONER: Final = "kubernetes.io/no-provisioner"
 LOCAL_PATH: Final = "local-path"
@@ -129,9 +136,63 @@ def volume_bytes(volume: JsonObject) -> int:
     return _bytes((meta.spec(volume).get("capacity") or {}).get("storage", 0))
 
 
+def is_growing(claim: JsonObject) -> bool:
+    """Whether a bound claim asks for more than it has."""
+    status = meta.status(claim)
+    has = _bytes((status.get("capacity") or {}).get("storage", 0))
+    return status.get("phase") == "Bound" and claim_bytes(claim) > has
+
+
+def attributes_classes(claim: JsonObject) -> set[str]:
+    """The VolumeAttributesClasses that a claim asks for, has, or is changed to; the one of a volume."""
+    status = meta.status(claim)
+    classes = (
+        meta.spec(claim).get("volumeAttributesClassName"),
+        status.get("currentVolumeAttributesClassName"),
+        (status.get("modifyVolumeStatus") or {}).get("targetVolumeAttributesClassName"),
+    )
+    return set(filter(None, classes))
+
+
 def is_bound(claim: JsonObject) -> bool:
     """Whether the binder has finished with a claim (its phase may follow a moment later)."""
     return bool(meta.spec(claim).get("volumeName")) and BIND_COMPLETED in meta.annotations(claim)
+
+
+def claim_volume(claim: JsonObject) -> str:
+    """The name of the volume that a claim has or asks for; empty for none."""
+    return str(meta.spec(claim).get("volumeName") or "")
+
+
+def reference_key(reference: JsonObject) -> str:
+    return f"{reference.get('namespace', '')}/{reference.get('name', '')}"
+
+
+def volume_claim(volume: JsonObject) -> str:
+    """`namespace/name` of the claim that a volume is bound to or kept for; empty for none."""
+    reference = meta.spec(volume).get("claimRef")
+    return reference_key(reference) if reference else ""
+
+
+def csi_source(volume: JsonObject) -> JsonObject | None:
+    """Driver, handle and the rest; None for a PersistentVolume of another source."""
+    found = meta.spec(volume).get("csi")
+    return found if isinstance(found, dict) else None
+
+
+def unique_volume_name(driver: str, handle: str) -> str:
+    """As a node's volumesAttached and volumesInUse list it."""
+    return f"{CSI_PLUGIN}/{driver}^{handle}"
+
+
+def attachment_name(driver: str, handle: str, node: str) -> str:
+    """Of the VolumeAttachment."""
+    return "csi-" + hashlib.sha256(f"{handle}{driver}{node}".encode()).hexdigest()
+
+
+def needs_attachment(driver: JsonObject | None) -> bool:
+    """By a CSIDriver; volumes of a driver that has none are attached."""
+    return driver is None or meta.spec(driver).get("attachRequired") is not False
 
 
 def ephemeral_claim_name(pod: JsonObject, volume: JsonObject) -> str:
@@ -150,6 +211,11 @@ def pod_claim_names(pod: JsonObject) -> list[str]:
     """Of every volume that stands for one, in order."""
     found = (pod_claim_name(pod, volume) for volume in meta.spec(pod).get("volumes") or ())
     return [name for name in found if name]
+
+
+def pod_claim_keys(pod: JsonObject) -> list[str]:
+    """The same as `namespace/name`."""
+    return [f"{meta.namespace(pod)}/{name}" for name in pod_claim_names(pod)]
 
 
 def is_owned_by(claim: JsonObject, pod: JsonObject) -> bool:

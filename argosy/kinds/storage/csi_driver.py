@@ -1,4 +1,4 @@
-"""CSIDriver: what a CSI driver can do and wants to be told. No node mounts CSI volumes; the object is for others."""
+"""CSIDriver: what a CSI driver can do and wants to be told."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""CSINode: the CSI drivers of one node, as its agent would register them."""
+"""CSINode: the CSI drivers of one node, as they have registered with its agent."""
 
 from __future__ import annotations
 

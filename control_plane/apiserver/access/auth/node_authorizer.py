@@ -11,6 +11,7 @@ from typing import Final
 
 from argosy.control_plane.apiserver.access.auth import policy_rules
 from argosy.control_plane.apiserver.access.auth.attributes import NO_OPINION, Action, Decision, selected_value
+from argosy.control_plane.apiserver.access.auth.node_storage import NodeStorage
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.state.resources import Resources
 from argosy.kinds.pod.api_references import references
@@ -67,6 +68,8 @@ class NodeAuthorizer:
     def __init__(self, resources: Resources) -> None:
         self._pods = resources.require("", "pods").cache
         self._volumes = resources.require("", "persistentvolumes").cache
+        self._attachments = resources.require("storage.k8s.io", "volumeattachments").cache
+        self._storage = NodeStorage(resources)
 
     def decide(self, action: Action) -> Decision:
         node = node_name(action.user)
@@ -83,6 +86,12 @@ class NodeAuthorizer:
             return self._reads_reference(node, action)
         if (action.group, action.resource) == ("", "persistentvolumes") and not action.subresource:
             return self._volume(node, action)
+        if (action.group, action.full_resource) == ("", "persistentvolumeclaims/status"):
+            return self._claim_status(node, action)
+        if (action.group, action.resource) == ("storage.k8s.io", "volumeattachments"):
+            return self._attachment(node, action)
+        if (action.group, action.resource) == ("storage.k8s.io", "csinodes"):
+            return _csi_node(node, action)
         if (action.group, action.full_resource) == ("", "serviceaccounts/token"):
             return self._token(node, action)
         if (action.group, action.resource) == ("", "serviceaccounts"):
@@ -106,6 +115,10 @@ class NodeAuthorizer:
             return Decision(False, "can only read namespaced object of this type by name")
         for pod in self._granting(node, action.namespace):
             if action.name in references(pod, action.resource):
+                return Decision(True)
+        if action.resource == "secrets":
+            key = f"{action.namespace}/{action.name}"
+            if any(key in self._storage.secrets(pod) for pod in self._granting(node, "")):
                 return Decision(True)
         return Decision(False, f"no relationship found between node '{node}' and this object")
 
@@ -146,6 +159,23 @@ class NodeAuthorizer:
                     return Decision(True)
         return Decision(False, f"no relationship found between node '{node}' and this object")
 
+    def _claim_status(self, node: str, action: Action) -> Decision:
+        """It tells when a file system has grown (admission says which fields)."""
+        if action.verb not in ("update", "patch"):
+            return Decision(False, "can only get/update/patch this type")
+        for pod in self._granting(node, action.namespace):
+            if action.name in references(pod, action.resource):
+                return Decision(True)
+        return Decision(False, f"no relationship found between node '{node}' and this object")
+
+    def _attachment(self, node: str, action: Action) -> Decision:
+        if action.verb != "get" or action.subresource:
+            return Decision(False, "can only get individual resources of this type")
+        found = self._attachments.get(action.name)
+        if found is not None and meta.spec(found.obj).get("nodeName") == node:
+            return Decision(True)
+        return Decision(False, f"no relationship found between node '{node}' and this object")
+
     def _token(self, node: str, action: Action) -> Decision:
         if action.verb != "create":
             return Decision(False, "can only create tokens for individual service accounts")
@@ -162,3 +192,12 @@ class NodeAuthorizer:
         if action.name and action.name not in (node, load_balancer.lease_name(node)):
             return Decision(False, "can only access node lease with the same name as the requesting node")
         return Decision(True)
+
+
+def _csi_node(node: str, action: Action) -> Decision:
+    """The name of a new one is in its body, where admission looks."""
+    if action.verb not in ("get", "create", "update", "patch", "delete") or action.subresource:
+        return Decision(False, "can only get, create, update, patch, or delete a CSINode")
+    if action.verb != "create" and action.name != node:
+        return Decision(False, "can only access CSINode with the same name as the requesting node")
+    return Decision(True)

@@ -8,6 +8,7 @@ import orjson
 
 from argosy.control_plane.apiserver.access.auth.attributes import Action
 from argosy.control_plane.apiserver.access.auth.node_authorizer import is_node, node_name
+from argosy.control_plane.apiserver.access.auth.node_storage import NodeStorage
 from argosy.control_plane.apiserver.access.auth.tokens import BoundObject, Tokens
 from argosy.control_plane.apiserver.pipeline.verbs import body
 from argosy.control_plane.apiserver.pipeline.verbs.context import Context
@@ -128,7 +129,7 @@ def _restrict_nodes(context: Context, request: Request, sent: JsonObject) -> Non
     audiences = spec.get("audiences") or [""]
     if len(audiences) > 1:
         raise _refusal(request, "node may only request 0 or 1 audiences")
-    if audiences[0] not in _audiences(entry.obj):
+    if audiences[0] not in _audiences(entry.obj) | NodeStorage(context.resources).audiences(entry.obj):
         _check_audience(context, request, audiences[0])
 
 

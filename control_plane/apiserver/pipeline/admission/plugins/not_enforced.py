@@ -5,27 +5,19 @@ from __future__ import annotations
 from typing import Final
 
 from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation, Plugin
-from argosy.kinds import storage_validation
 from argosy.kinds.devices import device_rules
 from argosy.objects import meta
 
 DEVICES: Final = "dynamic resource allocation is not supported here: this object is kept, but no device is allocated"
-CSI: Final = "CSI volumes are not supported here: this object is kept, but no driver is called"
 CLAIMS: Final = (
     "spec.resourceClaims: dynamic resource allocation is not supported here: the pod will not be scheduled"
 )
-CSI_VOLUME: Final = "spec.volumes[{}].csi: nodes cannot mount CSI volumes here: the pod will not start"
 
 KINDS: Final = {
     (device_rules.GROUP, "deviceclasses"): DEVICES,
     (device_rules.GROUP, "resourceclaims"): DEVICES,
     (device_rules.GROUP, "resourceclaimtemplates"): DEVICES,
     (device_rules.GROUP, "resourceslices"): DEVICES,
-    (storage_validation.GROUP, "csidrivers"): CSI,
-    (storage_validation.GROUP, "csinodes"): CSI,
-    (storage_validation.GROUP, "csistoragecapacities"): CSI,
-    (storage_validation.GROUP, "volumeattachments"): CSI,
-    (storage_validation.GROUP, "volumeattributesclasses"): CSI,
 }
 
 
@@ -47,6 +39,3 @@ class NotEnforced(Plugin):
             spec = meta.spec(attributes.obj)
             if spec.get("resourceClaims"):
                 request.warn(CLAIMS)
-            for index, volume in enumerate(spec.get("volumes") or ()):
-                if volume.get("csi"):
-                    request.warn(CSI_VOLUME.format(index))
