@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from argosy.objects import meta, quantity
+from argosy.objects import meta, quantity, storage
 from argosy.objects.pod_peak import pod_peak, says_for_itself
 from argosy.objects.pod_qos import BEST_EFFORT, qos_class
 from argosy.objects.quantity import NANO, Quantity
@@ -218,7 +218,9 @@ def moves(kind: str, old: JsonObject, new: JsonObject) -> bool:
     if kind == "Pod":
         return _has_deadline(old) != _has_deadline(new)
     if kind == "PersistentVolumeClaim":
-        return _classes(old) != _classes(new) or _allocated(old) != _allocated(new)
+        return storage.attributes_classes(old) != storage.attributes_classes(new) or _allocated(old) != _allocated(
+            new
+        )
     return False
 
 
@@ -238,18 +240,7 @@ def covers(quota: JsonObject, group: str, plural: str, obj: JsonObject) -> bool:
 def _claim_in_scope(wanted: JsonObject, claim: JsonObject) -> bool:
     if wanted.get("scopeName") != "VolumeAttributesClass":
         return False
-    return any(_selects(wanted, name) for name in _classes(claim) or ("",))
-
-
-def _classes(claim: JsonObject) -> set[str]:
-    """The VolumeAttributesClasses that it asks for, has, or is changed to."""
-    status = meta.status(claim)
-    classes = (
-        meta.spec(claim).get("volumeAttributesClassName"),
-        status.get("currentVolumeAttributesClassName"),
-        (status.get("modifyVolumeStatus") or {}).get("targetVolumeAttributesClassName"),
-    )
-    return set(filter(None, classes))
+    return any(_selects(wanted, name) for name in storage.attributes_classes(claim) or ("",))
 
 
 def _has_deadline(pod: JsonObject) -> bool:

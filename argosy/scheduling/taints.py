@@ -13,6 +13,7 @@ HARD = (NO_SCHEDULE, NO_EXECUTE)
 UNSCHEDULABLE = "node.kubernetes.io/unschedulable"
 NOT_READY = "node.kubernetes.io/not-ready"
 UNREACHABLE = "node.kubernetes.io/unreachable"
+OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
 LOST = (NOT_READY, UNREACHABLE)
 """What a node is tainted with that says it is not Ready, or says nothing any more."""
 

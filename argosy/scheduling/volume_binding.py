@@ -54,6 +54,8 @@ def attributes_class(obj: JsonObject) -> str:
 
 def mismatch(volume: JsonObject, claim: JsonObject) -> str:
     """Why a volume that a claim names is not good enough for it; empty when it is."""
+    if meta.is_deleting(volume):
+        return f'the volume is marked for deletion "{meta.name(volume)}"'
     if storage.volume_bytes(volume) < storage.claim_bytes(claim):
         return "requested PV is too small"
     if storage.volume_class(volume) != storage.claim_class(claim):
@@ -90,14 +92,14 @@ def find_volume(
             continue
         if storage.volume_bytes(volume) < wanted_bytes or storage.volume_mode(volume) != storage.volume_mode(claim):
             continue
+        if attributes_class(volume) != attributes_class(claim):
+            continue
         fits = node is None or node_fits(volume, node)
         if kept:
             return volume if fits else None
         if delayed or not fits or meta.status(volume).get("phase") != "Available":
             continue
         if storage.volume_class(volume) != wanted_class or not has_access_modes(volume, claim):
-            continue
-        if attributes_class(volume) != attributes_class(claim):
             continue
         if meta.spec(claim).get("selector") and not selector.matches(meta.labels(volume)):
             continue

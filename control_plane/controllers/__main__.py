@@ -10,6 +10,7 @@ from collections.abc import Iterator
 import uvloop
 
 from argosy import logs, work_queue
+from argosy.control_plane.controllers.base import Measured
 from argosy.control_plane.controllers.config import Config
 from argosy.control_plane.controllers.manager import ControllerManager, select
 from argosy.daemon import flags
@@ -44,8 +45,12 @@ async def _run(options: Config, host: Host) -> None:
 
 
 def metrics(manager: ControllerManager) -> Iterator[Lines]:
-    """Of the controllers' queues; none while another manager leads."""
-    return work_queue.families({each.name.removesuffix("-controller"): each.queue for each in manager.controllers})
+    """Of the controllers and their queues; none while another manager leads."""
+    controllers = manager.controllers
+    yield from work_queue.families({each.name.removesuffix("-controller"): each.queue for each in controllers})
+    for each in controllers:
+        if isinstance(each, Measured):
+            yield from each.metrics()
 
 
 if __name__ == "__main__":

@@ -30,9 +30,15 @@ from argosy.control_plane.controllers.service.endpointslice_mirroring import End
 from argosy.control_plane.controllers.service.load_balancer import ServiceLbController
 from argosy.control_plane.controllers.service.service_cidr import ServiceCidrController
 from argosy.control_plane.controllers.statefulset.controller import StatefulSetController
+from argosy.control_plane.controllers.volume.attach_detach import AttachDetachController
 from argosy.control_plane.controllers.volume.binder import VolumeBinder
 from argosy.control_plane.controllers.volume.ephemeral import EphemeralVolumeController
-from argosy.control_plane.controllers.volume.in_use_protection import ClaimProtection, VolumeProtection
+from argosy.control_plane.controllers.volume.expander import VolumeExpander
+from argosy.control_plane.controllers.volume.in_use_protection import (
+    AttributesClassProtection,
+    ClaimProtection,
+    VolumeProtection,
+)
 
 # The garbage collector comes last: it takes metadata from the others' informers where there are any.
 ALL: tuple[type[Controller], ...] = (
@@ -61,6 +67,9 @@ ALL: tuple[type[Controller], ...] = (
     VolumeBinder,
     ClaimProtection,
     VolumeProtection,
+    AttributesClassProtection,
+    AttachDetachController,
+    VolumeExpander,
     EphemeralVolumeController,
     ResourceQuotaController,
     ServiceCidrController,

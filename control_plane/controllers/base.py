@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from typing import Protocol, runtime_checkable
+
 from argosy import controller
 from argosy.control_plane.controllers.config import Config
 from argosy.controller import (
@@ -16,6 +19,7 @@ from argosy.controller import (
     by_node,
     by_orphanhood,
 )
+from argosy.daemon.exposition import Lines
 
 __all__ = (
     "CONTROLLER_INDEX",
@@ -26,6 +30,7 @@ __all__ = (
     "Context",
     "Controller",
     "Loop",
+    "Measured",
     "ResourceName",
     "by_controller",
     "by_labels",
@@ -40,3 +45,10 @@ few writes of what is counted. Upstream's wait for their client's rate limit, as
 
 Context = controller.Context[Config]
 Controller = controller.Controller[Config]
+
+
+@runtime_checkable
+class Measured(Protocol):
+    """A controller that has metrics beyond those of its queue."""
+
+    def metrics(self) -> Iterator[Lines]: ...

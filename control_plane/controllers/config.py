@@ -83,6 +83,9 @@ class Config:
     secondary_node_eviction_rate: float = option(0.01, "the same while a zone is unhealthy")
     unhealthy_zone_threshold: float = option(0.55, "share of nodes not ready that makes a zone unhealthy")
     large_cluster_size_threshold: int = option(50, "zones up to this size are not evicted from at all when unhealthy")
+    disable_force_detach_on_timeout: bool = option(
+        False, "never detach a volume from a lost node after six minutes, only by the taint out-of-service"
+    )
     terminated_pod_gc_threshold: int = option(12500, "finished pods kept; 0: all")
     pod_gc_period: float = option(20.0, "seconds between two collections of pods")
     pod_gc_quarantine: float = option(40.0, "seconds that a node must be missing before its pods are removed")

@@ -192,4 +192,9 @@ CONTROLLER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
     ),
     "ttl-controller": (rule("list patch update watch", "", "nodes"), EVENTS),
     "ttl-after-finished-controller": (rule("delete get list watch", "batch", "jobs"), EVENTS),
+    "volumeattributesclass-protection-controller": (
+        rule(READ, "", "persistentvolumeclaims persistentvolumes"),
+        rule("get list update watch", "storage.k8s.io", "volumeattributesclasses"),
+        EVENTS,
+    ),
 }

@@ -18,10 +18,10 @@ from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 from argosy.resource_names import NODES, PODS
+from argosy.scheduling.taints import OUT_OF_SERVICE
 
 log = logs.get("controllers.garbage_collection.pod_gc")
 
-OUT_OF_SERVICE: Final = "node.kubernetes.io/out-of-service"
 TERMINATED_INDEX: Final = "terminated"
 UNSCHEDULED_INDEX: Final = "terminating-unscheduled"
 ROUND: Final = "round"

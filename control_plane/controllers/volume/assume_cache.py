@@ -28,8 +28,8 @@ def by_volume_class(volume: JsonObject) -> tuple[str, ...]:
 
 def by_kept_claim(volume: JsonObject) -> tuple[str, ...]:
     """The claim that a volume is bound to or kept for."""
-    reference = meta.spec(volume).get("claimRef") or {}
-    return (f"{reference.get('namespace', '')}/{reference.get('name', '')}",) if reference else ()
+    key = storage.volume_claim(volume)
+    return (key,) if key else ()
 
 
 def by_pending_class(claim: JsonObject) -> tuple[str, ...]:
@@ -43,11 +43,6 @@ def by_pending_class(claim: JsonObject) -> tuple[str, ...]:
 def by_named_volume(claim: JsonObject) -> tuple[str, ...]:
     name = meta.spec(claim).get("volumeName")
     return (str(name),) if name else ()
-
-
-def by_pod_claims(pod: JsonObject) -> list[str]:
-    """The claims that a pod uses, as `namespace/name`."""
-    return [f"{meta.namespace(pod)}/{name}" for name in storage.pod_claim_names(pod)]
 
 
 def _version(obj: JsonObject) -> int:

@@ -8,12 +8,15 @@ the node agents), never here.
 
 from __future__ import annotations
 
+import contextlib
+from collections.abc import Iterator
 from typing import Final
 
 from argosy import logs
 from argosy.control_plane.controllers.base import Context, Controller
-from argosy.control_plane.controllers.volume import assume_cache
-from argosy.objects import meta, storage
+from argosy.control_plane.controllers.volume import assume_cache, binder_metrics
+from argosy.daemon.exposition import Lines
+from argosy.objects import meta, quantity, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
@@ -25,6 +28,10 @@ log = logs.get("controllers.volume.binder")
 CLAIM: Final = "claim:"
 VOLUME: Final = "volume:"
 RETAINED: Final = ("Released", "Failed")
+OF_VOLUME: Final = ("accessModes", "capacity", "currentVolumeAttributesClassName")
+"""What a claim's status says of its volume."""
+UNSCHEDULED_S: Final = 15.0
+"""A claim is told that it waits for its pod's node once that takes so long."""
 
 
 class VolumeBinder(Controller):
@@ -45,14 +52,16 @@ class VolumeBinder(Controller):
         volumes.add_index(assume_cache.KEPT_INDEX, assume_cache.by_kept_claim)
         claims.add_index(assume_cache.CLASS_INDEX, assume_cache.by_pending_class)
         claims.add_index(assume_cache.VOLUME_INDEX, assume_cache.by_named_volume)
-        pods.add_index(assume_cache.CLAIM_INDEX, assume_cache.by_pod_claims)
+        pods.add_index(assume_cache.CLAIM_INDEX, storage.pod_claim_keys)
         claims.add_handler(
             added=self._claim_changed, updated=lambda _old, new: self._claim_changed(new), deleted=self._claim_gone
         )
-        volumes.add_handler(
-            added=self._volume_changed, updated=lambda _old, new: self._volume_changed(new), deleted=self._volume_gone
-        )
+        volumes.add_handler(added=self._volume_changed, updated=self._volume_updated, deleted=self._volume_gone)
+        pods.add_handler(added=self._pod_added)
         self._classes.add_handler(added=self._class_changed, updated=lambda _old, new: self._class_changed(new))
+
+    def metrics(self) -> Iterator[Lines]:
+        return binder_metrics.families(self.informer(PERSISTENT_VOLUME_CLAIMS).list(), self.informer(VOLUMES).list())
 
     # What happens
 
@@ -65,6 +74,16 @@ class VolumeBinder(Controller):
 
     def _volume_changed(self, volume: JsonObject) -> None:
         self.queue.add(VOLUME + meta.name(volume))
+
+    def _volume_updated(self, old: JsonObject, new: JsonObject) -> None:
+        """A populator gives the volume that it has filled to another claim, and waits until its own is lost."""
+        self._volume_changed(new)
+        if claim_reference(old) not in (None, claim_reference(new)):
+            self._volume_gone(old)
+
+    def _pod_added(self, pod: JsonObject) -> None:
+        for key in () if meta.spec(pod).get("nodeName") else storage.pod_claim_keys(pod):
+            self.queue.add_after(CLAIM + key, UNSCHEDULED_S)
 
     def _volume_gone(self, volume: JsonObject) -> None:
         """Its claim is lost; others may have asked for it by name."""
@@ -210,7 +229,8 @@ class VolumeBinder(Controller):
     async def _lost(self, claim: JsonObject, reason: str, message: str) -> None:
         if meta.status(claim).get("phase") != "Lost":
             self._tell(claim, "Warning", reason, message)
-            await self._write_claim_status({**claim, "status": {**meta.status(claim), "phase": "Lost"}})
+            status = {key: value for key, value in meta.status(claim).items() if key not in OF_VOLUME}
+            await self._write_claim_status({**claim, "status": {**status, "phase": "Lost"}})
 
     async def _claim_phase(self, claim: JsonObject, phase: str) -> None:
         newest = self._claims.get(meta.key(claim)) or claim
@@ -226,7 +246,10 @@ class VolumeBinder(Controller):
         wanted = {**status, "phase": "Bound", "accessModes": spec.get("accessModes") or []}
         if status.get("phase") != "Bound" or not status.get("capacity"):
             # Later sizes are told by whoever made the volume grow.
-            wanted["capacity"] = spec.get("capacity") or {}
+            wanted["capacity"] = _usable_capacity(volume)
+        if status.get("phase") == "Pending" and spec.get("volumeAttributesClassName"):
+            # And later classes by whoever applied them.
+            wanted["currentVolumeAttributesClassName"] = spec["volumeAttributesClassName"]
         if wanted != status:
             await self._write_claim_status({**claim, "status": wanted})
             log.info("bound", claim=meta.key(claim), volume=meta.name(volume))
@@ -302,12 +325,11 @@ class VolumeBinder(Controller):
         if reference is None:
             self._waiting(storage.volume_class(volume))
         else:
-            self.queue.add(f"{CLAIM}{reference.get('namespace', '')}/{reference.get('name', '')}")
+            self.queue.add(CLAIM + storage.reference_key(reference))
 
     async def _claim_of(self, reference: JsonObject, volume: JsonObject) -> JsonObject | None:
         """The very claim that a volume is bound to; None when it is gone, which only the API itself may say."""
-        key = f"{reference.get('namespace', '')}/{reference.get('name', '')}"
-        claim = self._claims.get(key)
+        claim = self._claims.get(storage.reference_key(reference))
         if claim is None and meta.status(volume).get("phase") in RETAINED:
             return None
         if claim is None or meta.uid(claim) != reference["uid"]:
@@ -384,6 +406,16 @@ class VolumeBinder(Controller):
     def _tell(self, obj: JsonObject, type_: str, reason: str, message: str) -> None:
         kind = "PersistentVolumeClaim" if meta.namespace(obj) else "PersistentVolume"
         self.events.event({**obj, "apiVersion": "v1", "kind": kind}, type_, reason, message)
+
+
+def _usable_capacity(volume: JsonObject) -> JsonObject:
+    """A volume that grew while no node had it still has its former file system: its next claim says so."""
+    former = meta.annotations(volume).get(storage.PRE_RESIZE_CAPACITY)
+    if former is not None:
+        with contextlib.suppress(quantity.QuantityError):
+            quantity.parse(former)
+            return {"storage": former}
+    return meta.spec(volume).get("capacity") or {}
 
 
 def _annotate(obj: JsonObject, notes: dict[str, str]) -> JsonObject:

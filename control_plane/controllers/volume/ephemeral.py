@@ -6,7 +6,7 @@ Upstream: `pkg/controller/volume/ephemeral`. The pod's owner reference lets the 
 from __future__ import annotations
 
 from argosy.control_plane.controllers.base import Context, Controller
-from argosy.control_plane.controllers.volume.assume_cache import CLAIM_INDEX, by_pod_claims
+from argosy.control_plane.controllers.volume.assume_cache import CLAIM_INDEX
 from argosy.objects import meta, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
@@ -40,7 +40,7 @@ class EphemeralVolumeController(Controller):
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         pods = self.informer(PODS)
-        pods.add_index(CLAIM_INDEX, by_pod_claims)
+        pods.add_index(CLAIM_INDEX, storage.pod_claim_keys)
         pods.add_handler(added=self._pod_added)
         self.informer(PERSISTENT_VOLUME_CLAIMS).add_handler(deleted=self._claim_gone)
 

@@ -1,20 +1,25 @@
-"""Claims that pods use, and volumes that claims use, cannot be deleted under them: a finalizer keeps them.
+"""Claims, volumes and VolumeAttributesClasses cannot be deleted under their users: a finalizer keeps them.
 
-Upstream: `pkg/controller/volume/pvcprotection` and `pvprotection`. New objects get their finalizer in admission
-(StorageObjectInUseProtection); here it is added to those that were made without, and taken away once nobody is left.
+Upstream: `pkg/controller/volume/pvcprotection`, `pvprotection` and `vacprotection`. New objects get their finalizer
+in admission (StorageObjectInUseProtection); here it is added to those that were made without, and taken away once
+nobody is left.
 """
 
 from __future__ import annotations
 
+from typing import Final
+
 from argosy import logs
 from argosy.control_plane.controllers.base import Context, Controller, ResourceName
-from argosy.control_plane.controllers.volume.assume_cache import CLAIM_INDEX, by_pod_claims
+from argosy.control_plane.controllers.volume.assume_cache import CLAIM_INDEX
 from argosy.objects import meta, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from argosy.resource_names import PERSISTENT_VOLUME_CLAIMS, PODS, VOLUMES
+from argosy.resource_names import PERSISTENT_VOLUME_CLAIMS, PODS, VOLUME_ATTRIBUTES_CLASSES, VOLUMES
 
 log = logs.get("controllers.volume.in_use_protection")
+
+ATTRIBUTES_INDEX: Final = "attributes-classes"
 
 
 def uses(pod: JsonObject, claim: JsonObject) -> bool:
@@ -77,11 +82,11 @@ class ClaimProtection(_Protection):
         self._unused: set[str] = set()
         """Uids of claims being deleted that the last list of pods found free: many may go at once."""
         pods = self.informer(PODS)
-        pods.add_index(CLAIM_INDEX, by_pod_claims)
+        pods.add_index(CLAIM_INDEX, storage.pod_claim_keys)
         pods.add_handler(deleted=self._pod_gone)
 
     def _pod_gone(self, pod: JsonObject) -> None:
-        for key in by_pod_claims(pod):
+        for key in storage.pod_claim_keys(pod):
             self.queue.add(key)
 
     async def _in_use(self, obj: JsonObject) -> bool:
@@ -99,7 +104,7 @@ class ClaimProtection(_Protection):
         claims = self.informer(PERSISTENT_VOLUME_CLAIMS).list(namespace)
         ending = {meta.key(claim): claim for claim in claims if meta.is_deleting(claim)}
         for pod in (await self.reader(PODS).list(namespace=namespace)).items:
-            for key in by_pod_claims(pod):
+            for key in storage.pod_claim_keys(pod):
                 if key in ending and uses(pod, ending[key]):
                     del ending[key]
         return set(map(meta.uid, ending.values()))
@@ -118,3 +123,26 @@ class VolumeProtection(_Protection):
 
     async def _in_use(self, obj: JsonObject) -> bool:
         return bool(meta.status(obj).get("phase") == "Bound")
+
+
+class AttributesClassProtection(_Protection):
+    name = "volumeattributesclass-protection-controller"
+    watches = (VOLUME_ATTRIBUTES_CLASSES, PERSISTENT_VOLUME_CLAIMS, VOLUMES)
+    writes = (VOLUME_ATTRIBUTES_CLASSES,)
+    resource = VOLUME_ATTRIBUTES_CLASSES
+    finalizer = storage.VAC_PROTECTION
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self.enqueue_changes(self.informer(VOLUME_ATTRIBUTES_CLASSES))
+        self._users = (self.informer(PERSISTENT_VOLUME_CLAIMS), self.informer(VOLUMES))
+        for informer in self._users:
+            informer.add_index(ATTRIBUTES_INDEX, storage.attributes_classes)
+            informer.add_handler(updated=self._let_go, deleted=lambda old: self._let_go(old, {}))
+
+    def _let_go(self, old: JsonObject, new: JsonObject) -> None:
+        for name in sorted(storage.attributes_classes(old) - storage.attributes_classes(new)):
+            self.queue.add(name)
+
+    async def _in_use(self, obj: JsonObject) -> bool:
+        return any(informer.is_indexed(ATTRIBUTES_INDEX, meta.name(obj)) for informer in self._users)

@@ -14,6 +14,11 @@ from argosy.objects.types import JsonObject
 
 CLAIMS: Final = "persistentvolumeclaims"
 VOLUMES: Final = "persistentvolumes"
+PROTECTED: Final = {
+    ("", CLAIMS): storage.PVC_PROTECTION,
+    ("", VOLUMES): storage.PV_PROTECTION,
+    ("storage.k8s.io", "volumeattributesclasses"): storage.VAC_PROTECTION,
+}
 NOT_RESIZABLE: Final = (
     "only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc must support resize"
 )
@@ -40,13 +45,13 @@ class DefaultStorageClass(Plugin):
 
 class StorageProtection(Plugin):
     name = "StorageObjectInUseProtection"
-    about = frozenset({("", CLAIMS), ("", VOLUMES)})
+    about = frozenset(PROTECTED)
 
     async def mutate(self, attributes: Attributes) -> None:
         if attributes.operation is not Operation.CREATE or attributes.obj is None:
             return
-        for plural, finalizer in ((CLAIMS, storage.PVC_PROTECTION), (VOLUMES, storage.PV_PROTECTION)):
-            if attributes.is_for("", plural):
+        for resource, finalizer in PROTECTED.items():
+            if attributes.is_for(*resource):
                 held = meta.finalizers(attributes.obj)
                 if finalizer not in held:
                     attributes.obj["metadata"]["finalizers"] = [*held, finalizer]

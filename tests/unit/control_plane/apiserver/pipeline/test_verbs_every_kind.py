@@ -96,6 +96,8 @@ async def test_every_verb(api, *, plural) -> None:
     assert [meta.name(obj) for obj in (await resource.list(labels=LABEL)).items] == ["a", "bb"]
     await resource.delete("a", namespace=space)
     await resource.delete_collection(namespace=space, labels=LABEL)
+    for name in ("a", "bb") if plural == "volumeattributesclasses" else ():
+        await resource.patch(name, {"metadata": {"finalizers": None}})  # as the protection controller does
     assert not (await resource.list(labels=LABEL)).items
 
 
@@ -153,7 +155,7 @@ async def test_what_has_no_effect_is_said_to_have_none(_api, http) -> None:
 
 
 @scene("with_rest")
-async def test_pods_with_devices_or_csi_volumes_are_taken_with_a_warning(api, http) -> None:
+async def test_pods_with_devices_are_taken_with_a_warning(api, http) -> None:
     await api.account()
     spec = {
         "containers": [{"name": "c", "image": "i"}],
@@ -165,7 +167,7 @@ async def test_pods_with_devices_or_csi_volumes_are_taken_with_a_warning(api, ht
     assert answer.status == 201
     warnings = " ".join(answer.headers.getall("Warning"))
     assert "spec.resourceClaims" in warnings
-    assert "spec.volumes[0].csi" in warnings
+    assert "csi" not in warnings
     assert created["spec"]["volumes"][0] == spec["volumes"][0]
 
 

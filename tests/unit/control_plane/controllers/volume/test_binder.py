@@ -4,11 +4,13 @@ from typing import Any
 
 import pytest
 
+from argosy.control_plane.controllers.__main__ import metrics
 from argosy.objects import meta, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from tests.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
+from tests.unit.control_plane.controllers.world import pod
 
 PVS, PVCS, CLASSES = "persistentvolumes", "persistentvolumeclaims", "storageclasses.storage.k8s.io"
 NAMES = (
@@ -286,3 +288,49 @@ async def test_a_claim_of_the_empty_class_does_not_get_the_default_one(cluster: 
     await cluster.create(CLASSES, storage_class("usual", default=True))
     await cluster.settle()
     assert meta.spec(await cluster.get(PVCS, "default/c") or {})["storageClassName"] == ""
+
+
+@scene(run)
+async def test_a_populators_claim_is_lost_once_it_has_passed_its_volume_on(cluster: Cluster) -> None:
+    cluster.controllers(*NAMES)
+    await cluster.create(PVS, volume("v"))
+    await cluster.create(PVCS, claim("prime"))
+    await cluster.settle()
+    source = {"apiGroup": "hello.example.com", "kind": "Hello", "name": "h"}
+    wanted = await cluster.create(PVCS, claim("wanted", dataSourceRef=source))
+    await cluster.patch(PVS, "v", {"spec": {"claimRef": {"name": "wanted", "uid": meta.uid(wanted)}}})
+    await cluster.settle()
+    assert await claim_state(cluster, "wanted") == ("Bound", "v")
+    assert meta.status(await cluster.get(PVCS, "default/prime") or {}) == {"phase": "Lost"}
+
+
+@scene(run)
+async def test_a_claim_learns_the_attributes_class_and_the_usable_size_of_its_volume(cluster: Cluster) -> None:
+    manager = cluster.controllers(*NAMES)
+    disk = volume("v", "2Gi", csi={"driver": "d", "volumeHandle": "h"}, volumeAttributesClassName="gold")
+    del disk["spec"]["hostPath"]
+    disk["metadata"]["annotations"] = {storage.PRE_RESIZE_CAPACITY: "1Gi"}
+    await cluster.create(PVS, disk)
+    await cluster.create(PVCS, claim("plain"))
+    await cluster.create(PVCS, claim("c", "2Gi", volumeAttributesClassName="gold"))
+    await cluster.settle()
+    status = meta.status(await cluster.get(PVCS, "default/c") or {})
+    assert (status["capacity"], status["currentVolumeAttributesClassName"]) == ({"storage": "1Gi"}, "gold")
+    lines = [line for family in metrics(manager) for line in family]
+    assert 'pv_collector_total_pv_count{plugin_name="kubernetes.io/csi:d",volume_mode="Filesystem"} 1' in lines
+    assert (
+        'pv_collector_unbound_pvc_count{namespace="default",storage_class="",volume_attributes_class=""} 1' in lines
+    )
+
+
+@scene(run)
+async def test_a_claim_is_told_when_its_pod_finds_no_node(cluster: Cluster) -> None:
+    cluster.controllers(*NAMES)
+    await cluster.create(CLASSES, storage_class("late", storage.WAIT_FOR_FIRST_CONSUMER))
+    await cluster.create(PVCS, claim("c", storageClassName="late"))
+    await cluster.settle()
+    await cluster.create(
+        "pods", pod("p", spec={"volumes": [{"name": "d", "persistentVolumeClaim": {"claimName": "c"}}]})
+    )
+    await cluster.settle(16)
+    assert await cluster.events("WaitForPodScheduled") == ["waiting for pod p to be scheduled"]

@@ -49,3 +49,27 @@ async def test_claims_that_go_together_share_one_list_of_pods(world: World) -> N
     await world.settle()
     assert not any(map(meta.finalizers, world.api.all(PVCS)))
     assert 1 <= world.api.lists - before <= 3
+
+
+@scene("with_tokens")
+async def test_an_attributes_class_stays_while_a_claim_or_volume_has_it(cluster: Cluster) -> None:
+    cluster.controllers(*NAMES, "volumeattributesclass-protection-controller")
+    classes = "volumeattributesclasses.storage.k8s.io"
+    made = await cluster.create(classes, {"metadata": {"name": "gold"}, "driverName": "d", "parameters": {"a": "b"}})
+    assert meta.finalizers(made) == ["kubernetes.io/vac-protection"]
+    disk = volume("v", csi={"driver": "d", "volumeHandle": "h"}, volumeAttributesClassName="gold")
+    del disk["spec"]["hostPath"]
+    await cluster.create(PVS, disk)
+    await cluster.create(PVCS, claim("c", volumeAttributesClassName="gold"))
+    await cluster.settle(1)
+    await cluster.delete(classes, "gold")
+    for resource, key, change, subresource in (
+        (PVCS, "default/c", {"spec": {"volumeAttributesClassName": "iron"}}, ""),
+        (PVS, "v", {"spec": {"volumeAttributesClassName": "iron"}}, ""),
+        (PVCS, "default/c", {"status": {"currentVolumeAttributesClassName": "iron"}}, "status"),
+    ):
+        await cluster.settle(1)
+        assert await cluster.get(classes, "gold")
+        await cluster.patch(resource, key, change, subresource)
+    await cluster.settle(1)
+    assert await cluster.get(classes, "gold") is None

@@ -1,0 +1,39 @@
+"""Claims that ask for more than they have are told whom they wait for.
+
+Upstream: `pkg/controller/volume/expand`, which makes only volumes of its built-in plug-ins grow. There are none here:
+a driver's resizer does the work, and then the node.
+"""
+
+from __future__ import annotations
+
+from argosy.control_plane.controllers.base import Context, Controller
+from argosy.objects import meta, storage
+from argosy.objects.types import JsonObject
+from argosy.resource_names import PERSISTENT_VOLUME_CLAIMS
+
+
+class VolumeExpander(Controller):
+    name = "persistentvolume-expander-controller"
+    event_source = "volume_expand"
+    watches = (PERSISTENT_VOLUME_CLAIMS,)
+    writes = ()
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self.informer(PERSISTENT_VOLUME_CLAIMS).add_handler(added=self._added, updated=self._updated)
+
+    def _added(self, claim: JsonObject) -> None:
+        if storage.is_growing(claim):
+            self.enqueue(claim)
+
+    def _updated(self, old: JsonObject, new: JsonObject) -> None:
+        if meta.spec(old).get("resources") != meta.spec(new).get("resources"):
+            self._added(new)
+
+    async def reconcile(self, key: str) -> float | None:
+        claim = self.informer(PERSISTENT_VOLUME_CLAIMS).get(key)
+        if claim is not None and storage.is_growing(claim):
+            about = {**claim, "apiVersion": "v1", "kind": "PersistentVolumeClaim"}
+            message = "waiting for an external controller to expand this PVC"
+            self.events.event(about, "Normal", "ExternalExpanding", message)
+        return None

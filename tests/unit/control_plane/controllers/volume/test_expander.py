@@ -1,0 +1,18 @@
+"""Claims that are to grow, on the real API server."""
+
+from tests.scene import scene
+from tests.unit.control_plane.controllers.cluster import Cluster, run
+from tests.unit.control_plane.controllers.volume.test_binder import CLASSES, PVCS, PVS, claim, storage_class, volume
+
+
+@scene(run)
+async def test_a_claim_that_asks_for_more_is_told_whom_it_waits_for(cluster: Cluster) -> None:
+    cluster.controllers("persistentvolume-binder-controller", "persistentvolume-expander-controller")
+    await cluster.create(CLASSES, storage_class("grows", allowVolumeExpansion=True))
+    await cluster.create(PVS, volume("v", "2Gi", storageClassName="grows"))
+    await cluster.create(PVCS, claim("c", storageClassName="grows"))
+    for size, told in (("2Gi", []), ("3Gi", ["waiting for an external controller to expand this PVC"])):
+        await cluster.settle(1)
+        await cluster.patch(PVCS, "default/c", {"spec": {"resources": {"requests": {"storage": size}}}})
+        await cluster.settle(1)
+        assert await cluster.events("ExternalExpanding") == told
