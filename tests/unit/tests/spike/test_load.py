@@ -65,7 +65,9 @@ def test_an_answer_that_came_while_the_generator_was_not_let_run_is_no_failure()
         async with server(OK) as url:
             generator = Generator(url, 200.0, 0.5)
             await begin(generator, 5)
-            while not generator.is_busy:
+            # A new request, since one that is under way may end in the very next round.
+            sent = generator.whole.sent
+            while generator.whole.sent == sent:
                 await asyncio.sleep(TICK_S)
                 generator.look(begin=True)
             await asyncio.sleep(0)
