@@ -39,6 +39,7 @@ from argosy.node_agent.pod.probes.prober import NodeProber
 from argosy.node_agent.runtime.agent_metrics import AgentMetrics
 from argosy.node_agent.runtime.cri import CriRuntime
 from argosy.node_agent.runtime.instrumented import instrumented
+from argosy.node_agent.volumes.csi.source import CsiOnDemand
 from argosy.node_agent.volumes.node_volumes import NodeVolumes
 from argosy.wire.http import StreamHttp
 from argosy.wire.http2.network import Http2Network
@@ -54,9 +55,12 @@ def real_machine(config: Config, host: Host, network: Http2Network) -> tuple[Mac
     runtime = CriRuntime(
         instrumented(network.dial(config.runtime_endpoint), host.clock, metrics), cgroups.container_files()
     )
+    plugins = PluginRegistry(config.root_dir, network)
     machine = Machine(
         runtime=runtime,
-        volumes_of=lambda objects: NodeVolumes(config.root_dir, objects, host.clock, metrics),
+        volumes_of=lambda source, links: NodeVolumes(
+            config.root_dir, source, host.clock, metrics, CsiOnDemand(config.root_dir, links, plugins, metrics)
+        ),
         files=NodeFiles(config.root_dir, config.pod_log_dir, config.cluster_domain, config.resolv_conf),
         cgroups=cgroups,
         facts=MachineFacts(config, cgroups),
@@ -66,7 +70,7 @@ def real_machine(config: Config, host: Host, network: Http2Network) -> tuple[Mac
         boots=BootMark(config.root_dir),
         metrics=metrics,
         local_path_dir=config.local_path_dir,
-        plugins=PluginRegistry(config.root_dir, network),
+        plugins=plugins,
         pulls=FileStore(os.path.join(config.root_dir, "image_manager")),
         stops=FileStore(config.root_dir),
         logs=LogRotator(config.container_log_max_bytes, config.container_log_max_files),

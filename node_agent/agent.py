@@ -17,7 +17,7 @@ from argosy.host import Host
 from argosy.node_agent.config import Config
 from argosy.node_agent.eviction.eviction_manager import EvictionManager
 from argosy.node_agent.eviction.storage_limits import StorageLimits
-from argosy.node_agent.machine.machine import Machine
+from argosy.node_agent.machine.machine import Machine, NodeLinks
 from argosy.node_agent.network.former_range import end_sandboxes_outside
 from argosy.node_agent.node.informers import AnyInformer, Informers, OwnInformers
 from argosy.node_agent.node.interruption import Interruption
@@ -89,6 +89,7 @@ class NodeAgent:
             ("node", self._run_node()),
             ("lease", self._run_lease()),
             ("pods", self._run_pods()),
+            ("volumes", self.context.volumes.run()),
             ("upkeep", self._run_upkeep()),
             ("former addresses", self._run_range()),
             ("left addresses", free_leaked_addresses(self.machine.runtime, self.machine.network)),
@@ -135,6 +136,7 @@ class NodeAgent:
     def _pod_context(self) -> PodContext:
         machine, config, lookup = self.machine, self.config, self.objects.get
         records = PullRecords(machine.pulls, config.image_pull_credentials_verification_policy)
+        links = NodeLinks(config.node_name, self._host, self._client, self.recorder, self._node_informer, self._wake)
         settings = PodSettings(
             node_name=config.node_name,
             host_ips=config.node_ips,
@@ -149,7 +151,7 @@ class NodeAgent:
             host=self._host,
             settings=settings,
             runtime=machine.runtime,
-            volumes=machine.volumes_of(self.objects),
+            volumes=machine.volumes_of(self.objects, links),
             files=machine.files,
             cgroups=machine.cgroups,
             http=machine.http,

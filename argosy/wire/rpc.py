@@ -45,6 +45,10 @@ class Code(enum.IntEnum):
     DATA_LOSS = 15
     UNAUTHENTICATED = 16
 
+    @property
+    def go_name(self) -> str:
+        return {Code.OK: "OK", Code.CANCELLED: "Canceled"}.get(self) or self.name.title().replace("_", "")
+
 
 class RpcError(Exception):
     """A call that failed. Handlers raise it to answer with a status; channels raise it to callers."""
@@ -54,6 +58,10 @@ class RpcError(Exception):
         self.code = code
         self.message = message
         self.metadata: Metadata = metadata or {}
+
+    def as_in_go(self) -> str:
+        """As Go's gRPC prints it, which is what clients and people know it by."""
+        return f"rpc error: code = {self.code.go_name} desc = {self.message}"
 
 
 def requests_failed(error: Exception) -> RpcError:

@@ -64,6 +64,4 @@ class WatchService:
 
 
 def _status(error: StoreError) -> str:
-    """As Go's gRPC prints it: clients know the reason by that."""
-    name = Code(error.code).name.title().replace("_", "")
-    return f"rpc error: code = {name} desc = {error.message}"
+    return RpcError(Code(error.code), error.message).as_in_go()

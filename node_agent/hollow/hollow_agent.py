@@ -16,7 +16,7 @@ from argosy.client import Client
 from argosy.host import Host
 from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.config import Config
-from argosy.node_agent.machine.machine import Machine, ObjectSource
+from argosy.node_agent.machine.machine import Machine, NodeLinks, ObjectSource
 from argosy.node_agent.node.informers import Informers
 from argosy.node_agent.node.node_status import Capacity, Level, SystemInfo
 from argosy.node_agent.pod.machine_interfaces import VolumeError, VolumePlace, Warn
@@ -24,7 +24,7 @@ from argosy.node_agent.pod.probes.probe import Outcome, Result, Subject
 from argosy.node_agent.pod_spec.environment import Surroundings
 from argosy.node_agent.pod_spec.resources import PodLimits
 from argosy.node_agent.runtime.fake import PREFIX, FakeRuntime
-from argosy.node_agent.runtime.interface import ContainerStatus, Dns, FileSystem, Mount
+from argosy.node_agent.runtime.interface import ContainerStatus, Device, Dns, FileSystem, Mount
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.wire.http import MemoryHttp
@@ -33,8 +33,20 @@ from argosy.wire.http import MemoryHttp
 class NoVolumes:
     """Mounts nothing. An emptyDir holds what annotation `fake.argosy.dev/uses-bytes.VOLUME` says."""
 
-    def __init__(self, source: ObjectSource) -> None:
+    def __init__(self, source: ObjectSource, links: NodeLinks) -> None:
         self._source = source
+
+    async def run(self) -> None:
+        """There are no drivers."""
+
+    async def measure(self) -> None:
+        """There are no drivers."""
+
+    async def release(self, pod_uid: str, warn: Warn) -> None:
+        """There are no drivers."""
+
+    def devices(self, pod: JsonObject, container: JsonObject) -> list[Device]:
+        return []
 
     async def set_up(self, pod: JsonObject, around: Surroundings, warn: Warn | None = None) -> None:
         """Nothing is mounted. Annotation `fake.argosy.dev/volumes` = fail or stale makes it fail so."""

@@ -7,7 +7,6 @@ the processor time that it said, from which the next one has its rates.
 from __future__ import annotations
 
 import asyncio
-import os
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Final
@@ -17,7 +16,7 @@ from argosy.daemon.exposition import Lines, process, text
 from argosy.host import Clock
 from argosy.node_agent.config import Config
 from argosy.node_agent.kubelet_api import cadvisor, configz, metrics
-from argosy.node_agent.kubelet_api.summary import NodeIdentity, Space, Storage, VolumeSpace, resource_metrics, summary
+from argosy.node_agent.kubelet_api.summary import NodeIdentity, Storage, VolumeSpace, resource_metrics, summary
 from argosy.node_agent.kubelet_api.usage import UsageReader, Usages
 from argosy.node_agent.machine.cgroups import NodeCgroups
 from argosy.node_agent.node.node_status import Capacity, SystemInfo
@@ -104,6 +103,7 @@ class Statistics:
             ends = metrics.certificates(files, self._clock.now(), self._own.renew_errors)
             return [*metrics.volumes(pods, self._context.volumes), *ends]
 
+        await self._context.volumes.measure()
         slowly = await asyncio.to_thread(slow)
         quickly = [*metrics.state(config.node_name, self._own.relister), *metrics.work(self._context.metrics)]
         return text([*quickly, *slowly, *self._own.calls.families(), *process()])
@@ -144,12 +144,13 @@ class Statistics:
         for worker in workers:
             if worker.uid not in self._held:
                 self._held[worker.uid] = now, await context.volumes.usage_bytes(worker.pod)
+        await context.volumes.measure()
         images = await self._machine.image_bytes()
 
         def slow() -> Storage:
             return Storage(
-                space(self._config.root_dir),
-                replace(space(self._config.image_dir), used_bytes=images, inodes_used=None),
+                metrics.space(self._config.root_dir),
+                replace(metrics.space(self._config.image_dir), used_bytes=images, inodes_used=None),
                 {worker.uid: list(self._volumes(worker.pod)) for worker in workers},
                 layers,
                 {
@@ -167,9 +168,9 @@ class Statistics:
         volumes = {volume["name"]: volume for volume in meta.spec(pod).get("volumes") or ()}
         _, sizes = self._held.get(meta.uid(pod), (0.0, {}))
         for place in self._context.volumes.places(pod):
-            if place.path and os.path.exists(place.path):
-                found, claim = space(place.path), metrics.claim_of(pod, volumes[place.name])
-                if not claim:
+            if found := metrics.space_of(place):
+                claim = metrics.claim_of(pod, volumes[place.name])
+                if not claim and not place.has_driver:
                     # It shares a file system with others.
                     found = replace(found, used_bytes=sizes.get(place.name), inodes_used=None)
                 yield VolumeSpace(place.name, found, claim)
@@ -187,11 +188,3 @@ def _processor_time(found: Usages) -> tuple[float, dict[str, int]]:
         groups[pod.group] = pod.usage.cpu_ns
         groups |= {item.group: item.usage.cpu_ns for item in pod.containers}
     return found.at, groups
-
-
-def space(path: str) -> Space:
-    """Of the file system that a path is in. Raises OSError."""
-    fs = os.statvfs(path)
-    free, whole = fs.f_bavail * fs.f_frsize, fs.f_blocks * fs.f_frsize
-    used = (fs.f_blocks - fs.f_bfree) * fs.f_frsize
-    return Space(free, whole, fs.f_files, fs.f_ffree, used, fs.f_files - fs.f_ffree)

@@ -12,21 +12,10 @@ from argosy.daemon.exposition import Lines, family, head
 from argosy.node_agent.kubelet_api.usage import PodUsage, Traffic, Usages
 from argosy.node_agent.machine.cgroups import NodeUsage
 from argosy.node_agent.machine.group_usage import GroupUsage
+from argosy.node_agent.pod.machine_interfaces import Space
 from argosy.objects import meta
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
-
-
-@dataclass(frozen=True)
-class Space:
-    """Of a file system, and what of it is used by what is told of."""
-
-    available_bytes: int
-    capacity_bytes: int
-    inodes: int
-    inodes_free: int
-    used_bytes: int | None = None
-    inodes_used: int | None = None
 
 
 @dataclass(frozen=True)

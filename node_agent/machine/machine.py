@@ -6,6 +6,10 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
 
+from argosy.client import Client
+from argosy.events import EventRecorder
+from argosy.host import Host
+from argosy.node_agent.node.informers import AnyInformer
 from argosy.node_agent.node.node_status import Facts
 from argosy.node_agent.plugins.registry import PluginRegistry
 from argosy.node_agent.pod.images.pull_records import MemoryStore, Store
@@ -61,8 +65,22 @@ class Machine:
     """Where drivers of volumes and devices register; None: nowhere."""
 
 
+@dataclass(frozen=True)
+class NodeLinks:
+    """What ties a part of the agent to the cluster, and to the node's pods."""
+
+    node_name: str
+    host: Host
+    client: Client
+    recorder: EventRecorder
+    node: AnyInformer
+    """Of this Node alone."""
+    wake: Callable[[str], None]
+    """Has a pod looked at again, by its uid."""
+
+
 class VolumesOf(Protocol):
-    def __call__(self, source: ObjectSource) -> Volumes:
+    def __call__(self, source: ObjectSource, links: NodeLinks) -> Volumes:
         """The node's volumes, reading ConfigMaps, Secrets and tokens from `source`."""
 
 

@@ -8,7 +8,7 @@ from typing import Protocol
 
 from argosy.node_agent.pod_spec.environment import Surroundings
 from argosy.node_agent.pod_spec.resources import PodLimits
-from argosy.node_agent.runtime.interface import ContainerStatus, Dns, FileSystem, Mount
+from argosy.node_agent.runtime.interface import ContainerStatus, Device, Dns, FileSystem, Mount
 from argosy.objects.types import JsonObject
 
 Warn = Callable[[str, str], None]
@@ -19,7 +19,16 @@ class VolumeError(Exception):
     """A volume that cannot be set up now. `final` when waiting cannot help (an unsupported source)."""
 
     def __init__(
-        self, volume: str, message: str, *, final: bool = False, quiet: bool = False, stale: bool = False
+        self,
+        volume: str,
+        message: str,
+        *,
+        final: bool = False,
+        quiet: bool = False,
+        stale: bool = False,
+        step: str = "MountVolume.SetUp",
+        reason: str = "FailedMount",
+        rejection: str = "",
     ) -> None:
         super().__init__(message)
         self.volume = volume
@@ -29,6 +38,26 @@ class VolumeError(Exception):
         """Likely to pass by itself in a moment: told as an event only when it lasts."""
         self.stale = stale
         """All volumes are there, one as it was before: its contents cannot be brought up to date now."""
+        self.step = step
+        self.reason = reason
+        """Of the event."""
+        self.rejection = rejection
+        """The reason with which the pod fails for it; empty: it waits."""
+
+    def told(self) -> str:
+        return f'{self.step} failed for volume "{self.volume}" : {self.message}'
+
+
+@dataclass(frozen=True)
+class Space:
+    """Of a file system, and what of it is used by what is told of."""
+
+    available_bytes: int
+    capacity_bytes: int
+    inodes: int
+    inodes_free: int
+    used_bytes: int | None = None
+    inodes_used: int | None = None
 
 
 @dataclass(frozen=True)
@@ -40,10 +69,17 @@ class VolumePlace:
     """As upstream calls it, such as `kubernetes.io/empty-dir`."""
     path: str
     """On the node; empty while it is not set up."""
+    has_driver: bool = False
+    """It is its driver that tells how full it is, not the file system."""
+    space: Space | None = None
+    """As that last told it."""
 
 
 class Volumes(Protocol):
     """The volumes of pods. `set_up` is idempotent and brings contents up to date."""
+
+    async def run(self) -> None:
+        """What goes on beside pods' passes, if anything; until cancelled."""
 
     async def set_up(self, pod: JsonObject, around: Surroundings, warn: Warn | None = None) -> None:
         """`warn` hears of what takes long. Raises VolumeError."""
@@ -51,11 +87,17 @@ class Volumes(Protocol):
     def places(self, pod: JsonObject) -> Sequence[VolumePlace]:
         """Of each volume that the pod names."""
 
+    async def measure(self) -> None:
+        """Ask drivers how full their volumes are, for `places`."""
+
     def mount_image(self, pod: JsonObject, name: str, files: FileSystem) -> None:
         """Fill an `image` volume. Raises OSError."""
 
     def mounts(self, pod: JsonObject, container: JsonObject, env: Mapping[str, str]) -> list[Mount]:
         """volumeMounts as the runtime takes them. Raises VolumeError."""
+
+    def devices(self, pod: JsonObject, container: JsonObject) -> list[Device]:
+        """The same for volumeDevices."""
 
     def read(self, pod: JsonObject, volume: str, path: str) -> bytes | None:
         """A small file that a container wrote; None when there is none. Raises VolumeError."""
@@ -65,6 +107,9 @@ class Volumes(Protocol):
 
     def refresh_s(self, pod: JsonObject) -> float | None:
         """Seconds until `set_up` must be called again though nothing changed (tokens); None for never."""
+
+    async def release(self, pod_uid: str, warn: Warn) -> None:
+        """Give drivers their volumes back; returns when they have taken them, and `warn` hears why they do not."""
 
     async def tear_down(self, pod_uid: str) -> None:
         """Unmount and delete everything, which may take long; idempotent. Raises OSError."""

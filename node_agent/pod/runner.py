@@ -19,7 +19,7 @@ from argosy.node_agent.pod.actions import ContainerHealth, Kill, PodActions, com
 from argosy.node_agent.pod.local_pod import LocalPod
 from argosy.node_agent.pod.machine_interfaces import VolumeError
 from argosy.node_agent.pod.starter import Starter, StartError
-from argosy.node_agent.pod.status.pod_status import Waiting, ends_as_told
+from argosy.node_agent.pod.status.pod_status import Failure, Waiting, ends_as_told
 from argosy.node_agent.pod.terminator import PodTerminator
 from argosy.node_agent.pod_spec.containers import field_path, find_container
 from argosy.node_agent.pod_spec.environment import ConfigError
@@ -77,6 +77,8 @@ class PodRunner:
             local.status.update(seen)
             return RETRY_MIN_S
         except VolumeError as error:
+            if error.rejection:
+                return await self._reject(seen, error)
             if not error.stale:
                 return self._volume_failed(seen, error)
             self._volume_complaint(error)
@@ -96,6 +98,13 @@ class PodRunner:
         delays = [IDLE_S, context.volumes.refresh_s(pod), retry_s, resize_s]
         return min(delay for delay in delays if delay is not None)
 
+    async def _reject(self, seen: PodState, error: VolumeError) -> float:
+        self._local.warn(error.rejection, error.message)
+        self._context.metrics.rejected(error.rejection)
+        failure = Failure(error.rejection, f"Pod was rejected: {error.message}")
+        await self._terminator.fail(seen, failure, self._local.grace_s)
+        return 0.0
+
     def _volume_failed(self, seen: PodState, error: VolumeError) -> float:
         message = self._volume_complaint(error)
         if message:
@@ -110,8 +119,8 @@ class PodRunner:
         self._volume_failures += 1
         if error.quiet and self._volume_failures <= QUIET_RETRIES:
             return ""
-        message = f'MountVolume.SetUp failed for volume "{error.volume}" : {error.message}'
-        self._local.warn("FailedMount", message)
+        message = error.told()
+        self._local.warn(error.reason, message)
         log.info("volume is not ready", pod=meta.key(self._local.pod), volume=error.volume, error=error.message)
         return message
 

@@ -216,6 +216,7 @@ class Starter:
             working_dir=str(container.get("workingDir") or ""),
             env=env,
             mounts=mounts,
+            devices=self._context.volumes.devices(pod, container),
             labels={
                 rt.CONTAINER_NAME_LABEL: name,
                 rt.POD_NAME_LABEL: meta.name(pod),

@@ -86,6 +86,9 @@ class PodTerminator:
             local.status.failure = Failure(shutdown.REASON, shutdown.MESSAGE, disruption=shutdown.MESSAGE)
         local.status.update(await local.observer.look(), terminal=stop.for_good)
         await local.reporter.written()
+        if stop.for_good:
+            # Now, while their drivers still run: its successor on another node waits for them.
+            await self._context.volumes.release(local.uid, local.warn)
 
     async def clear(self, seen: PodState) -> None:
         """A pod that is over and still an object keeps its dead containers and logs, and nothing else."""
@@ -136,6 +139,7 @@ class PodTerminator:
 
     async def _tear_down_volumes(self) -> None:
         local = self._local
+        await self._context.volumes.release(local.uid, local.warn)
         problem = await clear(self._context.volumes.tear_down, local.uid, "volumes")
         if problem is not None:
             local.warn("FailedUnMount", f"UnmountVolume.TearDown failed, is tried again : {problem}")

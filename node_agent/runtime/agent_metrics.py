@@ -19,7 +19,7 @@ CALL_BOUNDS: Final = tuple(round(0.005 * 2.5**step, 9) for step in range(14))
 REJECTIONS: Final = (
     *("OutOfcpu", "OutOfmemory", "OutOfephemeral-storage", "OutOfpods", "Evicted", "NodeShutdown", "AppArmor"),
     *("PodOSNotSupported", "PodOSSelectorNodeLabelDoesNotMatch", "SupplementalGroupsPolicyNotSupported"),
-    *("SysctlForbidden", "UnexpectedAdmissionError"),
+    *("SysctlForbidden", "UnexpectedAdmissionError", "VolumeAttachmentLimitExceeded"),
 )
 """Reasons that are counted by their own name (upstream `admissionRejectionReasons`)."""
 
@@ -40,6 +40,7 @@ class AgentMetrics:
         """The same without pulls and init containers, of pods whose volumes keep no state."""
         self.cgroups = Histogram(labels=("operation_type",))
         self.volumes = Histogram(VOLUME_BOUNDS, ("migrated", "operation_name", "status", "volume_plugin"))
+        self.csi_calls = Histogram(VOLUME_BOUNDS, ("driver_name", "grpc_status_code", "method_name", "migrated"))
         self.runtime_calls = Histogram(CALL_BOUNDS, ("operation_type",))
         self.runtime_errors: dict[tuple[str], int] = {}
         """By operation."""

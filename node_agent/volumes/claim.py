@@ -11,6 +11,7 @@ import asyncio
 import os
 import stat
 
+from argosy.node_agent.pod_spec.containers import named_containers
 from argosy.node_agent.volumes.bounded_io import ANSWER_S, ask
 from argosy.node_agent.volumes.host_path import provide
 from argosy.node_agent.volumes.source import Setting
@@ -41,20 +42,19 @@ class _Claimed:
         if volume is None or not matching.is_bound_to(volume, claim):
             volume_name = meta.spec(claim)["volumeName"]
             raise setting.error(f'error processing PVC {space}/{name}: PV "{volume_name}" is not bound to it')
+        _check_use(setting, volume)
+        if storage.csi_source(volume):
+            return await setting.by_driver(claim, volume)
+        if storage.volume_mode(volume) == "Block":
+            return await _local_device(setting, volume)
         return await self._provide(setting, volume)
 
     async def _provide(self, setting: Setting, volume: JsonObject) -> str:
         spec, name = meta.spec(volume), meta.name(volume)
-        if spec.get("volumeMode") == "Block":
-            raise setting.error("volumeMode Block is not supported on this node", final=True)
         if spec.get("mountOptions"):
             raise setting.error(
                 f"mountOptions of PersistentVolume {name!r} are not supported on this node", final=True
             )
-        labels = setting.objects.node_labels()
-        node = matching.NodeView(labels.get(storage.HOSTNAME, ""), labels)
-        if not matching.node_fits(volume, node):
-            raise setting.error(f'MountVolume.NodeAffinity check failed for volume "{name}": no matching node')
         (kind,) = storage.source_names(spec) or ("",)
         if kind == "hostPath":
             path = str(spec[kind].get("path", ""))
@@ -69,7 +69,7 @@ class _Claimed:
         if complaint:
             raise setting.error(complaint)
         if kind == "local" and setting.fs_group is not None and setting.is_new:
-            await _give_to_group(setting, path, setting.fs_group)
+            await give_to_group(setting, path, setting.fs_group)
         return path
 
 
@@ -100,6 +100,31 @@ def _unusable(claim: JsonObject, pod: JsonObject, *, own: bool) -> str:
     return ""
 
 
+def _check_use(setting: Setting, volume: JsonObject) -> None:
+    """Whether this node, and this pod's containers, can have it. Raises VolumeError."""
+    name, mode = meta.name(volume), storage.volume_mode(volume)
+    labels = setting.objects.node_labels()
+    node = matching.NodeView(labels.get(storage.HOSTNAME, ""), labels)
+    if not matching.node_fits(volume, node):
+        raise setting.error(f'MountVolume.NodeAffinity check failed for volume "{name}": no matching node')
+    field = "volumeMounts" if mode == "Block" else "volumeDevices"
+    for container in named_containers(setting.pod):
+        if any(entry["name"] == setting.name for entry in container.get(field) or ()):
+            raise setting.error(f"volume {setting.name} has volumeMode {mode}, but is specified in {field}")
+
+
+async def _local_device(setting: Setting, volume: JsonObject) -> str:
+    """Raises VolumeError, OSError."""
+    spec = meta.spec(volume)
+    if "local" not in spec:
+        (kind,) = storage.source_names(spec) or ("",)
+        raise setting.error(f"volumeMode Block is not supported for volume source {kind}", final=True)
+    path = str(spec["local"].get("path", ""))
+    if _outside(path) or await ask(path, ANSWER_S, provide, path, "BlockDevice"):
+        raise setting.error(_outside(path) or f'path "{path}" is not a block device')
+    return path
+
+
 def _outside(path: str) -> str:
     return (
         ""
@@ -116,7 +141,7 @@ def _change_policy(pod: JsonObject) -> str:
     return str((meta.spec(pod).get("securityContext") or {}).get("fsGroupChangePolicy") or "Always")
 
 
-async def _give_to_group(setting: Setting, path: str, group: int) -> None:
+async def give_to_group(setting: Setting, path: str, group: int) -> None:
     """Raises OSError."""
 
     def tell() -> None:

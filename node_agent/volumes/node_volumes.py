@@ -8,6 +8,7 @@ import os
 import posixpath
 import shutil
 from collections.abc import Mapping
+from typing import TYPE_CHECKING
 
 from argosy import logs
 from argosy.host import Clock
@@ -15,15 +16,19 @@ from argosy.node_agent.machine.machine import ObjectSource
 from argosy.node_agent.pod.machine_interfaces import VolumeError, VolumePlace, Warn
 from argosy.node_agent.pod_spec.environment import Surroundings, expand
 from argosy.node_agent.runtime.agent_metrics import AgentMetrics
-from argosy.node_agent.runtime.interface import FileSystem, Mount, Propagation
+from argosy.node_agent.runtime.interface import Device, FileSystem, Mount, Propagation
 from argosy.node_agent.volumes import atomic, mounts, subpath
+from argosy.node_agent.volumes.csi.source import DEVICES, VOLUMES, CsiOnDemand
 from argosy.node_agent.volumes.empty_dir import disk_bytes
-from argosy.node_agent.volumes.source import Setting, Source
+from argosy.node_agent.volumes.source import Setting, Source, is_read_only
 from argosy.node_agent.volumes.sources import ALL
 from argosy.node_agent.volumes.tokens import Tokens
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+
+if TYPE_CHECKING:
+    from argosy.node_agent.volumes.csi.manager import CsiManager
 
 log = logs.get("node_agent.volumes.node_volumes")
 
@@ -61,8 +66,14 @@ def _has_begun(pod: JsonObject) -> bool:
 
 class NodeVolumes:
     def __init__(
-        self, root_dir: str, objects: ObjectSource, clock: Clock, metrics: AgentMetrics | None = None
+        self,
+        root_dir: str,
+        objects: ObjectSource,
+        clock: Clock,
+        metrics: AgentMetrics | None = None,
+        csi: CsiOnDemand | None = None,
     ) -> None:
+        self._csi = csi
         self._metrics = metrics or AgentMetrics()
         self._pods = os.path.join(root_dir, "pods")
         self._objects = objects
@@ -70,6 +81,10 @@ class NodeVolumes:
         self._tokens = Tokens(objects, clock)
         self._paths: dict[tuple[str, str], str] = {}
         """Paths on the node by pod uid and volume name."""
+
+    async def run(self) -> None:
+        if self._csi is not None:
+            await self._csi.run()
 
     async def set_up(self, pod: JsonObject, around: Surroundings, warn: Warn | None = None) -> None:
         """A volume that was set up before keeps its contents when they cannot be renewed: the pod goes on with it."""
@@ -81,11 +96,13 @@ class NodeVolumes:
             if (uid, name) not in self._paths and atomic.is_written(path):
                 self._paths[uid, name] = path
             is_new = (uid, name) not in self._paths and not _has_begun(pod)
-            setting = Setting(pod, volume, path, around, self._objects, self._tokens, self._clock, is_new, warn)
+            setting = Setting(
+                pod, volume, path, around, self._objects, self._tokens, self._clock, is_new, warn, self._csi
+            )
             try:
                 self._paths[uid, name] = await self._one(source, setting)
             except VolumeError as error:
-                if (uid, name) not in self._paths:
+                if not self._paths.get((uid, name)):
                     raise
                 stale = stale or VolumeError(name, error.message, quiet=error.quiet, stale=True)
         if stale is not None:
@@ -105,7 +122,19 @@ class NodeVolumes:
             raise VolumeError(setting.name, str(error)) from None
         finally:
             spent_s = self._clock.monotonic() - begun_s
-            self._metrics.volumes.observe(spent_s, "false", "volume_mount", status, _plugin(source))
+            if self._of_driver(meta.uid(setting.pod), setting.name) is None:
+                self._metrics.volumes.observe(spent_s, "false", "volume_mount", status, _plugin(source))
+
+    @property
+    def _manager(self) -> CsiManager | None:
+        return self._csi.manager if self._csi is not None else None
+
+    def _of_driver(self, pod_uid: str, name: str) -> VolumePlace | None:
+        return self._manager.place(pod_uid, name) if self._manager is not None else None
+
+    async def measure(self) -> None:
+        if self._manager is not None:
+            await self._manager.measure()
 
     def places(self, pod: JsonObject) -> list[VolumePlace]:
         found = []
@@ -113,7 +142,9 @@ class NodeVolumes:
             name = str(volume["name"])
             with contextlib.suppress(VolumeError):
                 path = self._paths.get((meta.uid(pod), name), "")
-                found.append(VolumePlace(name, _plugin(source_of(volume)), path))
+                found.append(
+                    self._of_driver(meta.uid(pod), name) or VolumePlace(name, _plugin(source_of(volume)), path)
+                )
         return found
 
     def mount_image(self, pod: JsonObject, name: str, files: FileSystem) -> None:
@@ -127,13 +158,11 @@ class NodeVolumes:
         for index, entry in enumerate(container.get("volumeMounts") or []):
             name = str(entry["name"])
             base = self._paths.get((meta.uid(pod), name))
-            if base is None or name not in volumes:
+            if not base or name not in volumes:
                 raise VolumeError(name, f'volume "{name}" is not set up')
             source = source_of(volumes[name]).field
             written = source in READ_ONLY_SOURCES
-            read_only = written or bool(entry.get("readOnly"))
-            if source == "persistentVolumeClaim" and volumes[name][source].get("readOnly"):
-                read_only = True
+            read_only = written or bool(entry.get("readOnly")) or is_read_only(volumes[name])
             host_path = base
             relative = self._sub_path(entry, env)
             if relative:
@@ -147,8 +176,19 @@ class NodeVolumes:
             if propagation is None:
                 raise VolumeError(name, f"mountPropagation {entry.get('mountPropagation')!r} is not supported")
             result.append(Mount(where, host_path, read_only, propagation))
-        if container.get("volumeDevices"):
-            raise VolumeError("", "volumeDevices are not supported on this node")
+        return result
+
+    def devices(self, pod: JsonObject, container: JsonObject) -> list[Device]:
+        result = []
+        volumes = {str(volume["name"]): volume for volume in meta.spec(pod).get("volumes") or []}
+        for entry in container.get("volumeDevices") or []:
+            name, where = str(entry["name"]), str(entry["devicePath"])
+            path = self._paths.get((meta.uid(pod), name))
+            if not path:
+                raise VolumeError(name, f'volume "{name}" is not set up')
+            if not where.startswith("/"):
+                raise VolumeError(name, f"error DevicePath `{where}` must be an absolute path")
+            result.append(Device(where, path, "r" if is_read_only(volumes[name]) else "mrw"))
         return result
 
     def _sub_path(self, entry: JsonObject, env: Mapping[str, str]) -> str:
@@ -182,7 +222,7 @@ class NodeVolumes:
 
     def read(self, pod: JsonObject, volume: str, path: str) -> bytes | None:
         base = self._paths.get((meta.uid(pod), volume))
-        if base is None:
+        if not base:
             raise VolumeError(volume, f'volume "{volume}" is not set up')
         try:
             return subpath.read_inside(base, path)
@@ -201,7 +241,21 @@ class NodeVolumes:
     def refresh_s(self, pod: JsonObject) -> float | None:
         return self._tokens.renew_in_s(meta.uid(pod))
 
+    async def release(self, pod_uid: str, warn: Warn) -> None:
+        if self._manager is not None:
+            await self._hide_sub_paths(pod_uid)
+            await self._manager.release(pod_uid, warn)
+
+    async def _hide_sub_paths(self, pod_uid: str) -> None:
+        """They would keep a volume busy that its driver is to unmount. What is stuck is told by `_delete`."""
+        folder = os.path.join(self._pods, pod_uid, "volume-subpaths")
+        with contextlib.suppress(OSError):
+            await asyncio.to_thread(lambda: mounts.unmount_all(folder) if os.path.isdir(folder) else None)
+
     async def tear_down(self, pod_uid: str) -> None:
+        if self._manager is not None:
+            await self._hide_sub_paths(pod_uid)
+            self._manager.let_go(pod_uid)
         self._tokens.forget(pod_uid)
         for key in [key for key in self._paths if key[0] == pod_uid]:
             del self._paths[key]
@@ -218,12 +272,15 @@ def _delete(folder: str) -> None:
     """A pod's volumes, which may have a million files, as far as they can be. Raises OSError for what is left."""
     if not os.path.isdir(folder):
         return
+    for path in (os.path.join(folder, name) for name in (VOLUMES, DEVICES)):
+        if os.path.isdir(path) and (names := os.listdir(path)):
+            raise OSError(f"not yet unpublished by their CSI drivers: {', '.join(sorted(names))}")
     mounts.unmount_all(folder)
     left = mounts.mounted_under(folder)
     if left:
         raise OSError(f"still mounted: {', '.join(left)}")
     stuck: list[BaseException] = []
-    for name in ("volumes", "volume-subpaths"):
+    for name in ("volumes", "volumeDevices", "volume-subpaths"):
         path = os.path.join(folder, name)
         if os.path.isdir(path):
             shutil.rmtree(path, onerror=lambda _call, _path, info: stuck.append(info[1]))

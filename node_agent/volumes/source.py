@@ -47,6 +47,7 @@ class Setting:
     is_new: bool = True
     """No container has had the volume yet: from then on owners and modes in it are the pod's business."""
     warn: Warn | None = None
+    csi: CsiVolumes | None = None
 
     @property
     def name(self) -> str:
@@ -67,6 +68,17 @@ class Setting:
     def error(self, message: str, *, final: bool = False) -> VolumeError:
         return VolumeError(self.name, message, final=final)
 
+    async def by_driver(self, claim: JsonObject | None, volume: JsonObject | None) -> str:
+        """Have a CSI driver set it up. Raises VolumeError."""
+        if self.csi is None:
+            raise self.error("volume source csi is not supported on this node", final=True)
+        return await self.csi.set_up(self, claim, volume)
+
+
+class CsiVolumes(Protocol):
+    async def set_up(self, setting: Setting, claim: JsonObject | None, volume: JsonObject | None) -> str:
+        """A claim's PersistentVolume, or else an inline volume; its path is empty while no container uses it."""
+
 
 class Source(Protocol):
     field: str
@@ -76,6 +88,11 @@ class Source(Protocol):
 
     async def set_up(self, setting: Setting) -> str:
         """Bring the volume up to date; gives its path on the node. Raises VolumeError, ApiError, OSError."""
+
+
+def is_read_only(volume: JsonObject) -> bool:
+    """By what the pod says of it. A PersistentVolume's own `readOnly` is for its attachment."""
+    return bool((volume.get("persistentVolumeClaim") or volume.get("csi") or {}).get("readOnly"))
 
 
 def checked_path(setting: Setting, path: str) -> str:

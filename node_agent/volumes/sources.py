@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from argosy.node_agent.volumes.claim import ClaimVolume, EphemeralVolume
 from argosy.node_agent.volumes.config_map import ConfigMapVolume
+from argosy.node_agent.volumes.csi.source import InlineCsiVolume
 from argosy.node_agent.volumes.downward_api import DownwardApiVolume
 from argosy.node_agent.volumes.empty_dir import EmptyDirVolume
 from argosy.node_agent.volumes.host_path import HostPathVolume
@@ -19,6 +20,7 @@ ALL: tuple[Source, ...] = (
     EphemeralVolume(),
     HostPathVolume(),
     ImageVolume(),
+    InlineCsiVolume(),
     ClaimVolume(),
     ProjectedVolume(),
     SecretVolume(),

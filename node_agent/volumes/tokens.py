@@ -15,7 +15,7 @@ RETRY_S = 30.0
 
 
 @dataclass(frozen=True)
-class _Token:
+class Token:
     text: str
     renew_at: float
     expires_at: float
@@ -25,25 +25,29 @@ class Tokens:
     def __init__(self, objects: ObjectSource, clock: Clock) -> None:
         self._objects = objects
         self._clock = clock
-        self._tokens: dict[tuple[str, str, int], _Token] = {}
+        self._tokens: dict[tuple[str, str, int], Token] = {}
 
     async def get(self, pod: JsonObject, audience: str, expiration_s: int) -> str:
         """A token that is good for a while. Raises ApiError when there is none."""
+        return (await self.held(pod, audience, expiration_s)).text
+
+    async def held(self, pod: JsonObject, audience: str, expiration_s: int) -> Token:
+        """The same with its times."""
         key = (meta.uid(pod), audience, expiration_s)
         now = self._clock.now()
         held = self._tokens.get(key)
         if held is not None and now < held.renew_at:
-            return held.text
+            return held
         try:
             text, expires_at = await self._objects.token(pod, audience, expiration_s)
         except Exception:
             if held is not None and now < held.expires_at - RETRY_S:
-                self._tokens[key] = _Token(held.text, now + RETRY_S, held.expires_at)
-                return held.text
+                self._tokens[key] = Token(held.text, now + RETRY_S, held.expires_at)
+                return held
             raise
         life_s = max(0.0, expires_at - now)
-        self._tokens[key] = _Token(text, now + min(life_s * RENEW_AT, MAX_AGE_S), expires_at)
-        return text
+        self._tokens[key] = Token(text, now + min(life_s * RENEW_AT, MAX_AGE_S), expires_at)
+        return self._tokens[key]
 
     def renew_in_s(self, pod_uid: str) -> float | None:
         """Until the first of a pod's tokens must be renewed."""

@@ -106,7 +106,7 @@ class RealWorld(World):
         http = StreamHttp()
         machine = Machine(
             runtime=self.cri,
-            volumes_of=lambda objects: NodeVolumes(ROOT, objects, self.host.clock),
+            volumes_of=lambda objects, _links: NodeVolumes(ROOT, objects, self.host.clock),
             files=NodeFiles(ROOT, "/var/log/pods", "cluster.local", "/etc/resolv.conf"),
             cgroups=NodeCgroups(self.cgroup),
             facts=MachineFacts(config, NodeCgroups(self.cgroup)),

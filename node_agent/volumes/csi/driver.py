@@ -1,0 +1,67 @@
+"""Calls the Node service of one CSI driver, and tells a call that has failed from one that may still be under way."""
+
+from __future__ import annotations
+
+from typing import Final, TypeVar
+
+from google.protobuf.message import DecodeError, Message
+
+from argosy.host import Clock
+from argosy.node_agent.runtime.agent_metrics import AgentMetrics
+from argosy.pb import csi_pb2 as pb
+from argosy.wire.rpc import Code, Network, RpcError
+
+M = TypeVar("M", bound=Message)
+
+SERVICE: Final = "/csi.v1.Node/"
+CALL_S: Final = 120.0
+UNCERTAIN: Final = (Code.CANCELLED, Code.DEADLINE_EXCEEDED, Code.UNAVAILABLE, Code.RESOURCE_EXHAUSTED, Code.ABORTED)
+"""After these the driver may have done what it was asked, or still be at it (upstream `isFinalError`)."""
+
+Can = pb.NodeServiceCapability.RPC
+
+
+class CsiError(Exception):
+    """Something about a volume did not work, and is tried again. `code` is the driver's, where it was asked."""
+
+    def __init__(self, message: str, code: Code | None = None) -> None:
+        super().__init__(message)
+        self.code = code
+
+    @property
+    def is_final(self) -> bool:
+        """The driver has answered that it did nothing."""
+        return self.code is not None and self.code not in UNCERTAIN
+
+
+class Driver:
+    def __init__(self, name: str, endpoint: str, network: Network, clock: Clock, metrics: AgentMetrics) -> None:
+        self.name = name
+        self.endpoint = endpoint
+        self._network = network
+        self._clock = clock
+        self._metrics = metrics
+
+    async def abilities(self) -> frozenset[int]:
+        """Of `Can`; asked each time, as a driver can be exchanged behind its socket. Raises CsiError."""
+        answer = await self.call(pb.NodeGetCapabilitiesRequest(), pb.NodeGetCapabilitiesResponse)
+        return frozenset(item.rpc.type for item in answer.capabilities)
+
+    async def call(self, request: Message, answer: type[M]) -> M:
+        """The method that `request` is named after, on a connection of its own. Raises CsiError."""
+        method = SERVICE + type(request).__name__.removesuffix("Request")
+        channel, begun_s, code = self._network.dial(f"unix:{self.endpoint}"), self._clock.monotonic(), Code.CANCELLED
+        try:
+            result = answer.FromString(await channel.unary(method, request.SerializeToString(), timeout_s=CALL_S))
+            code = Code.OK
+            return result
+        except RpcError as error:
+            code = error.code
+            raise CsiError(error.as_in_go(), code) from None
+        except DecodeError as error:
+            code = Code.INTERNAL
+            raise CsiError(f"the answer of {self.name} to {method} cannot be read: {error}") from None
+        finally:
+            spent_s = self._clock.monotonic() - begun_s
+            self._metrics.csi_calls.observe(spent_s, self.name, code.go_name, method, "false")
+            await channel.close()

@@ -1,0 +1,152 @@
+"""The CSI drivers of this node: the handler of the plug-in type CSIPlugin, and what their CSIDriver objects say."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import re
+from collections.abc import Callable
+from typing import Final
+
+from argosy import logs
+from argosy.informer import Informer
+from argosy.node_agent.machine.machine import NodeLinks
+from argosy.node_agent.plugins.plugin import Plugin, PluginError
+from argosy.node_agent.runtime.agent_metrics import AgentMetrics
+from argosy.node_agent.volumes.csi.driver import CsiError, Driver
+from argosy.node_agent.volumes.csi.node_info import NodeInfo
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+from argosy.pb import csi_pb2 as pb
+from argosy.wire.rpc import Network
+
+log = logs.get("node_agent.volumes.csi.drivers")
+
+RETRY_S: Final = 10.0
+_VERSION: Final = re.compile(r"\s*v?(1(?:\.\d{1,9})+)")
+
+
+class Drivers:
+    def __init__(
+        self, links: NodeLinks, network: Network, metrics: AgentMetrics, changed: Callable[[str], None]
+    ) -> None:
+        """`changed` gets the name of a driver that has registered, or whose CSIDriver is another one."""
+        self._links = links
+        self._network = network
+        self._metrics = metrics
+        self._changed = changed
+        self._info = NodeInfo(links.client, links.node_name)
+        self._objects = Informer(links.client.csidrivers, links.host)
+        self._registered: dict[str, tuple[Plugin, Driver]] = {}
+        self._told: dict[str, tuple[str, float]] = {}
+        """By driver: the uid of the Node that the cluster was last told of it for, and when."""
+        self._untold: dict[str, float] = {}
+        """When telling it failed."""
+        self._look = asyncio.Event()
+
+    def get(self, name: str) -> Driver:
+        """Raises CsiError."""
+        if name not in self._registered:
+            raise CsiError(f"driver name {name} not found in the list of registered CSI drivers")
+        return self._registered[name][1]
+
+    async def described(self, name: str) -> JsonObject | None:
+        """Its CSIDriver, which it need not have."""
+        await self._objects.wait_synced()
+        return self._objects.get(name)
+
+    def validate(self, plugin: Plugin) -> None:
+        about = f"validation failed for CSI Driver {plugin.name} at endpoint {plugin.endpoint}: "
+        version = _highest(plugin)
+        if not version:
+            raise PluginError(f"{about}none of the versions {list(plugin.versions)} is supported, only 1.x is")
+        if plugin.name in self._registered and (other := _highest(self._registered[plugin.name][0])) >= version:
+            shown = ".".join(map(str, other))
+            raise PluginError(f"{about}another driver with the same name is already registered, of version {shown}")
+
+    async def register(self, plugin: Plugin) -> None:
+        driver = Driver(plugin.name, plugin.endpoint, self._network, self._links.host.clock, self._metrics)
+        try:
+            await self.tell_of(driver)
+        except CsiError as error:
+            if plugin.name not in self._registered:
+                await self._withdraw(plugin.name)
+            raise PluginError(str(error)) from None
+        self._registered[plugin.name] = plugin, driver
+        self._look.set()
+        self._changed(plugin.name)
+
+    async def deregister(self, plugin: Plugin) -> None:
+        if plugin.name in self._registered and self._registered[plugin.name][0] is plugin:
+            del self._registered[plugin.name]
+            await self._withdraw(plugin.name)
+
+    async def tell_of(self, driver: Driver) -> None:
+        """Ask it about this node, and tell the cluster. Raises CsiError."""
+        uid = self._node_uid()
+        info = await driver.call(pb.NodeGetInfoRequest(), pb.NodeGetInfoResponse)
+        await self._info.put(driver.name, info)
+        self._told[driver.name] = uid, self._links.host.clock.monotonic()
+        self._untold.pop(driver.name, None)
+
+    async def _withdraw(self, name: str) -> None:
+        self._told.pop(name, None)
+        try:
+            await self._info.put(name, None)
+            self._untold.pop(name, None)
+        except CsiError as error:
+            log.warning("the cluster was not told that a driver is gone", driver=name, error=error)
+            self._untold[name] = self._links.host.clock.monotonic()
+            self._look.set()
+
+    async def run(self) -> None:
+        """Until cancelled."""
+
+        def described(obj: JsonObject) -> None:
+            self._look.set()
+            self._changed(meta.name(obj))
+
+        self._objects.add_handler(added=described, updated=lambda _old, new: described(new), deleted=described)
+        self._links.node.add_handler(added=lambda _node: self._look.set(), updated=lambda *_: self._look.set())
+        async with asyncio.TaskGroup() as tasks:
+            tasks.create_task(self._objects.run(), name="CSIDrivers")
+            while True:
+                self._look.clear()
+                due = {name: self._due_in_s(name) for name in (*self._registered, *self._untold)}
+                waits = {name: wait_s for name, wait_s in due.items() if wait_s is not None}
+                for name in [name for name, wait_s in waits.items() if wait_s <= 0]:
+                    await self._tell_again(name)
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(min(waits.values(), default=None)):
+                        await self._look.wait()
+
+    def _due_in_s(self, name: str) -> float | None:
+        """Until the cluster is told of a driver again: after a failure, for a new Node, or to renew its count."""
+        now_s = self._links.host.clock.monotonic()
+        if name in self._untold:
+            return self._untold[name] + RETRY_S - now_s
+        uid, told_s = self._told.get(name, ("", now_s))
+        if self._node_uid() not in ("", uid):
+            return 0.0
+        period_s = meta.spec(self._objects.get(name) or {}).get("nodeAllocatableUpdatePeriodSeconds")
+        return told_s + float(period_s) - now_s if period_s else None
+
+    async def _tell_again(self, name: str) -> None:
+        try:
+            if name in self._registered:
+                await self.tell_of(self.get(name))
+        except CsiError as error:
+            log.warning("what the cluster knows of a driver was not renewed", driver=name, error=error)
+            self._untold[name] = self._links.host.clock.monotonic()
+        if name not in self._registered:
+            await self._withdraw(name)
+
+    def _node_uid(self) -> str:
+        node = self._links.node.get(self._links.node_name)
+        return meta.uid(node) if node is not None else ""
+
+
+def _highest(plugin: Plugin) -> tuple[int, ...]:
+    """Of the versions of CSI that it speaks and this agent does; empty for none."""
+    found = [match[1] for text in plugin.versions if (match := _VERSION.match(text))]
+    return max((tuple(map(int, text.split("."))) for text in found), default=())

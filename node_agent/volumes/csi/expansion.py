@@ -1,0 +1,149 @@
+"""The node's part in a claim that grows: the driver enlarges the file system, and the claim's status says so.
+
+The external resizer has grown the volume itself by then, and left the claim at NodeResizePending. One of before
+KEP-1790 leaves no such state, and is followed by the sizes alone. Upstream: pkg/volume/util/operationexecutor
+(node_expander.go).
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from argosy.node_agent.machine.machine import NodeLinks
+from argosy.node_agent.volumes.csi.driver import Can, CsiError, Driver
+from argosy.node_agent.volumes.csi.layout import Place
+from argosy.node_agent.volumes.csi.use import Use
+from argosy.objects import conditions, meta, quantity, storage
+from argosy.objects.errors import ApiError
+from argosy.objects.times import rfc3339
+from argosy.objects.types import JsonObject
+from argosy.pb import csi_pb2 as pb
+from argosy.wire.rpc import Code
+
+NOT_REQUIRED: Final = "volume.kubernetes.io/node-expansion-not-required"
+IN_PROGRESS: Final = "NodeResizeInProgress"
+OUR_TURN: Final = ("NodeResizePending", IN_PROGRESS)
+CONDITIONS: Final = ("Resizing", "FileSystemResizePending", "ControllerResizeError", "NodeResizeError")
+INFEASIBLE: Final = (Code.INVALID_ARGUMENT, Code.OUT_OF_RANGE, Code.NOT_FOUND)
+FAILED: Final = "Expander.NodeExpand failed to expand the volume : "
+
+
+class Expansion:
+    """Of one volume, for as long as it is on the node."""
+
+    def __init__(self, links: NodeLinks) -> None:
+        self._links = links
+        self._size_bytes: int | None = None
+        """Of its file system here. A claim that several nodes share tells of the first that has grown."""
+        self._has_failed = False
+        self._is_offline_only = False
+        """The driver does not grow it while it is in use."""
+
+    def is_due(self, use: Use) -> bool:
+        if use.claim is None or use.volume is None:
+            return False
+        if self._size_bytes is None:
+            self._size_bytes = _has_bytes(use.claim)
+        if self._is_offline_only:
+            return False
+        state = _state(use.claim)
+        return state in OUR_TURN or (not state and storage.volume_bytes(use.volume) > self._size_bytes)
+
+    async def grow(self, use: Use, place: Place, staging: str, driver: Driver) -> None:
+        """As far as it is the node's turn. Raises CsiError."""
+        claims, known = self._links.client.persistentvolumeclaims, use.claim or {}
+        try:
+            claim = await claims.get(meta.name(known), namespace=meta.namespace(known))
+            await self._grow(use, claim, place, staging, driver)
+        except ApiError as error:
+            raise CsiError(f"the status of PVC {meta.key(known)} was not updated: {error.message}") from None
+
+    async def _grow(self, use: Use, claim: JsonObject, place: Place, staging: str, driver: Driver) -> None:
+        state, allocated = _state(claim), (meta.status(claim).get("allocatedResources") or {}).get("storage")
+        size = str(allocated or meta.spec(use.volume or {})["capacity"]["storage"])
+        is_told = not state and _has_bytes(claim) >= quantity.value(size)
+        is_shared = "ReadWriteMany" in use.modes and NOT_REQUIRED not in meta.annotations(claim)
+        if is_told and not is_shared:
+            self._size_bytes = _has_bytes(claim)
+            return
+        if not is_told and state not in OUR_TURN and (state or allocated):
+            return
+        if use.read_only:
+            self._tell(
+                use, claim, "Warning", "Failed", f'failed for volume "{place.name}" requested read-only file system'
+            )
+            return
+        abilities = await driver.abilities()
+        if Can.EXPAND_VOLUME not in abilities and not state:
+            self._size_bytes = storage.volume_bytes(use.volume or {})
+            return
+        if state:
+            claim = await self._write(claim, {"allocatedResourceStatuses": {"storage": IN_PROGRESS}})
+        request = pb.NodeExpandVolumeRequest(
+            volume_id=place.handle,
+            volume_path=place.target,
+            staging_target_path=staging,
+            capacity_range=pb.CapacityRange(required_bytes=quantity.value(size)),
+            volume_capability=use.capability(abilities),
+            secrets=await use.secrets("nodeExpandSecretRef"),
+        )
+        try:
+            if Can.EXPAND_VOLUME not in abilities:
+                raise CsiError(f"NodeExpand is not supported by the CSI driver {driver.name}", Code.UNIMPLEMENTED)
+            await driver.call(request, pb.NodeExpandVolumeResponse)
+        except CsiError as error:
+            await self._failed(claim, size, error)
+            return
+        self._tell(use, claim, "Normal", "Successful", f'succeeded for volume "{place.name}" {self._links.node_name}')
+        if not is_told:
+            await self._write(claim, _finished(claim, size))
+        self._size_bytes, self._has_failed = max(quantity.value(size), storage.volume_bytes(use.volume or {})), False
+
+    async def _failed(self, claim: JsonObject, size: str, error: CsiError) -> None:
+        """Raises CsiError, unless the volume is only too busy to grow."""
+        if error.is_final and _state(claim):
+            now = rfc3339(self._links.host.clock.now())
+            found = conditions.make(
+                "NodeResizeError", True, now, message=f"failed to expand pvc with {FAILED}{error}"
+            )
+            listed = conditions.with_condition(meta.status(claim).get("conditions") or (), found)
+            change: JsonObject = {"conditions": listed}
+            # The user has asked for another size meanwhile, to which the resizer only turns once this is given up.
+            is_given_up = self._has_failed and storage.claim_bytes(claim) != quantity.value(size)
+            if error.code in INFEASIBLE or is_given_up:
+                change["allocatedResourceStatuses"] = {"storage": "NodeResizeInfeasible"}
+            self._has_failed = True
+            await self._write(claim, change)
+        if error.code is not Code.FAILED_PRECONDITION:
+            raise CsiError(f"{FAILED}{error}")
+        self._is_offline_only = True
+
+    async def _write(self, claim: JsonObject, status: JsonObject) -> JsonObject:
+        patch = {"metadata": {"resourceVersion": meta.resource_version(claim)}, "status": status}
+        return await self._links.client.persistentvolumeclaims.patch(
+            meta.name(claim), patch, namespace=meta.namespace(claim), subresource="status"
+        )
+
+    def _tell(self, use: Use, claim: JsonObject, type_: str, outcome: str, words: str) -> None:
+        for obj in (use.setting.pod, claim):
+            self._links.recorder.event(
+                obj, type_, f"FileSystemResize{outcome}", f"MountVolume.NodeExpandVolume {words}"
+            )
+
+
+def _state(claim: JsonObject) -> str:
+    return str((meta.status(claim).get("allocatedResourceStatuses") or {}).get("storage") or "")
+
+
+def _has_bytes(claim: JsonObject) -> int:
+    return quantity.value((meta.status(claim).get("capacity") or {}).get("storage") or "0")
+
+
+def _finished(claim: JsonObject, size: str) -> JsonObject:
+    status = meta.status(claim)
+    others = any(name != "storage" for name in status.get("allocatedResourceStatuses") or ())
+    return {
+        "capacity": {"storage": size},
+        "allocatedResourceStatuses": {"storage": None} if others else None,
+        "conditions": [item for item in status.get("conditions") or () if item["type"] not in CONDITIONS] or None,
+    }

@@ -1,0 +1,171 @@
+"""Where CSI volumes are on a node, and the notes by which the next agent finds them. The layout is upstream's,
+because drivers and backup tools rely on it:
+
+    pods/UID/volumes/kubernetes.io~csi/NAME/mount                    published; vol_data.json is beside it
+    plugins/kubernetes.io/csi/DRIVER/SHA256/globalmount              staged; vol_data.json is beside it
+    plugins/kubernetes.io/csi/volumeDevices/publish/NAME/UID         a block device, published
+    plugins/kubernetes.io/csi/volumeDevices/staging/NAME             staged
+    plugins/kubernetes.io/csi/volumeDevices/NAME/data/vol_data.json
+    pods/UID/volumeDevices/kubernetes.io~csi/NAME                    a link to the published device
+
+NAME is that of the PersistentVolume, or of an inline volume. A note is on disk before its driver is called, and until
+that call was undone. Nothing here removes a folder that is not empty: it might be a volume's data.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import glob
+import hashlib
+import json
+import os
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Final
+
+from argosy import logs
+from argosy.node_agent.volumes.csi.source import DEVICES, OWN_FOLDER, VOLUMES
+from argosy.objects import storage
+
+log = logs.get("node_agent.volumes.csi.layout")
+
+NOTE: Final = "vol_data.json"
+
+
+@dataclass(frozen=True)
+class Place:
+    """Of a volume on the node, and for one pod."""
+
+    root: str
+    driver: str
+    handle: str
+    name: str
+    pod_uid: str = ""
+    """Empty for one that was found staged."""
+    is_block: bool = False
+    is_inline: bool = False
+
+    @property
+    def unique_name(self) -> str:
+        return storage.unique_volume_name(self.driver, self.handle)
+
+    @property
+    def target(self) -> str:
+        if self.is_block:
+            return self._of_devices("publish", self.name, self.pod_uid)
+        return os.path.join(self._in_pod, "mount")
+
+    @property
+    def staging(self) -> str:
+        if self.is_block:
+            return self._of_devices("staging", self.name)
+        digest = hashlib.sha256(self.handle.encode()).hexdigest()
+        return os.path.join(self.root, OWN_FOLDER, self.driver, digest, "globalmount")
+
+    @property
+    def _in_pod(self) -> str:
+        return os.path.join(self.root, "pods", self.pod_uid, DEVICES if self.is_block else VOLUMES, self.name)
+
+    @property
+    def _own_note(self) -> str:
+        folder = self._of_devices(self.name, "data") if self.is_block else os.path.dirname(self.staging)
+        return os.path.join(folder, NOTE)
+
+    def _of_devices(self, *parts: str) -> str:
+        return os.path.join(self.root, OWN_FOLDER, "volumeDevices", *parts)
+
+    # All of these raise OSError.
+
+    def before_staging(self, node: str) -> None:
+        self._write(self._own_note, node)
+        os.makedirs(self.staging, mode=0o750, exist_ok=True)
+
+    def before_publishing(self, node: str) -> None:
+        self._write(self._own_note if self.is_block else os.path.join(self._in_pod, NOTE), node)
+        if self.is_block:
+            for path in (self.target, self._in_pod):
+                os.makedirs(os.path.dirname(path), mode=0o750, exist_ok=True)
+            with contextlib.suppress(FileExistsError):
+                os.symlink(self.target, self._in_pod)
+
+    def after_unpublishing(self) -> None:
+        note = () if self.is_block else (os.path.join(self._in_pod, NOTE),)
+        _remove(self.target, *note, self._in_pod)
+
+    def after_unstaging(self) -> None:
+        folder = os.path.dirname(self._own_note)
+        _remove(self.staging, self._own_note, folder)
+        for parent in (os.path.dirname(folder), *([self._of_devices("publish", self.name)] if self.is_block else [])):
+            with contextlib.suppress(OSError):  # other volumes are in it
+                os.rmdir(parent)
+
+    def _write(self, path: str, node: str) -> None:
+        text = json.dumps(
+            {
+                "specVolID": self.name,
+                "volumeHandle": self.handle,
+                "driverName": self.driver,
+                "nodeName": node,
+                "attachmentID": storage.attachment_name(self.driver, self.handle, node),
+                "volumeLifecycleMode": "Ephemeral" if self.is_inline else "Persistent",
+            }
+        )
+        with contextlib.suppress(FileNotFoundError), open(path, encoding="utf-8", errors="replace") as file:
+            if file.read() == text:
+                return
+        os.makedirs(os.path.dirname(path), mode=0o750, exist_ok=True)
+        with open(path, "w", encoding="utf-8") as file:
+            file.write(text)
+            file.flush()
+            os.fsync(file.fileno())
+
+
+def _remove(*paths: str) -> None:
+    """Files, links and empty folders; stops at the first that is in use."""
+    for path in paths:
+        with contextlib.suppress(FileNotFoundError):
+            try:
+                os.unlink(path)
+            except IsADirectoryError:
+                os.rmdir(path)
+
+
+def published(root: str) -> Iterator[Place]:
+    """What former agents may have had published."""
+    for path in _matches(root, "pods", "*", VOLUMES, "*"):
+        uid = path.split(os.sep)[-4]
+        if place := _read(root, os.path.join(path, NOTE), uid):
+            yield place
+        else:
+            # The node went down before the note was whole, so before the driver was called.
+            with contextlib.suppress(OSError):
+                _remove(os.path.join(path, "mount"), os.path.join(path, NOTE), path)
+    for path in _matches(root, "pods", "*", DEVICES, "*"):
+        note = os.path.join(root, OWN_FOLDER, "volumeDevices", os.path.basename(path), "data", NOTE)
+        if place := _read(root, note, path.split(os.sep)[-4], is_block=True):
+            yield place
+
+
+def staged(root: str) -> Iterator[Place]:
+    """The same for what they may have had staged, with a pod or without."""
+    notes = [(path, False) for path in _matches(root, OWN_FOLDER, "*", "*", NOTE)]
+    notes += [(path, True) for path in _matches(root, OWN_FOLDER, "volumeDevices", "*", "data", NOTE)]
+    for path, is_block in notes:
+        if place := _read(root, path, "", is_block=is_block):
+            yield place
+
+
+def _matches(root: str, *parts: str) -> list[str]:
+    return sorted(glob.glob(os.path.join(glob.escape(root), *parts)))
+
+
+def _read(root: str, path: str, pod_uid: str, *, is_block: bool = False) -> Place | None:
+    try:
+        with open(path, "rb") as file:
+            note = json.load(file)
+        words = [str(note[key]) for key in ("driverName", "volumeHandle", "specVolID")]
+        is_inline = note.get("volumeLifecycleMode") == "Ephemeral"
+    except (OSError, ValueError, KeyError, TypeError) as error:
+        log.warning("a volume's note cannot be read", path=path, error=error)
+        return None
+    return Place(root, words[0], words[1], words[2], pod_uid, is_block, is_inline)

@@ -1,0 +1,123 @@
+"""Tells the cluster which CSI drivers a node has: its CSINode, and the Node's topology labels and driver ids.
+
+Upstream: pkg/volume/csi/nodeinfomanager. The CSINode is made with the node's first driver, and goes with the Node.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+from collections.abc import Awaitable, Callable
+from typing import Final
+
+from argosy.client import Client
+from argosy.node_agent.volumes.csi.driver import CsiError
+from argosy.objects import meta
+from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
+from argosy.pb import csi_pb2 as pb
+
+NODE_IDS: Final = "csi.volume.kubernetes.io/nodeid"
+TRIES: Final = 5
+MAX_COUNT: Final = 2**31 - 1
+
+
+class NodeInfo:
+    def __init__(self, client: Client, node_name: str) -> None:
+        self._client = client
+        self._name = node_name
+        self._lock = asyncio.Lock()
+
+    async def put(self, driver: str, info: pb.NodeGetInfoResponse | None) -> None:
+        """None takes the driver away; its labels stay, as volumes may name them. Raises CsiError."""
+        if info is not None and not info.node_id:
+            raise CsiError("error adding CSI driver node info: driverNodeID must not be empty")
+        async with self._lock:
+            node = await _persistently("Node", lambda: self._put_in_node(driver, info))
+            await _persistently("CSINode", lambda: self._put_in_csi_node(node, driver, info))
+
+    async def _put_in_node(self, driver: str, info: pb.NodeGetInfoResponse | None) -> JsonObject:
+        node = await self._client.nodes.get(self._name)
+        labels, ids = meta.labels(node), _node_ids(node)
+        topology = dict(info.accessible_topology.segments) if info is not None else {}
+        for key, value in sorted(topology.items()):
+            if labels.get(key, value) != value:
+                raise CsiError(
+                    f'detected topology value collision: driver reported "{key}":"{value}" '
+                    f'but existing label is "{key}":"{labels[key]}"'
+                )
+        wanted = {name: id_ for name, id_ in ids.items() if name != driver}
+        if info is not None:
+            wanted[driver] = info.node_id
+        if wanted == ids and topology.keys() <= labels.keys():
+            return node
+        text = json.dumps(wanted, sort_keys=True, separators=(",", ":")) if wanted else None
+        return await self._client.nodes.patch(
+            self._name, {"metadata": {"labels": topology, "annotations": {NODE_IDS: text}}}
+        )
+
+    async def _put_in_csi_node(
+        self, node: JsonObject, driver: str, info: pb.NodeGetInfoResponse | None
+    ) -> JsonObject:
+        csi_nodes, entry = self._client.csinodes, _entry(driver, info) if info is not None else None
+        found = await self._own_csi_node(node)
+        listed = list(meta.spec(found).get("drivers") or ())
+        old = next((item for item in listed if item["name"] == driver), None)
+        if _essence(old) == _essence(entry):
+            return found
+        others = [item for item in listed if item is not old]
+        if old is not None and entry is not None and _essence(old)[:2] != _essence(entry)[:2]:
+            # Of an entry that stays, only the count may change.
+            found = await csi_nodes.update({**found, "spec": {"drivers": others}})
+        return await csi_nodes.update({**found, "spec": {"drivers": [*others, entry] if entry else others}})
+
+    async def _own_csi_node(self, node: JsonObject) -> JsonObject:
+        """That of a former Node of the same name is about to be collected, with whatever is written into it."""
+        csi_nodes = self._client.csinodes
+        try:
+            found = await csi_nodes.get(self._name)
+            if any(owner.get("uid") == meta.uid(node) for owner in meta.metadata(found).get("ownerReferences") or ()):
+                return found
+            await csi_nodes.delete(self._name, uid=meta.uid(found))
+        except ApiError as error:
+            if error.code != 404:
+                raise
+        owner = {"apiVersion": "v1", "kind": "Node", "name": self._name, "uid": meta.uid(node)}
+        metadata = {"name": self._name, "ownerReferences": [owner]}
+        return await csi_nodes.create(
+            {"apiVersion": "storage.k8s.io/v1", "kind": "CSINode", "metadata": metadata, "spec": {"drivers": []}}
+        )
+
+
+async def _persistently(kind: str, write: Callable[[], Awaitable[JsonObject]]) -> JsonObject:
+    """A registration that fails ends the driver's registrar, so a passing fault should not fail it."""
+    for attempt in range(TRIES - 1):
+        with contextlib.suppress(ApiError):
+            return await write()
+        await asyncio.sleep(0.01 * 5**attempt)
+    try:
+        return await write()
+    except ApiError as error:
+        raise CsiError(f"error updating {kind} object with CSI driver node info: {error.message}") from None
+
+
+def _node_ids(node: JsonObject) -> dict[str, str]:
+    """By driver. The annotation is the agent's own: what cannot be read is written anew."""
+    with contextlib.suppress(ValueError):
+        if isinstance(found := json.loads(meta.annotations(node).get(NODE_IDS) or "{}"), dict):
+            return found
+    return {}
+
+
+def _entry(driver: str, info: pb.NodeGetInfoResponse) -> JsonObject:
+    entry = {"name": driver, "nodeID": info.node_id, "topologyKeys": sorted(info.accessible_topology.segments)}
+    if info.max_volumes_per_node > 0:
+        return {**entry, "allocatable": {"count": min(MAX_COUNT, info.max_volumes_per_node)}}
+    return entry
+
+
+def _essence(entry: JsonObject | None) -> tuple[object, ...]:
+    if entry is None:
+        return ()
+    return entry["nodeID"], sorted(entry.get("topologyKeys") or ()), (entry.get("allocatable") or {}).get("count")

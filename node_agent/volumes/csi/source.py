@@ -1,0 +1,61 @@
+"""csi: a volume of a CSI driver. This is all of CSI that a node loads until it has a driver or such a volume."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from typing import TYPE_CHECKING, Final
+
+from argosy.node_agent.machine.machine import NodeLinks
+from argosy.node_agent.plugins.registry import PluginRegistry
+from argosy.node_agent.runtime.agent_metrics import AgentMetrics
+from argosy.node_agent.volumes.source import Setting
+from argosy.objects.types import JsonObject
+
+if TYPE_CHECKING:
+    from argosy.node_agent.volumes.csi.manager import CsiManager
+
+FOLDER: Final = "kubernetes.io~csi"
+VOLUMES: Final = f"volumes/{FOLDER}"
+DEVICES: Final = f"volumeDevices/{FOLDER}"
+"""Both in a pod's folder."""
+OWN_FOLDER: Final = "plugins/kubernetes.io/csi"
+"""In the agent's folder."""
+
+
+class InlineCsiVolume:
+    field = "csi"
+    folder = FOLDER
+
+    async def set_up(self, setting: Setting) -> str:
+        return await setting.by_driver(None, None)
+
+
+class CsiOnDemand:
+    def __init__(self, root_dir: str, links: NodeLinks, plugins: PluginRegistry, metrics: AgentMetrics) -> None:
+        self._root_dir = root_dir
+        self._links = links
+        self._network = plugins.network
+        self._metrics = metrics
+        self._needed = asyncio.Event()
+        self.manager: CsiManager | None = None
+        """None while the node has had nothing to do with CSI."""
+        plugins.handle("CSIPlugin", lambda: self._load().drivers)
+        if os.path.isdir(os.path.join(root_dir, OWN_FOLDER)):
+            self._load()
+
+    async def set_up(self, setting: Setting, claim: JsonObject | None, volume: JsonObject | None) -> str:
+        return await self._load().set_up(setting, claim, volume)
+
+    async def run(self) -> None:
+        """Until cancelled."""
+        await self._needed.wait()
+        await self._load().run()
+
+    def _load(self) -> CsiManager:
+        if self.manager is None:
+            from argosy.node_agent.volumes.csi.manager import CsiManager
+
+            self.manager = CsiManager(self._root_dir, self._links, self._network, self._metrics)
+            self._needed.set()
+        return self.manager

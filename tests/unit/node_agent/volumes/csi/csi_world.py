@@ -1,0 +1,136 @@
+"""A whole agent with real folders, a runtime that pretends and a CSI driver, in virtual time."""
+
+import asyncio
+import dataclasses
+import tempfile
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+from typing import Any
+from unittest import mock
+
+from argosy.host import SeededRng
+from argosy.node_agent.agent import NodeAgent
+from argosy.node_agent.hollow.hollow_agent import hollow_agent, hollow_config
+from argosy.node_agent.plugins.handshake import shake_hands
+from argosy.node_agent.plugins.registry import PluginRegistry
+from argosy.node_agent.volumes import claim as claims
+from argosy.node_agent.volumes import mounts
+from argosy.node_agent.volumes.csi.source import CsiOnDemand
+from argosy.node_agent.volumes.node_volumes import NodeVolumes
+from argosy.objects import conditions, meta, storage
+from argosy.objects.types import JsonObject
+from argosy.wire.memory import MemoryNetwork
+from tests.csi_driver import NAME, FolderDriver
+from tests.sim import virtual
+from tests.unit.node_agent.node_world import NODE, NodeApi, World, make_pod
+
+SOCKET = "/driver.sock"
+UNIQUE = storage.unique_volume_name(NAME, "vol-1")
+PVCS, PVS = "persistentvolumeclaims", "persistentvolumes"
+
+
+class CsiWorld(World):
+    root: Path
+    network: Any
+    driver: FolderDriver
+
+    def start(self, **changes: Any) -> NodeAgent:
+        root, config = str(self.root), hollow_config(NODE, "10.77.3.1", **changes)
+        self.registry = PluginRegistry(root, self.network)
+        hollow = hollow_agent(NODE, "10.77.3.1", self.host, self.client, self.runtime, config=config).machine
+
+        def volumes_of(objects, links):
+            csi = CsiOnDemand(root, links, self.registry, hollow.metrics)
+            return NodeVolumes(root, objects, self.host.clock, hollow.metrics, csi)
+
+        self.agent = NodeAgent(config, self.host, self.client, dataclasses.replace(hollow, volumes_of=volumes_of))
+        self._task = asyncio.get_running_loop().create_task(self.agent.run())
+        return self.agent
+
+    async def register(self) -> None:
+        channel = self.network.dial(f"unix:{SOCKET}")
+        self.plugin, self.handler = await shake_hands(channel, SOCKET, self.registry._handler)
+
+    async def deregister(self) -> None:
+        await self.handler.deregister(self.plugin)
+
+    def describe(self, **spec: Any) -> None:
+        self.api.put("csidrivers", {"metadata": {"name": NAME}, "spec": {"attachRequired": False, **spec}})
+
+    def claim(self, csi: JsonObject | None = None, **spec: Any) -> None:
+        """The claim `data`, bound to the volume `pv-1`."""
+        size, modes = {"storage": "1Gi"}, spec.setdefault("accessModes", ["ReadWriteOnce"])
+        made = self.api.put(PVCS, {
+            "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data", "namespace": "default"},
+            "spec": {"volumeName": "pv-1", "accessModes": modes, "resources": {"requests": size}},
+            "status": {"phase": "Bound", "capacity": size},
+        })  # fmt: skip
+        reference = {"namespace": "default", "name": "data", "uid": meta.uid(made)}
+        source = {"driver": NAME, "volumeHandle": "vol-1", **(csi or {})}
+        volume = {"csi": source, "claimRef": reference, "capacity": size, **spec}
+        self.api.put(PVS, {"metadata": {"name": "pv-1"}, "spec": volume})
+
+    def add_pod(self, name: str = "web", source: JsonObject | None = None, use: Any = None, **spec: Any) -> str:
+        """With the volume `v`; gives its uid."""
+        use = {"volumeMounts": [{"name": "v", "mountPath": "/v"}]} if use is None else use
+        volume = {"name": "v", **(source or {"persistentVolumeClaim": {"claimName": "data"}})}
+        pod = make_pod(name, volumes=[volume], containers=[{"name": "main", "image": "busybox:1", **use}], **spec)
+        return meta.uid(self.api.put("pods", pod))
+
+    async def run_pod(self, name: str = "web", source: JsonObject | None = None, use: Any = None, **spec: Any) -> str:
+        uid = self.add_pod(name, source, use, **spec)
+        await self.running(f"default/{name}")
+        return uid
+
+    async def end_pod(self, name: str = "web") -> None:
+        await self.delete(name, 1)
+        await self.until(lambda: self.pod(f"default/{name}") is None)
+
+    async def told(self, reason: str, words: str, limit_s: float = 60.0) -> None:
+        await self.until(lambda: any(words in message for message in self.events(reason)), limit_s)
+
+    def attachment(self, **status: Any) -> None:
+        name = storage.attachment_name(NAME, "vol-1", NODE)
+        self.api.put("volumeattachments", {"metadata": {"name": name}, "status": status})
+        if status.get("attached"):
+            self.api.change("nodes", NODE, {"status": {"volumesAttached": [{"name": UNIQUE, "devicePath": ""}]}})
+
+    def in_use(self) -> list[str]:
+        return meta.status(self.api.one("nodes", NODE)).get("volumesInUse") or []
+
+    def left(self) -> list[str]:
+        """Files and links in the agent's folder."""
+        found = [path for path in self.root.rglob("*") if path.is_symlink() or not path.is_dir()]
+        return sorted(str(path.relative_to(self.root)) for path in found)
+
+
+async def _at_once(call: Callable[..., Any], *arguments: Any) -> Any:
+    return call(*arguments)
+
+
+def with_driver(test: Callable[[CsiWorld], Awaitable[None]], *, registered: bool = True) -> None:
+    """A node that is Ready, and a driver whose volumes need no attachment."""
+
+    async def main(root: str) -> None:
+        host = virtual.virtual_host(asyncio.get_running_loop(), "node")
+        network, api = MemoryNetwork(SeededRng(1)).host("node"), NodeApi(host)
+        world = CsiWorld(host, api, await api.client(network))
+        world.root, world.network, world.driver = Path(root), network, FolderDriver()
+        await network.serve(f"unix:{SOCKET}", world.driver.methods())
+        world.describe()
+        with (
+            mock.patch.object(asyncio, "to_thread", _at_once),
+            mock.patch.object(claims, "ask", lambda _path, _limit_s, *call: _at_once(*call)),
+            mock.patch.object(mounts, "is_mounted", lambda path: path in world.driver.published),
+        ):
+            try:
+                world.start()
+                await world.until(lambda: conditions.is_true(api.one("nodes", NODE) or {}, "Ready"))
+                if registered:
+                    await world.register()
+                await test(world)
+            finally:
+                await world.stop()
+
+    with tempfile.TemporaryDirectory() as root:
+        virtual.run(main(root))

@@ -1,0 +1,76 @@
+"""What the cluster is told of a node's drivers."""
+
+import pytest
+
+from argosy.node_agent.plugins.plugin import Plugin, PluginError
+from argosy.objects import errors, meta
+from tests.csi_driver import NAME, ZONE
+from tests.scene import scene
+from tests.unit.node_agent.node_world import NODE
+from tests.unit.node_agent.volumes.csi.csi_world import with_driver
+
+IDS = "csi.volume.kubernetes.io/nodeid"
+ENTRY = {"name": NAME, "nodeID": "id-1", "topologyKeys": [ZONE]}
+
+
+def listed(world):
+    return meta.spec(world.api.one("csinodes", NODE) or {}).get("drivers")
+
+
+def owner(world):
+    return world.api.one("csinodes", NODE)["metadata"]["ownerReferences"][0]["uid"]
+
+
+@scene(with_driver)
+async def test_a_driver_is_listed_while_it_is_registered(world):
+    node = world.api.one("nodes", NODE)
+    assert (listed(world), owner(world)) == ([ENTRY], meta.uid(node))
+    assert (meta.labels(node)[ZONE], meta.annotations(node)[IDS]) == ("a", f'{{"{NAME}":"id-1"}}')
+    await world.deregister()
+    node = world.api.one("nodes", NODE)
+    assert (listed(world), meta.labels(node)[ZONE], meta.annotations(node).get(IDS)) == ([], "a", None)
+
+
+@scene(with_driver)
+async def test_that_it_is_gone_is_told_when_the_api_server_is_back(world):
+    world.api.fail = lambda *_: errors.internal("away")
+    await world.deregister()
+    assert listed(world)
+    world.api.fail = lambda *_: None
+    await world.until(lambda: not listed(world))
+
+
+@scene(with_driver)
+async def test_its_count_is_asked_for_again_as_often_as_its_object_says(world):
+    world.driver.info.max_volumes_per_node = 1 << 40
+    world.describe(nodeAllocatableUpdatePeriodSeconds=10)
+    await world.until(lambda: listed(world) == [{**ENTRY, "allocatable": {"count": 2**31 - 1}}], limit_s=11)
+    world.driver.info.max_volumes_per_node = 0
+    await world.until(lambda: listed(world) == [ENTRY], limit_s=11)
+    assert len(world.driver.asked("GetInfo")) == 3
+
+
+@scene(with_driver)
+async def test_a_node_that_was_deleted_and_is_made_anew_has_its_drivers_again(world):
+    before = owner(world)
+    world.api.remove("nodes", NODE)
+    await world.until(lambda: listed(world) == [ENTRY] and owner(world) != before, limit_s=400)
+    assert meta.labels(world.api.one("nodes", NODE))[ZONE] == "a"
+
+
+@scene(with_driver, registered=False)
+async def test_a_driver_that_contradicts_the_nodes_labels_is_refused(world):
+    world.api.change("nodes", NODE, {"metadata": {"labels": {ZONE: "b"}}})
+    with pytest.raises(PluginError, match="detected topology value collision"):
+        await world.register()
+    assert not listed(world)
+
+
+@scene(with_driver)
+async def test_versions(world):
+    world.handler.validate(Plugin("CSIPlugin", NAME, "/s", ("0.3.0", "v1.2.0", "2.0.0")))
+    with pytest.raises(PluginError, match=r"already registered, of version 1\.0\.0"):
+        world.handler.validate(Plugin("CSIPlugin", NAME, "/s", ("1.0.0",)))
+    for versions in ((), ("0.3.0", "2.0.0", "10.1", "one")):
+        with pytest.raises(PluginError, match=r"only 1\.x is"):
+            world.handler.validate(Plugin("CSIPlugin", "other", "/s", versions))
