@@ -38,20 +38,24 @@ def serve(cluster: Cluster, space: str, name: str, program: Path, ports: dict[in
     return own.certificate
 
 
-def _pod(name: str, program: str, ports: list[int]) -> dict:
+def interpreter(*further: str) -> tuple[str, list[dict], list[dict]]:
+    """Python's path, and the mounts and volumes by which a container has it, with `further` folders of the node."""
     folders = {"/usr": "/usr", "/lib": "/usr/lib", "/lib64": "/usr/lib64"}
-    if not sys.base_prefix.startswith("/usr/"):
-        folders[sys.base_prefix] = sys.base_prefix
+    folders |= {path: path for path in (sys.base_prefix, *further) if not path.startswith("/usr/")}
     mounts = [{"name": f"at{at}", "mountPath": path, "readOnly": True} for at, path in enumerate(folders)]
     volumes: list[dict] = [
         {"name": f"at{at}", "hostPath": {"path": path}} for at, path in enumerate(folders.values())
     ]
-    version = f"python{sys.version_info.major}.{sys.version_info.minor}"
+    return f"{sys.base_prefix}/bin/python{sys.version_info.major}.{sys.version_info.minor}", mounts, volumes
+
+
+def _pod(name: str, program: str, ports: list[int]) -> dict:
+    python, mounts, volumes = interpreter()
     container = {
         "name": name,
         "image": "busybox",
         "imagePullPolicy": "IfNotPresent",
-        "command": [f"{sys.base_prefix}/bin/{version}", "-I", f"/code/{program}", "/tls", *map(str, ports)],
+        "command": [python, "-I", f"/code/{program}", "/tls", *map(str, ports)],
         "volumeMounts": [*mounts, {"name": "code", "mountPath": "/code"}, {"name": "tls", "mountPath": "/tls"}],
         "readinessProbe": {"tcpSocket": {"port": ports[0]}, "periodSeconds": 1},
     }

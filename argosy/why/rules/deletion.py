@@ -63,6 +63,10 @@ def findings(snapshot: Snapshot, obj: JsonObject) -> list[Finding]:
         grace_s = meta.metadata(obj).get("deletionGracePeriodSeconds")
         evidence = (f"they have {grace_s}s to end after SIGTERM, and are killed then",)
         return [Finding(Reason.IN_PROGRESS, subject(obj), "its containers are being stopped", evidence, *wait)]
+    if kind_of(obj) == "Pod" and not held and (events := snapshot.events(obj, "FailedUnMount")):
+        said_last = (str(events[-1].get("message") or ""),)
+        next_step = "see to the driver's pod on its node", snapshot.kubectl("", "get", "csinodes")
+        return [Finding(Reason.STORAGE, subject(obj), "a volume cannot be unmounted", said_last, *next_step)]
     if others := [each for each in held if each not in (_DEPENDENTS, _DEFINITION)]:
         rest = [each for each in held if each != others[0]]
         advice = "start the controller that owns it, or remove it and so skip that clean-up"

@@ -15,7 +15,8 @@ from argosy.why.rules.phrases import Verdict, about, change, count, subject
 from argosy.why.snapshot import Snapshot
 
 _NOT_YET: Final = ("", "ContainerCreating", "PodInitializing")
-_SET_UP: Final = ("FailedMount", "FailedCreatePodSandBox", "NetworkNotReady", "FailedSync", "PullStalled")
+_MOUNT: Final = ("FailedMount", "FailedMapVolume")
+_SET_UP: Final = (*_MOUNT, "FailedCreatePodSandBox", "NetworkNotReady", "FailedSync", "PullStalled")
 _OWN_SPEC: Final = ("name", "image", "command", "args", "env", "resources", "readinessProbe", "livenessProbe")
 
 
@@ -114,7 +115,7 @@ def _otherwise(snapshot: Snapshot, pod: JsonObject) -> Finding:
     describe = about(snapshot, "describe", pod)
     if meta.status(pod).get("phase", "Pending") == "Pending" and (events := snapshot.events(pod, *_SET_UP)):
         reason, said = events[-1]["reason"], (str(events[-1].get("message") or ""),)
-        cause = "a volume cannot be mounted" if reason == "FailedMount" else f"its node cannot set it up: {reason}"
+        cause = "a volume cannot be mounted" if reason in _MOUNT else f"its node cannot set it up: {reason}"
         return Finding(Reason.CANNOT_START, subject(pod), cause, said, "compare that with its spec", describe)
     if conditions.is_true(pod, "ContainersReady"):
         for gate in meta.spec(pod).get("readinessGates") or ():

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import stat
 import threading
 from pathlib import Path
 from typing import Any
@@ -10,6 +11,7 @@ from typing import Any
 import pytest
 
 from argosy.node_agent.pod.machine_interfaces import VolumeError
+from argosy.node_agent.runtime.interface import Device
 from argosy.node_agent.volumes import claim as claims
 from argosy.node_agent.volumes.claim import own_tree
 from argosy.objects import storage
@@ -37,6 +39,17 @@ def complaint(node: Node, source: JsonObject | None = None) -> str:
     with pytest.raises(VolumeError) as caught:
         node.set_up(with_volume(source or CLAIMED))
     return caught.value.message
+
+
+@needs_root
+def test_a_local_block_device_is_given_as_it_is(tmp_path: Path) -> None:
+    node, disk = Node(tmp_path), str(tmp_path / "disk")
+    os.mknod(disk, stat.S_IFBLK)
+    bound(node, {"local": {"path": disk}}, volumeMode="Block")
+    pod = with_volume({"persistentVolumeClaim": {"claimName": "c", "readOnly": True}})
+    node.set_up(pod)
+    container = {"volumeDevices": [{"name": "v", "devicePath": "/dev/v"}]}
+    assert node.volumes.devices(pod, container) == [Device("/dev/v", disk, "r")]
 
 
 def test_a_claims_volume_is_mounted_where_it_is(tmp_path: Path) -> None:
@@ -83,7 +96,9 @@ def test_claims_that_cannot_be_used_say_why(tmp_path: Path) -> None:
     bound(node, {"nfs": {"server": "a", "path": "/b"}})
     assert complaint(node) == "volume source nfs of PersistentVolume 'v' is not supported on this node"
     bound(node, {"local": {"path": str(tmp_path)}}, volumeMode="Block")
-    assert complaint(node) == "volumeMode Block is not supported on this node"
+    assert complaint(node) == f'path "{tmp_path}" is not a block device'
+    bound(node, {"hostPath": {"path": str(tmp_path)}}, volumeMode="Block")
+    assert complaint(node) == "volumeMode Block is not supported for volume source hostPath"
     bound(node, {"local": {"path": str(tmp_path)}}, mountOptions=["ro"])
     assert "mountOptions" in complaint(node)
     bound(node, {"local": {"path": str(tmp_path)}}, nodeAffinity=storage.local_affinity("node-2"))

@@ -78,6 +78,12 @@ def test_events_of_an_earlier_pod_of_the_same_name_are_left_out() -> None:
     assert told(starting, event(starting, "FailedMount", "no such path")).findings[0].evidence == ("no such path",)
 
 
+def test_a_pod_whose_volume_is_not_given_back_says_what_the_driver_said() -> None:
+    held = pod(metadata={"deletionTimestamp": "2000-01-01T00:00:00Z"})
+    (found,) = told(held, event(held, "FailedUnMount", "device is busy")).findings
+    assert (found.cause, found.evidence) == ("a volume cannot be unmounted", ("device is busy",))
+
+
 def test_the_last_events_are_warnings_that_no_finding_quotes() -> None:
     unready = pod(state=running(False), container={"readinessProbe": {"tcpSocket": {"port": 80}}})
     events = [

@@ -1,0 +1,124 @@
+"""A CSI driver in a pod, whose mounts reach the node and other pods' containers."""
+
+from __future__ import annotations
+
+import json
+import os
+import sys
+from collections.abc import Iterator
+
+import pytest
+
+from argosy.places import PACKAGES
+from argosy.testing import Cluster
+from tests import csi_driver
+from tests.e2e import namespaces
+from tests.e2e.python_pod import interpreter
+
+SPACE, NODE, KUBELET = "csi-e2e", "node-2", "/var/lib/kubelet"
+Json = dict
+
+
+def pod(name: str, container: Json, volumes: list[Json]) -> Json:
+    whole = {"name": "c", "image": "busybox:1.35", "command": ["sleep", "3600"], **container}
+    spec = {"nodeName": NODE, "terminationGracePeriodSeconds": 1, "containers": [whole], "volumes": volumes}
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "namespace": SPACE}, "spec": spec}
+
+
+def driver_pod() -> Json:
+    """With the folders and the propagation that drivers' manifests ask for."""
+    _, mounts, volumes = interpreter(sys.prefix, PACKAGES, os.path.dirname(csi_driver.__file__))
+    for name in ("pods", "plugins", "plugins_registry"):
+        path, volume = f"{KUBELET}/{name}", name.replace("_", "-")
+        volumes.append({"name": volume, "hostPath": {"path": path, "type": "Directory"}})
+        mounts.append({"name": volume, "mountPath": path, "mountPropagation": "Bidirectional"})
+    container = {
+        "command": [sys.executable, "-P", csi_driver.__file__, KUBELET, f"{KUBELET}/plugins/{SPACE}"],
+        "env": [{"name": "PYTHONPATH", "value": PACKAGES}],
+        "securityContext": {"privileged": True},
+        "volumeMounts": mounts,
+    }
+    return pod("driver", container, volumes)
+
+
+@pytest.fixture(scope="module")
+def driver(cluster: Cluster) -> Iterator[None]:
+    name, size = csi_driver.NAME, {"storage": "1Mi"}
+    both = {"accessModes": ["ReadWriteOnce"], "storageClassName": ""}
+    spec = {"attachRequired": False, "fsGroupPolicy": "File", "volumeLifecycleModes": ["Persistent", "Ephemeral"]}
+    volume = {**both, "capacity": size, "csi": {"driver": name, "volumeHandle": "vol-1"}}
+    claim = {**both, "volumeName": SPACE, "resources": {"requests": size}}
+    about = {"name": "data", "namespace": SPACE}
+    namespaces.create(cluster, SPACE)
+    try:
+        cluster.apply(
+            driver_pod(),
+            {"apiVersion": "storage.k8s.io/v1", "kind": "CSIDriver", "metadata": {"name": name}, "spec": spec},
+            {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": SPACE}, "spec": volume},
+            {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": about, "spec": claim},
+        )
+        yield
+    finally:
+        try:
+            # Before the driver, which they need to go.
+            cluster.delete("pods", "-n", SPACE, "--field-selector", "metadata.name!=driver", "--timeout=120s")
+        finally:
+            namespaces.delete(cluster, SPACE)
+            cluster.delete(f"csidriver/{name}", f"pv/{SPACE}", "--ignore-not-found", "--wait=false")
+
+
+def start_user(cluster: Cluster, name: str) -> None:
+    mounts = [
+        {"name": "data", "mountPath": "/data"},
+        {"name": "data", "mountPath": "/part", "subPath": "part"},
+        {"name": "inline", "mountPath": "/inline"},
+    ]
+    volumes = [
+        {"name": "data", "persistentVolumeClaim": {"claimName": "data"}},
+        {"name": "inline", "csi": {"driver": csi_driver.NAME}},
+    ]
+    user = pod(name, {"volumeMounts": mounts}, volumes)
+    user["spec"]["securityContext"] = {"runAsUser": 1000, "fsGroup": 2000}
+    cluster.apply(user)
+    cluster.wait(f"pod/{name}", "-n", SPACE, "--for=condition=Ready", "--timeout=120s")
+
+
+def shell(cluster: Cluster, name: str, script: str) -> str:
+    return cluster.exec(name, "-n", SPACE, "--", "sh", "-ec", script)
+
+
+def mounted(cluster: Cluster) -> list[str]:
+    table = cluster.argosy("node", "exec", NODE, "--", "cat", "/proc/self/mounts")
+    return [line for line in table.splitlines() if "kubernetes.io~csi" in line or "volume-subpaths/data" in line]
+
+
+def test_what_a_driver_mounts_reaches_pods_and_is_taken_away_again(cluster: Cluster, driver: None) -> None:
+    start_user(cluster, "first")
+    shell(cluster, "first", "echo kept > /part/file; touch /inline/file")
+    assert shell(cluster, "driver", f"stat -c '%u %g' {KUBELET}/plugins/{SPACE}/vol-1/part/file") == "1000 2000\n"
+    assert [item["nodeID"] for item in cluster.get("csinode", NODE)["spec"]["drivers"]] == ["id-1"]
+
+    def claim_bytes() -> list[int]:
+        summary = json.loads(cluster.kubectl("get", "--raw", f"/api/v1/nodes/{NODE}/proxy/stats/summary"))
+        pods = [item for item in summary["pods"] if item["podRef"]["namespace"] == SPACE]
+        return [volume["capacityBytes"] for item in pods for volume in item["volume"] if "pvcRef" in volume]
+
+    cluster.eventually(claim_bytes, equals=[1 << 20])
+    assert len(mounted(cluster)) == 3
+    cluster.delete("pod/first", "-n", SPACE)
+    assert mounted(cluster) == []
+    start_user(cluster, "second")
+    assert shell(cluster, "second", "cat /data/part/file; ls /inline") == "kept\n"
+
+
+@pytest.mark.soak
+def test_volumes_are_mounted_again_after_a_crash_of_the_node(cluster: Cluster, driver: None) -> None:
+    start_user(cluster, "survivor")
+    shell(cluster, "survivor", "echo kept > /data/crash")
+    try:
+        cluster.argosy("node", "crash", NODE)
+    finally:
+        cluster.argosy("node", "start", NODE)
+    restarted = "--for=jsonpath={.status.containerStatuses[0].restartCount}=1"
+    cluster.wait("pod/survivor", "-n", SPACE, restarted, "--timeout=120s")
+    assert shell(cluster, "survivor", "cat /data/crash") == "kept\n"
