@@ -36,6 +36,7 @@ from argosy.node_agent.node.certificates import NodeCertificates
 from argosy.node_agent.plugins.registry import PluginRegistry
 from argosy.node_agent.pod.images.pull_records import FileStore
 from argosy.node_agent.pod.probes.prober import NodeProber
+from argosy.node_agent.pod.static import sources
 from argosy.node_agent.runtime.agent_metrics import AgentMetrics
 from argosy.node_agent.runtime.cri import CriRuntime
 from argosy.node_agent.runtime.instrumented import instrumented
@@ -49,7 +50,7 @@ log = logs.get("node_agent")
 
 
 def real_machine(config: Config, host: Host, network: Http2Network) -> tuple[Machine, CriRuntime, NodeCgroups]:
-    """Raises OSError."""
+    """Raises OSError, and ValueError for impossible flags."""
     http, metrics = StreamHttp(), AgentMetrics()
     cgroups = NodeCgroups(config.cgroup_root, timed=lambda work: metrics.cgroups.timed(host.clock, work))
     runtime = CriRuntime(
@@ -73,6 +74,7 @@ def real_machine(config: Config, host: Host, network: Http2Network) -> tuple[Mac
         plugins=plugins,
         pulls=FileStore(os.path.join(config.root_dir, "image_manager")),
         stops=FileStore(config.root_dir),
+        manifests=sources.of_config(config, http),
         logs=LogRotator(config.container_log_max_bytes, config.container_log_max_files),
     )
     return machine, runtime, cgroups

@@ -31,6 +31,7 @@ from argosy.node_agent.pod.images.pull_records import PullRecords
 from argosy.node_agent.pod.manager import PodManager
 from argosy.node_agent.pod.probes.probe_manager import ProbeManager
 from argosy.node_agent.pod.referenced_objects import ReferencedObjects
+from argosy.node_agent.pod.static.static_pods import StaticPods
 from argosy.node_agent.pod_spec.resources import pod_amount
 from argosy.node_agent.pod_spec.sysctls import allowlist
 from argosy.node_agent.runtime.interface import RuntimeFailure, State
@@ -224,13 +225,17 @@ class NodeAgent:
             except (RuntimeFailure, OSError) as error:
                 log.warning("the runtime is not ready yet", error=error)
                 await asyncio.sleep(RETRY_S / 4)
-        relisting = asyncio.get_running_loop().create_task(self.relister.run(), name="relist")
+        loop = asyncio.get_running_loop()
+        beside = [loop.create_task(self.relister.run(), name="relist")]
+        if self.machine.manifests is not None:
+            static = StaticPods(self.context, self.pods, self._pod_informer, self.registration)
+            beside.append(loop.create_task(static.run(self.machine.manifests), name="static pods"))
         try:
-            await self._service_informer.wait_synced()
-            await self.pods.run(self.relister)
+            await self.pods.run(self.relister, after=self._service_informer.wait_synced)
         finally:
-            relisting.cancel()
-            await asyncio.gather(relisting, return_exceptions=True)
+            for task in beside:
+                task.cancel()
+            await asyncio.gather(*beside, return_exceptions=True)
 
     async def _after_boot(self) -> None:
         """After a node crash nothing runs, though the runtime may believe it: end every sandbox of before."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from argosy.daemon.flags import option
+from argosy.daemon.flags import option, seconds
 
 EVICTION_HARD = (
     "memory.available<100Mi",
@@ -61,6 +61,11 @@ class Config:
         "NeverVerifyPreloadedImages",
         "whose right to an image on the node is checked: also AlwaysVerify, of all images, or NeverVerify",
     )
+    pod_manifest_path: str = option("", "a folder of static pods' manifests, or one such file; empty: none")
+    file_check_frequency: float = option(20.0, "how often those are read though nothing told of it", read=seconds)
+    manifest_url: str = option("", "an http or https address that answers with static pods")
+    manifest_url_header: tuple[str, ...] = option((), "a header for it, NAME:VALUE; may be repeated", repeated=True)
+    http_check_frequency: float = option(20.0, "how often it is asked", read=seconds)
     cluster_dns: tuple[str, ...] = option((), "DNS servers of pods, comma-separated")
     cluster_domain: str = option("cluster.local", "domain of services")
     cgroup_root: str = option("/", "cgroup under which pods' cgroups are made, as seen from the hierarchy's root")

@@ -68,14 +68,16 @@ def read_text(file: str) -> str:
     else:
         with open(file, "rb") as opened:
             data = opened.read(MAX_BYTES + 1)
+    return decoded(file, data)
+
+
+def decoded(file: str, data: bytes) -> str:
+    """Raises Mistake."""
     if len(data) > MAX_BYTES:
         raise Mistake(f"{shown(file)}: more than {MAX_BYTES >> 20} MiB")
     try:
-        return data.decode("utf-8-sig")
+        return data.decode("utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig")
     except UnicodeDecodeError:
-        encoding = "utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else ""
-        if encoding:
-            return data.decode(encoding)
         raise Mistake(f"{shown(file)}: is not text in UTF-8") from None
 
 

@@ -4,6 +4,12 @@ from typing import Any
 
 from argosy.objects.types import JsonObject
 
+MIRROR = "kubernetes.io/config.mirror"
+"""The annotation of a pod that only shows a static one; its value is that one's uid."""
+CONFIG_SOURCE = "kubernetes.io/config.source"
+"""The annotation that says where a node has a static pod from."""
+STATIC_SOURCES = ("file", "http")
+
 
 def copy(value: Any) -> Any:
     """A deep copy of decoded JSON; several times faster than copy.deepcopy."""
@@ -87,6 +93,15 @@ def is_controlled_by(obj: JsonObject, owner: JsonObject) -> bool:
 
 def is_deleting(obj: JsonObject) -> bool:
     return bool(metadata(obj).get("deletionTimestamp"))
+
+
+def is_mirror(pod: JsonObject) -> bool:
+    return MIRROR in annotations(pod)
+
+
+def is_static(pod: JsonObject) -> bool:
+    """Whether a node runs it of its own accord. No API server has stored it: annotations alone, anybody can write."""
+    return annotations(pod).get(CONFIG_SOURCE) in STATIC_SOURCES and not resource_version(pod)
 
 
 def spec(obj: JsonObject) -> JsonObject:

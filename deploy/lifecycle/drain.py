@@ -22,7 +22,6 @@ from argosy.objects.types import JsonObject
 
 POLL_S: Final = 0.5
 SHOWN_PODS: Final = 3
-MIRROR: Final = "kubernetes.io/config.mirror"
 
 
 class DrainError(UserError):
@@ -91,7 +90,7 @@ async def _what_is_left(api: Client, name: str) -> str:
 
 def _stays(pod: JsonObject) -> bool:
     owner = meta.controller_of(pod)
-    return MIRROR in meta.annotations(pod) or (owner is not None and owner.get("kind") == "DaemonSet")
+    return meta.is_mirror(pod) or (owner is not None and owner.get("kind") == "DaemonSet")
 
 
 async def _evict(api: Client, pod: JsonObject) -> str:

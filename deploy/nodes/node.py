@@ -34,6 +34,8 @@ from argosy.places import PACKAGES
 
 BOOT: Final = str(Path(__file__).with_name("boot.py"))
 PKI_IN_NODE: Final = "/etc/kubernetes/pki"
+MANIFESTS_IN_NODE: Final = "/etc/kubernetes/manifests"
+"""A folder of the node's own: what the machine has there is another kubelet's, and every node would run it."""
 OWN_PKI: Final = "/var/lib/kubelet/pki"
 LOGS_IN_NODE: Final = "/var/log/argosy"
 CONTROLS_IN_NODE: Final = "/run/argosy/controls"
@@ -142,6 +144,7 @@ def _agent_flags(config: ClusterConfig, node: NodeConfig, place: NodePlace, secr
         *(("--register-with-taints", ",".join(node.taints)) if node.taints else ()),
         *(("--provider-id", node.provider_id) if node.provider_id else ()),
         *(node_stop.FLAG, node_stop.GRACE, *(() if config.has_control_plane else ("--shutdown-hands-over",))),
+        *("--pod-manifest-path", MANIFESTS_IN_NODE),
         *("--pinned-images", ",".join(builtin_images.names())),
         *(SHARED_DISK if config.is_on_lan and not node.disk_bytes else ()),
         *(("--loopback-registry-hosts", loopback_registries.ANY) if config.is_on_lan else ()),
@@ -228,6 +231,7 @@ def boot_spec(
     hidden = needed_programs() if config.is_on_lan else []
     binds: list[tuple[str, str, bool]] = [(path, path, False) for path in hidden]
     binds.append((f"{folder}/pki", PKI_IN_NODE, False))
+    binds.append((f"{folder}/manifests", MANIFESTS_IN_NODE, True))
     binds.append((f"{layout.logs}/{node.name}", LOGS_IN_NODE, True))
     binds.append((layout.controls(node.name), CONTROLS_IN_NODE, False))
     binds += [(mount.source, mount.target, not mount.read_only) for mount in node.mounts]
@@ -282,6 +286,7 @@ def start(
     """Boot a node; gives the host's pid of its PID 1. Its network and certificates exist. Raises BootError."""
     folder = layout.node(node.name)
     os.makedirs(f"{layout.logs}/{node.name}", mode=0o755, exist_ok=True)
+    os.makedirs(f"{folder}/manifests", mode=0o700, exist_ok=True)
     group = layout.node_cgroup(node.name)
     try:
         disks.ensure(disks.of_node(layout, node.name), node.disk_bytes)

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from argosy import logs
+from argosy.node_agent.node.pressure import is_critical
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.status.pod_status import Failure
 from argosy.node_agent.pod.worker import PodWorker
@@ -91,7 +92,9 @@ class StorageLimits:
         bounded = [
             worker
             for worker in workers
-            if worker.is_active and (sized_volumes(worker.pod) or storage_limits(worker.pod))
+            if worker.is_active
+            and not is_critical(worker.pod)
+            and (sized_volumes(worker.pod) or storage_limits(worker.pod))
         ]
         layers: dict[tuple[str, str], int] = {}
         if any(storage_limits(worker.pod) for worker in bounded):

@@ -21,6 +21,7 @@ from argosy.node_agent.node.informers import Informers
 from argosy.node_agent.node.node_status import Capacity, Level, SystemInfo
 from argosy.node_agent.pod.machine_interfaces import VolumeError, VolumePlace, Warn
 from argosy.node_agent.pod.probes.probe import Outcome, Result, Subject
+from argosy.node_agent.pod.static.sources import Source
 from argosy.node_agent.pod_spec.environment import Surroundings
 from argosy.node_agent.pod_spec.resources import PodLimits
 from argosy.node_agent.runtime.fake import PREFIX, FakeRuntime
@@ -238,6 +239,7 @@ def hollow_agent(
     memory_bytes: int = 8 << 30,
     config: Config | None = None,
     informers: Informers | None = None,
+    manifests: Sequence[Source] | None = None,
 ) -> NodeAgent:
     """One hollow node's agent. `runtime` outlives it: hand it to the next agent after a crash of this one."""
     agents: list[NodeAgent] = []
@@ -251,6 +253,7 @@ def hollow_agent(
         prober=HollowProber(agents),
         http=MemoryHttp(),
         boots=HollowBoots(fresh=False),
+        manifests=manifests,
     )
     agent = NodeAgent(config or hollow_config(name, ip), host, client, machine, informers)
     agents.append(agent)

@@ -54,6 +54,7 @@ def work(metrics: AgentMetrics) -> Iterator[Lines]:
     yield family("counter", "kubelet_admission_rejections_total", about, metrics.rejections, ("reason",))
     about, labels = "Container terminations.", ("container_type", "exit_code", "reason")
     yield family("counter", "kubelet_terminated_containers_total", about, metrics.terminations, labels)
+    yield family("gauge", "kubelet_mirror_pods", "Mirrors of the node's static pods.", metrics.mirror_pods)
     for edge, at_s in (("start", metrics.shutdown_start_s), ("end", metrics.shutdown_end_s)):
         about = f"Last graceful shutdown {edge} time since unix epoch in seconds"
         yield family("gauge", f"kubelet_graceful_shutdown_{edge}_time_seconds", about, at_s)

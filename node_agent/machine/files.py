@@ -42,6 +42,7 @@ class NodeFiles:
         self._resolv_conf = resolv_conf
 
     def prepare(self, pod: JsonObject) -> str:
+        self._ended.pop(meta.uid(pod), None)  # a static pod may come back with its uid
         os.makedirs(self._pods, mode=0o750, exist_ok=True)
         os.makedirs(os.path.join(self._pods, meta.uid(pod)), mode=0o750, exist_ok=True)
         folder = self._log_folder(meta.namespace(pod), meta.name(pod), meta.uid(pod))

@@ -15,6 +15,7 @@ from argosy.node_agent.plugins.registry import PluginRegistry
 from argosy.node_agent.pod.images.pull_records import MemoryStore, Store
 from argosy.node_agent.pod.machine_interfaces import Cgroups, PodFiles, Volumes
 from argosy.node_agent.pod.probes.probe import Prober
+from argosy.node_agent.pod.static.sources import Source
 from argosy.node_agent.runtime.agent_metrics import AgentMetrics
 from argosy.node_agent.runtime.interface import ContainerStatus, Runtime
 from argosy.node_agent.runtime.leaked_addresses import AddressLeases
@@ -59,6 +60,8 @@ class Machine:
     """Remembers when the node last stopped in order."""
     metrics: AgentMetrics = field(default_factory=AgentMetrics)
     logs: Logs | None = None
+    manifests: Sequence[Source] | None = None
+    """Of static pods. None: the node knows nothing of such pods, and takes a mirror for a pod like others."""
     local_path_dir: str = ""
     """Where claims' volumes are made on this node's disk; empty: nowhere."""
     plugins: PluginRegistry | None = None

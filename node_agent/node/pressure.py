@@ -98,7 +98,7 @@ def pressure(short: Iterable[Threshold]) -> Pressure:
 
 def is_critical(pod: JsonObject) -> bool:
     """Never ended by the node itself."""
-    if "kubernetes.io/config.mirror" in meta.annotations(pod):
+    if meta.is_static(pod) or meta.is_mirror(pod):
         return True
     return int(meta.spec(pod).get("priority") or 0) >= SYSTEM_CRITICAL_PRIORITY
 

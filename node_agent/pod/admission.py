@@ -66,7 +66,7 @@ def _failed_predicate(
     used = [port for other in running for port in ports.host_ports(other)]
     if ports.any_conflict(ports.host_ports(pod), used):
         return _refusal("NodePorts", "node(s) didn't have free ports for the requested pod ports")
-    if node is not None:
+    if node is not None and not meta.is_static(pod):
         found = taints.first_untolerated(
             meta.spec(node).get("taints") or [], meta.spec(pod).get("tolerations") or [], (taints.NO_EXECUTE,)
         )

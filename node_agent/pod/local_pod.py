@@ -12,6 +12,7 @@ from typing import Protocol
 from argosy.node_agent.pod.container_stopper import Stopper
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.resize.resizer import Resizer
+from argosy.node_agent.pod.static.mirror_reporter import MirrorReporter
 from argosy.node_agent.pod.status.reporter import Reporter
 from argosy.node_agent.pod.status.updater import StatusUpdater
 from argosy.node_agent.runtime.observer import Observer
@@ -57,7 +58,7 @@ class LocalPod:
         self.uid = meta.uid(pod)
         self.stage = Stage.ACCEPTED if meta.status(pod).get("startTime") else Stage.NEW
         """With a start time it was judged before, perhaps by a former agent, and is not judged again."""
-        self.reporter = Reporter(context.pods, context.host, pod)
+        self.reporter = (MirrorReporter if meta.is_static(pod) else Reporter)(context.pods, context.host, pod)
         """Has the newest object; whatever else is kept of the pod would grow old."""
         self.observer = Observer(context.runtime, self.uid, context.settings.host_ips)
         self.resizer = Resizer(context, pod, accepted=self.stage is Stage.ACCEPTED)

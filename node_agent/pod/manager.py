@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 
 from argosy import logs
 from argosy.node_agent.node import pressure
@@ -19,7 +19,7 @@ from argosy.node_agent.pod.status.pod_status import Failure
 from argosy.node_agent.pod.worker import PodWorker
 from argosy.node_agent.pod_spec import security
 from argosy.node_agent.pod_spec.resources import shortage
-from argosy.node_agent.runtime.interface import RuntimeFailure
+from argosy.node_agent.runtime.interface import RuntimeFailure, Sandbox
 from argosy.node_agent.runtime.relister import Relister
 from argosy.node_agent.runtime.shield import finish_despite_cancel
 from argosy.objects import conditions, meta
@@ -57,6 +57,11 @@ class PodManager:
         """What former agents left was looked through once; until then that is tried every second."""
         self._known = asyncio.Event()
         """The first list of this node's pods has come."""
+        self._static_changed: Callable[[], None] | None = None
+
+    def leave_static_pods_to(self, changed: Callable[[], None]) -> None:
+        """Somebody else begins and ends them, and keeps their mirrors; `changed` hears that a worker has ended."""
+        self._static_changed = changed
 
     @property
     def workers(self) -> Mapping[str, PodWorker]:
@@ -135,10 +140,11 @@ class PodManager:
             except OSError as error:
                 log.warning("a resize cannot be granted yet", pod=meta.key(worker.pod), error=error)
 
-    async def run(self, relister: Relister) -> None:
-        """Until cancelled. Containers go on running; their pods are adopted by the next agent."""
-        self._informer.add_handler(added=self._added, updated=self._updated, deleted=self._deleted)
+    async def run(self, relister: Relister, after: Callable[[], Awaitable[None]]) -> None:
+        """Until cancelled; the API's pods wait for `after`. Containers go on running, for the next agent."""
         try:
+            await after()
+            self._informer.add_handler(added=self._added, updated=self._updated, deleted=self._deleted)
             await self._informer.wait_synced()
             self._known.set()
             while True:
@@ -179,9 +185,8 @@ class PodManager:
         uids: dict[str, None] = {}
         for sandbox in relister.sandboxes:
             uids[sandbox.uid] = None
-            if sandbox.uid not in self._workers and sandbox.uid not in existing:
-                log.info("a pod runs that has no object; it is ended", pod=f"{sandbox.namespace}/{sandbox.name}")
-                self._begin(_skeleton(sandbox.namespace, sandbox.name, sandbox.uid), has_object=False)
+            if sandbox.uid not in existing and not (sandbox.is_static and self._static_changed):
+                self.end_orphan(sandbox)
         for uid in left:
             if uid in self._workers or uid in uids or uid in existing:
                 continue
@@ -194,14 +199,22 @@ class PodManager:
             except (OSError, RuntimeFailure) as error:
                 log.warning("what is left of a pod cannot be cleared", uid=uid, error=error)
 
+    def end_orphan(self, sandbox: Sandbox) -> None:
+        """Unless a worker has its pod."""
+        if sandbox.uid not in self._workers:
+            log.info("a pod runs that has no object; it is ended", pod=f"{sandbox.namespace}/{sandbox.name}")
+            self.begin(_skeleton(sandbox.namespace, sandbox.name, sandbox.uid), has_object=False)
+
     # Informer handlers
 
     def _added(self, pod: JsonObject) -> None:
         uid = meta.uid(pod)
+        if self._static_changed and meta.is_mirror(pod):
+            return
         if uid in self._workers:
             self._workers[uid].update(pod)
         elif not self._registration.shutting_down or shutdown.ends_for_good(pod, hands_over=self._hands_over):
-            self._begin(pod)
+            self.begin(pod)
 
     def _updated(self, _old: JsonObject, pod: JsonObject) -> None:
         self._added(pod)
@@ -213,18 +226,21 @@ class PodManager:
             if worker.ended:
                 self._drop(worker)
 
-    def _begin(self, pod: JsonObject, *, has_object: bool = True) -> None:
+    def begin(self, pod: JsonObject, *, has_object: bool = True) -> PodWorker:
         worker = PodWorker(self._context, self, pod, has_object=has_object)
         self._workers[worker.uid] = worker
         task = asyncio.get_running_loop().create_task(worker.run(), name=f"worker {worker.uid}")
         self._tasks[worker.uid] = task
         task.add_done_callback(lambda _: self._done(worker))
+        return worker
 
     def _done(self, worker: PodWorker) -> None:
         self._tasks.pop(worker.uid, None)
         self.retry_resizes()
         if worker.reporter.gone:
             self._drop(worker)
+        if self._static_changed:
+            self._static_changed()
 
     def _drop(self, worker: PodWorker) -> None:
         if self._workers.get(worker.uid) is worker and worker.uid not in self._tasks:

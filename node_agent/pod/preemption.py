@@ -29,7 +29,7 @@ def victims(pod: JsonObject, others: Sequence[JsonObject], allocatable: Mapping[
     A class loses pods only for what all pods of the classes below it cannot free.
     """
     lack = _lack(pod, others, allocatable)
-    lesser = [other for other in others if not is_critical(other) or _priority(other) < _priority(pod)]
+    lesser = [other for other in others if not is_critical(other) or _outranks(pod, other)]
     if _without(lack, lesser):
         return None
     chosen: list[JsonObject] = []
@@ -75,5 +75,7 @@ def _takes(pod: JsonObject, resource: str) -> int:
     return 10**9 if resource == "pods" else pod_amount(pod, resource)
 
 
-def _priority(pod: JsonObject) -> int:
-    return int(meta.spec(pod).get("priority") or 0)
+def _outranks(pod: JsonObject, other: JsonObject) -> bool:
+    """A static pod has no priority unless its manifest gives the number."""
+    own, theirs = meta.spec(pod).get("priority"), meta.spec(other).get("priority")
+    return own is not None and theirs is not None and own > theirs

@@ -62,7 +62,9 @@ class PodRunner:
         """Seconds until the next pass, 0.0 when there is more to do. Raises RuntimeFailure, OSError."""
         local, context = self._local, self._context
         pod = local.pod
-        if not meta.spec(pod).get("hostNetwork"):
+        # Where no API server tells the node its range, the runtime may still have the one of before.
+        is_alone = meta.is_static(pod) and context.services() is None
+        if not meta.spec(pod).get("hostNetwork") and not is_alone:
             missing = context.network_problem()
             if missing and seen.ready_sandbox is None:
                 local.warn("NetworkNotReady", f"network is not ready: {missing}")

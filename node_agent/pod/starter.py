@@ -51,6 +51,7 @@ def pod_labels(pod: JsonObject) -> dict[str, str]:
         rt.POD_NAME_LABEL: meta.name(pod),
         rt.POD_NAMESPACE_LABEL: meta.namespace(pod),
         rt.POD_UID_LABEL: meta.uid(pod),
+        rt.STATIC_LABEL: str(meta.is_static(pod)).lower(),
     }
 
 
@@ -104,13 +105,13 @@ class Starter:
         return str(found.get("handler", ""))
 
     def surroundings(self, pod: JsonObject, pod_ips: Sequence[str]) -> Surroundings:
-        """Raises ConfigError before services were read once."""
+        """Raises ConfigError before services were read once; a static pod does without."""
         settings = self._context.settings
         services = self._context.services()
-        if services is None:
+        if services is None and not meta.is_static(pod):
             raise ConfigError("services have not yet been read at least once, cannot construct envvars")
         ips = settings.host_ips if meta.spec(pod).get("hostNetwork") else pod_ips
-        return Surroundings(ips, settings.host_ips, settings.allocatable, services)
+        return Surroundings(ips, settings.host_ips, settings.allocatable, services or ())
 
     async def start(
         self, pod: JsonObject, container: JsonObject, sandbox_id: str, sandbox: rt.SandboxConfig, seen: PodState

@@ -52,6 +52,7 @@ class AgentMetrics:
         """Of pods, by reason."""
         self.terminations: Counter[tuple[str, str, str]] = Counter()
         """Of containers, by their type, exit code and reason."""
+        self.mirror_pods = 0
         self.shutdown_start_s = self.shutdown_end_s = 0.0
         """Unix times of the node's last orderly stop; 0 for what has not happened."""
 

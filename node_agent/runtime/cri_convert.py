@@ -179,6 +179,7 @@ def sandbox_from(item: pb.PodSandbox) -> rt.Sandbox:
         item.metadata.attempt,
         item.state == pb.SANDBOX_READY,
         _seconds(item.created_at),
+        is_static=item.labels.get(rt.STATIC_LABEL) == "true",
     )
 
 

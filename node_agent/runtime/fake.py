@@ -192,6 +192,7 @@ class FakeRuntime:
             self._host.clock.now(),
             ips,
             host_network,
+            config.labels.get(rt.STATIC_LABEL) == "true",
         )
         self._sandboxes[sandbox_id] = (sandbox, config)
         return sandbox_id

@@ -19,6 +19,7 @@ HASH_ANNOTATION = "io.kubernetes.container.hash"
 RESTART_COUNT_ANNOTATION = "io.kubernetes.container.restartCount"
 TERMINATION_PATH_ANNOTATION = "io.kubernetes.container.terminationMessagePath"
 TERMINATION_POLICY_ANNOTATION = "io.kubernetes.container.terminationMessagePolicy"
+STATIC_LABEL = "argosy.io/static-pod"
 GRACE_ANNOTATION = "io.kubernetes.pod.terminationGracePeriod"
 
 
@@ -209,6 +210,7 @@ class Sandbox:
     ips: Sequence[str] = ()
     """Known after `sandbox_status` only."""
     host_network: bool = False
+    is_static: bool = False
 
 
 @dataclass(frozen=True)

@@ -11,7 +11,6 @@ from collections.abc import Mapping
 from typing import Final
 
 from argosy.kinds.pod.container_validation import each_container, validate_apparmor
-from argosy.kinds.pod.resize import MIRROR
 from argosy.kinds.pod.volume_validation import validate_local_path
 from argosy.objects import meta
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value
@@ -45,7 +44,7 @@ def _name_profiles(annotations: Mapping[str, str]) -> bool:
 def validate(annotations: Mapping[str, str], spec: JsonObject, path: str) -> list[FieldError]:
     errors: list[FieldError] = []
     for key, text in annotations.items():
-        if key == MIRROR and not spec.get("nodeName"):
+        if key == meta.MIRROR and not spec.get("nodeName"):
             detail = "must set spec.nodeName if mirror pod annotation is set"
             errors.append(invalid_value(f"{path}[{key}]", text, detail))
         elif key == DELETION_COST and not _is_cost(text):
@@ -105,9 +104,9 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
         return []
     errors: list[FieldError] = []
     for key in {**before, **after}:
-        if (key == MIRROR or key.startswith(APPARMOR)) and after.get(key) != before.get(key):
+        if (key == meta.MIRROR or key.startswith(APPARMOR)) and after.get(key) != before.get(key):
             verb = "remove or update" if key in before else "add"
-            what = "mirror pod annotation" if key == MIRROR else "AppArmor annotations"
+            what = "mirror pod annotation" if key == meta.MIRROR else "AppArmor annotations"
             errors.append(forbidden_field(f"metadata.annotations[{key}]", f"may not {verb} {what}"))
     return errors
 

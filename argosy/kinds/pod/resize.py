@@ -11,7 +11,6 @@ from argosy.objects.errors import FieldError, duplicate, forbidden_field, invali
 from argosy.objects.pod_qos import COMPUTE, qos_class
 from argosy.objects.types import JsonObject
 
-MIRROR = "kubernetes.io/config.mirror"
 GROUPS = ("containers", "initContainers")
 SIDES = ("requests", "limits")
 POLICIES = ("NotRequired", "RestartContainer")
@@ -125,7 +124,7 @@ def validate_resize(new: JsonObject, old: JsonObject) -> list[FieldError]:
     after, before = meta.spec(new), meta.spec(old)
     if _has_own(before) or _has_own(after):
         return [forbidden_field("", "pods with pod-level resources cannot be resized")]
-    if MIRROR in meta.annotations(old):
+    if meta.is_mirror(old):
         return [forbidden_field("", "static pods cannot be resized")]
     if (before.get("os") or {}).get("name") == "windows":
         return [forbidden_field("", "windows pods cannot be resized")]

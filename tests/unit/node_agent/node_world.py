@@ -10,8 +10,9 @@ from argosy.client import Client
 from argosy.host import Host, SeededRng
 from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.hollow.hollow_agent import hollow_agent, hollow_config
+from argosy.node_agent.pod.static.sources import Source
 from argosy.node_agent.runtime.fake import FakeRuntime
-from argosy.objects import conditions, meta
+from argosy.objects import conditions, errors, meta
 from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
 from argosy.wire.memory import MemoryNetwork
@@ -59,6 +60,13 @@ class NodeApi(MemoryApi):
     """Lists that any server may answer know of no pod yet."""
     pod_cidr = "10.244.1.0/24"
     """What a new node gets; empty: nothing yet."""
+    is_away = False
+    """Nothing can be read by name, so no agent registers."""
+
+    def _key(self, target: pb.Target) -> tuple[str, str, str]:
+        if self.is_away:
+            raise errors.unavailable("away")
+        return super()._key(target)
 
     def _list(self, body: bytes) -> bytes:
         request = pb.ListRequest.FromString(body)
@@ -93,12 +101,15 @@ class World:
         self.api = api
         self.client = client
         self.runtime = FakeRuntime(host, images=["busybox:1", "other:1"])
+        self.manifests: list[Source] | None = None
         self.agent: NodeAgent | None = None
         self._task: asyncio.Task[None] | None = None
 
     def start(self, **changes: Any) -> NodeAgent:
         config = hollow_config(NODE, "10.77.3.1", **changes)
-        self.agent = hollow_agent(NODE, "10.77.3.1", self.host, self.client, self.runtime, config=config)
+        self.agent = hollow_agent(
+            NODE, "10.77.3.1", self.host, self.client, self.runtime, config=config, manifests=self.manifests
+        )
         self._task = asyncio.get_running_loop().create_task(self.agent.run())
         return self.agent
 

@@ -22,8 +22,6 @@ from argosy.objects.types import JsonObject
 NODES: Final = "system:nodes"
 PREFIX: Final = "system:node:"
 READS: Final = ("get", "list", "watch")
-MIRROR: Final = "kubernetes.io/config.mirror"
-"""The annotation of pods that a node makes itself, to show what it runs of its own accord."""
 
 NODE_RULES: Final[tuple[JsonObject, ...]] = (
     {
@@ -107,7 +105,7 @@ class NodeAuthorizer:
     def _granting(self, node: str, namespace: str) -> Iterator[JsonObject]:
         """The pods whose references open objects to their node: none that it made itself."""
         for entry in self._pods.select(namespace, "spec.nodeName", node):
-            if MIRROR not in meta.annotations(entry.obj):
+            if not meta.is_mirror(entry.obj):
                 yield entry.obj
 
     def _reads_reference(self, node: str, action: Action) -> Decision:

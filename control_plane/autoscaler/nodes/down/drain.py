@@ -23,7 +23,6 @@ ON_COMPLETION: Final = "on-completion"
 DAEMON_EVICTION: Final = "cluster-autoscaler.kubernetes.io/enable-ds-eviction"
 LIKE_A_DAEMON: Final = "cluster-autoscaler.kubernetes.io/daemonset-pod"
 SAFE_VOLUMES: Final = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"
-MIRROR: Final = "kubernetes.io/config.mirror"
 SYSTEM: Final = "kube-system"
 KNOWN_CONTROLLERS: Final = frozenset(("ReplicationController", "ReplicaSet", "Job", "StatefulSet"))
 
@@ -160,7 +159,7 @@ def is_over(pod: JsonObject) -> bool:
 
 
 def is_mirror(pod: JsonObject) -> bool:
-    return MIRROR in meta.annotations(pod)
+    return meta.is_mirror(pod)
 
 
 def is_evicted_daemon(pod: JsonObject, usual: bool) -> bool:

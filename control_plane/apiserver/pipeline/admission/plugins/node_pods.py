@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.control_plane.apiserver.access.auth.node_authorizer import MIRROR
 from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation
 from argosy.control_plane.apiserver.state.resources import Resources
 from argosy.kinds.pod.api_references import first_reference
@@ -47,9 +46,9 @@ class NodePods:
 
     def _mirror(self, node: str, attributes: Attributes) -> None:
         pod = attributes.obj or {}
-        if MIRROR not in meta.annotations(pod):
+        if not meta.is_mirror(pod):
             raise attributes.forbidden(
-                f'pod does not have "{MIRROR}" annotation, node "{node}" can only create mirror pods'
+                f'pod does not have "{meta.MIRROR}" annotation, node "{node}" can only create mirror pods'
             )
         if _node_of(pod) != node:
             raise attributes.forbidden(f'node "{node}" can only create pods with spec.nodeName set to itself')

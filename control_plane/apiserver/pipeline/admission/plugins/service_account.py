@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Container, Iterator, Sequence
 from typing import Final
 
-from argosy.control_plane.apiserver.access.auth.node_authorizer import MIRROR
 from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation, Plugin
 from argosy.control_plane.apiserver.state.cache.entry import Entry
 from argosy.control_plane.apiserver.state.resources import Resources
@@ -45,7 +44,7 @@ class ServiceAccountAdmission(Plugin):
         pod = attributes.obj
         assert pod is not None
         spec = pod["spec"]
-        if MIRROR in meta.annotations(pod):
+        if meta.is_mirror(pod):
             return
         legacy = spec.pop("serviceAccount", None)
         name = spec.get("serviceAccountName") or legacy or DEFAULT
@@ -67,7 +66,7 @@ class ServiceAccountAdmission(Plugin):
         creates = attributes.operation is Operation.CREATE and attributes.is_for("", "pods")
         if not creates and not attributes.is_for("", "pods", "ephemeralcontainers"):
             return
-        if MIRROR in meta.annotations(pod):
+        if meta.is_mirror(pod):
             self._check_mirror(attributes, pod)
             return
         account = await self._find(attributes.namespace, str(meta.spec(pod).get("serviceAccountName") or DEFAULT))

@@ -1,0 +1,76 @@
+"""Holds what somebody wrote against the types of the API, as no API server does that for a static pod; pure.
+
+Go's decoding is the model: null is absence, a field that the API lacks is dropped, a wrong type is an error.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from argosy.api_types import messages
+from argosy.api_types.messages import Form, ProtoField
+from argosy.config_file.documents import Path
+from argosy.config_file.schema import Findings, suggestion
+from argosy.objects import quantity
+from argosy.objects.types import JsonObject
+
+_WANTED: Final[dict[Form, tuple[tuple[type, ...], str]]] = {
+    Form.BOOL: ((bool,), "true or false"),
+    Form.INT32: ((int,), "a whole number"),
+    Form.INT64: ((int,), "a whole number"),
+    Form.INT_OR_STRING: ((int, str), "a whole number or a name"),
+    Form.QUANTITY: ((int, float, str), "a quantity such as 100m or 1Gi"),
+    Form.MESSAGE: ((dict,), "a table of fields"),
+    Form.RAW: ((dict,), "a table of fields"),
+}
+_TEXT: Final = ((str,), "text, perhaps in quotes,")
+_BITS: Final = {Form.INT32: 31, Form.INT_OR_STRING: 31, Form.INT64: 63}
+
+
+def typed(found: Findings, message: str, given: JsonObject, path: Path = ()) -> JsonObject:
+    """A copy of `given` as the API holds a `message` such as `core.Pod`.
+
+    Wrong types become mistakes in `found`, unknown fields notes; both are left out.
+    """
+    fields = {item.name: item for item in messages.json_fields(messages.message(message))}
+    result: JsonObject = {}
+    for key, value in given.items():
+        field, here = fields.get(key), (*path, str(key))
+        if field is None:
+            found.note(here, f"there is no such field, so it has no effect{suggestion(str(key), list(fields))}")
+        elif value is not None:
+            checked = _of_field(found, field, value, here)
+            if checked is not None and (checked or not (field.absent_when_empty or field.repeated)):
+                result[key] = checked
+    return result
+
+
+def _of_field(found: Findings, field: ProtoField, value: Any, path: Path) -> Any:
+    if not field.repeated and not field.is_map:
+        return _one(found, field, value, path)
+    if field.repeated and isinstance(value, list):
+        return [_one(found, field, item, (*path, at)) for at, item in enumerate(value)]
+    if field.is_map and isinstance(value, dict):
+        items = ((str(key), "" if item is None else item) for key, item in value.items())
+        return {key: _one(found, field, item, (*path, key)) for key, item in items}
+    found.mistake(path, f"{'a list' if field.repeated else 'a table of names and values'} is wanted")
+    return None
+
+
+def _one(found: Findings, field: ProtoField, value: Any, path: Path) -> Any:
+    types, wanted = _WANTED.get(field.form, _TEXT)
+    if type(value) not in types:
+        shown = "" if isinstance(value, dict | list) else f", not {value!r}"
+        found.mistake(path, f"{wanted} is wanted{shown}")
+    elif field.form is Form.MESSAGE:
+        return typed(found, field.message, value, path)
+    elif field.form is Form.QUANTITY:
+        try:
+            return quantity.canonical(value)
+        except ValueError:
+            found.mistake(path, f"{wanted} is wanted, not {value!r}")
+    elif isinstance(value, int) and value.bit_length() > _BITS.get(field.form, 1):
+        found.mistake(path, f"{value} is too large")
+    else:
+        return value
+    return None

@@ -1,0 +1,115 @@
+"""From the text of a manifest to the pods that a node is to run; pure (upstream pkg/kubelet/config/common.go).
+
+It needs YAML and the rules of all kinds, so it is loaded only when a node has a manifest.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import re
+from collections.abc import Iterator
+from typing import Any, Final
+
+from argosy.config_file.documents import Document, Mistake, Path, decoded, documents
+from argosy.config_file.schema import Findings
+from argosy.kinds.label_rules import validate_annotations, validate_labels
+from argosy.kinds.pod.api_references import first_reference
+from argosy.kinds.pod.pod import POD
+from argosy.node_agent.pod.static.field_types import typed
+from argosy.objects import meta, names
+from argosy.objects.types import JsonObject
+
+HASH: Final = "kubernetes.io/config.hash"
+UID_CHARS: Final = 32
+_UID: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9.-]{0,63}")
+"""It names folders and control groups."""
+_STAYS: Final = {"operator": "Exists", "effect": "NoExecute"}
+
+
+def read(data: bytes, origin: str, source: str, node: str) -> tuple[list[JsonObject], list[str]]:
+    """(pods, what is odd about them). `origin` is the file or URL, `source` is `file` or `http`.
+
+    Raises Mistake, which names origin and field: then none of its pods can be trusted to be whole.
+    """
+    pods, notes = [], []
+    for document in _documents(origin, decoded(origin, data)):
+        found = Findings(document)
+        for path, item in _items(found, document.data):
+            pod = _as_written(found, path, item)
+            if not found.mistakes:
+                _place(pod, origin, source, node)
+                for fault in _faults(pod):
+                    found.mistake(path, fault)
+                pods.append(pod)
+        found.close()
+        notes += found.notes
+    return pods, notes
+
+
+def _documents(origin: str, text: str) -> list[Document]:
+    """Raises Mistake."""
+    try:
+        return documents(origin, text)
+    except Mistake as mistake:
+        try:
+            return [Document(origin, json.loads(text))]  # JSON may be indented by tabs, YAML may not
+        except (ValueError, RecursionError):
+            raise mistake from None
+
+
+def _items(found: Findings, data: Any) -> Iterator[tuple[Path, JsonObject]]:
+    """The pods of a document, which is one or a list of them."""
+    kind = data.get("kind") if isinstance(data, dict) else None
+    listed: list[tuple[Path, Any]] = [((), data)]
+    if kind in ("PodList", "List") and isinstance(data.get("items") or [], list):
+        listed = [(("items", at), item) for at, item in enumerate(data.get("items") or ())]
+    implied = {"apiVersion": "v1", "kind": "Pod"} if kind == "PodList" else {}
+    for path, item in listed:
+        fields = {**implied, **item} if isinstance(item, dict) else {}
+        said = fields.pop("apiVersion", None), fields.pop("kind", None)
+        if said == ("v1", "Pod"):
+            yield path, fields
+        else:
+            other = f", not a {said[1]} of {said[0]}" if all(said) else ""
+            found.mistake(path, f"a Pod is wanted, with apiVersion: v1 and kind: Pod{other}")
+
+
+def _as_written(found: Findings, path: Path, item: JsonObject) -> JsonObject:
+    """Without what an API server adds, should the file be a copy of what `kubectl get` printed."""
+    given = typed(found, "core.Pod", {**item, "status": None}, path)
+    written = meta.metadata(given)
+    if not written.get("name") and not found.mistakes:
+        found.mistake(path, "invalid pod: name is needed for the pod")
+    kept = ("name", "namespace", "labels", "annotations", *(() if written.get("resourceVersion") else ("uid",)))
+    metadata = {key: written[key] for key in kept if written.get(key)}
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": meta.spec(given)}
+
+
+def _place(pod: JsonObject, origin: str, source: str, node: str) -> None:
+    """Make it this node's. The uid is of what was written, so other defaults in a later release restart nothing."""
+    metadata, spec = pod["metadata"], pod["spec"]
+    digest = hashlib.sha256(json.dumps([pod, origin, node], sort_keys=True).encode()).hexdigest()
+    uid = metadata.setdefault("uid", digest[:UID_CHARS])
+    metadata["name"] = f"{metadata['name']}-{node.lower()}"
+    metadata.setdefault("namespace", "default")
+    notes = metadata.setdefault("annotations", {})
+    notes.pop(meta.MIRROR, None)
+    notes |= {HASH: uid, meta.CONFIG_SOURCE: source}
+    spec["nodeName"] = node
+    if source == "file" and _STAYS not in spec.setdefault("tolerations", []):
+        spec["tolerations"].append(dict(_STAYS))
+    POD.default(pod)
+    POD.prepare_create(pod)
+
+
+def _faults(pod: JsonObject) -> Iterator[str]:
+    yield from (f"metadata.name: {text}" for text in names.check_subdomain(meta.name(pod)))
+    yield from (f"metadata.namespace: {text}" for text in names.check_label(meta.namespace(pod)))
+    if not _UID.fullmatch(meta.uid(pod)):
+        yield "metadata.uid: up to 64 letters, digits, dots and dashes are wanted; without one it is made up"
+    yield from map(str, validate_labels(meta.labels(pod), "metadata.labels"))
+    yield from map(str, validate_annotations(meta.annotations(pod), "metadata.annotations"))
+    yield from map(str, (*POD.validate(pod), *POD.validate_create(pod)))
+    if resource := first_reference(pod):
+        yield f"static pods may not reference {resource}"

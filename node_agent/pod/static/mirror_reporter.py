@@ -1,0 +1,63 @@
+"""The status of a static pod: it is kept here, and written to the pod's mirror while there is one.
+
+The pod depends on nothing of this: its mirror may be missing, deleted or replaced at any time.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+
+from argosy.client import Resource
+from argosy.host import Host
+from argosy.node_agent.pod.status.reporter import Reporter
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+
+TELL_S = 2.0
+"""An API server that is away holds up the pod's end, and its successor, no longer."""
+
+
+class MirrorReporter(Reporter):
+    def __init__(self, pods: Resource, host: Host, pod: JsonObject) -> None:
+        super().__init__(pods, host, pod)
+        self._mirror: Reporter | None = None
+        self._replaced_mirror = asyncio.Event()
+
+    def show_in(self, mirror: JsonObject | None) -> None:
+        """The pod's mirror as the API has it now."""
+        if mirror is not None and self._mirror is not None and meta.uid(mirror) == meta.uid(self._mirror.pod):
+            self._mirror.observed(mirror)
+            return
+        if self._mirror is not None:
+            self._mirror.stop_reporting()
+        self._mirror = Reporter(self._pods, self._host, mirror) if mirror is not None else None
+        self._replaced_mirror.set()
+        self._mark()
+
+    def _mark(self) -> None:
+        if self._mirror is not None and self._wanted is not None:
+            # Admission may have given the mirror resources, and a pod's class cannot change.
+            own = meta.status(self._mirror.pod).get("qosClass") or self._wanted.get("qosClass")
+            self._mirror.report({**self._wanted, "qosClass": own})
+
+    async def run(self) -> None:
+        while True:
+            self._replaced_mirror.clear()
+            writing = [asyncio.create_task(self._mirror.run())] if self._mirror is not None else []
+            try:
+                await self._replaced_mirror.wait()
+            finally:
+                for task in writing:
+                    task.cancel()
+                await asyncio.gather(*writing, return_exceptions=True)
+
+    async def written(self) -> None:
+        if self._mirror is not None:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(TELL_S):
+                    await self._mirror.written()
+
+    async def delete(self) -> None:
+        """There is no object; its mirror goes as one that mirrors nothing."""
+        self.stop_reporting()

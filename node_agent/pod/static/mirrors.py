@@ -1,0 +1,124 @@
+"""Keeps one mirror in the API for each static pod that runs here, and no others (upstream pkg/kubelet/pod).
+
+A mirror only shows its pod, to people and to the scheduler, which counts its requests. Deleting it ends nothing.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Callable, Mapping
+
+from argosy import logs
+from argosy.node_agent.node.informers import AnyInformer
+from argosy.node_agent.pod.context import PodContext
+from argosy.node_agent.pod.local_pod import TERMINAL
+from argosy.node_agent.pod.static.mirror_reporter import MirrorReporter
+from argosy.objects import meta
+from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
+
+log = logs.get("node_agent.pod.static.mirrors")
+
+RETRY_MIN_S = 0.5
+RETRY_MAX_S = 30.0
+TOLD_AFTER_S = 4.0
+"""A mirror that was just made, and that the informer lacks, fails for a moment only."""
+
+
+class Mirrors:
+    def __init__(
+        self,
+        context: PodContext,
+        informer: AnyInformer,
+        node: Callable[[], JsonObject | None],
+        running: Callable[[], Mapping[str, MirrorReporter]],
+        is_expected: Callable[[JsonObject], bool],
+    ) -> None:
+        """`running` gives the static pods by namespace/name. `is_expected` says of a mirror whether its pod may yet
+        be taken over from a former agent."""
+        self._context = context
+        self._informer = informer
+        self._node = node
+        self._running = running
+        self._is_expected = is_expected
+        self.known: dict[str, JsonObject] = {}
+        """By namespace/name."""
+        self._wake = asyncio.Event()
+        self._pause_s = RETRY_MIN_S
+        informer.add_handler(added=self._changed, updated=lambda _old, new: self._changed(new), deleted=self._gone)
+
+    def look_now(self) -> None:
+        self._wake.set()
+
+    def _changed(self, pod: JsonObject) -> None:
+        if meta.is_mirror(pod):
+            self.known[meta.key(pod)] = pod
+            self._seen()
+
+    def _gone(self, pod: JsonObject) -> None:
+        if meta.uid(self.known.get(meta.key(pod), {})) == meta.uid(pod):
+            del self.known[meta.key(pod)]
+            self._seen()
+
+    def _seen(self) -> None:
+        self._context.metrics.mirror_pods = len(self.known)
+        self.look_now()
+
+    async def run(self) -> None:
+        """Until cancelled."""
+        await self._informer.wait_synced()
+        while True:
+            self._wake.clear()
+            done = [await self._reconcile(key) for key in {**self.known, **self._running()}]
+            self._pause_s = RETRY_MIN_S if all(done) else min(RETRY_MAX_S, self._pause_s * 2)
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(None if all(done) else self._pause_s):
+                    await self._wake.wait()
+
+    async def _reconcile(self, key: str) -> bool:
+        """False: it is to be tried again."""
+        mirror, reporter, pods = self.known.get(key), self._running().get(key), self._context.pods
+        node = self._node()
+        is_right = mirror is not None and reporter is not None and _shows(mirror, reporter.local)
+        if reporter is not None:
+            reporter.show_in(mirror if is_right else None)
+        try:
+            if mirror is not None and not is_right and (reporter is not None or not self._is_expected(mirror)):
+                await pods.delete(
+                    meta.name(mirror), namespace=meta.namespace(mirror), grace_period_s=0, uid=meta.uid(mirror)
+                )
+            elif mirror is None and reporter is not None and not meta.is_deleting(reporter.pod):
+                if node is None or meta.is_deleting(node):
+                    return False
+                await pods.create(_mirror_of(reporter.pod, node))
+        except ApiError as error:
+            log.warning("a mirror pod is not as it should be", pod=key, code=error.code, error=error.message)
+            if mirror is None and node is not None and reporter is not None and self._pause_s >= TOLD_AFTER_S:
+                message = f"Static pod {key} runs, but the API does not show it: {error.message}"
+                self._context.recorder.event(node, "Warning", "FailedCreateMirrorPod", message)
+            return False
+        return True
+
+
+def _shows(mirror: JsonObject, pod: JsonObject) -> bool:
+    """A mirror that is over cannot show a pod that runs: such phases are final."""
+    phase = meta.status(mirror).get("phase")
+    return (
+        meta.annotations(mirror)[meta.MIRROR] == meta.uid(pod)
+        and not meta.is_deleting(mirror)
+        and (phase not in TERMINAL or phase == meta.status(pod).get("phase"))
+    )
+
+
+def _mirror_of(pod: JsonObject, node: JsonObject) -> JsonObject:
+    """Owned by its Node, as NodeRestriction demands."""
+    owner = {"apiVersion": "v1", "kind": "Node", "name": meta.name(node), "uid": meta.uid(node), "controller": True}
+    metadata = {
+        "name": meta.name(pod),
+        "namespace": meta.namespace(pod),
+        "labels": meta.labels(pod),
+        "annotations": {**meta.annotations(pod), meta.MIRROR: meta.uid(pod)},
+        "ownerReferences": [owner],
+    }
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": meta.spec(pod)}

@@ -1,0 +1,207 @@
+"""Where a node's static pods come from: a folder or a file, and a URL (upstream pkg/kubelet/config).
+
+What cannot be read, or is wrong, changes nothing: the pods that it had before go on, and a complaint says why.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import re
+import stat
+from collections.abc import AsyncIterator, Sequence
+from dataclasses import dataclass, replace
+from typing import Final, Protocol
+from urllib.parse import urlsplit
+
+from argosy import logs
+from argosy.node_agent.config import Config
+from argosy.node_agent.plugins.folder_watch import NAMES, FolderWatch
+from argosy.objects.types import JsonObject
+from argosy.wire.http import MAX_BODY_BYTES, HttpClient, HttpError, Request, parse_url, verifying_context
+
+log = logs.get("node_agent.pod.static.sources")
+
+CONTENTS: Final = 0x2 | 0x4
+"""IN_MODIFY and IN_ATTRIB."""
+SETTLE_S: Final = 0.3
+"""Files are read when they have not changed for so long: an editor saves in several steps."""
+SETTLE_TRIES: Final = 30
+HTTP_TIMEOUT_S: Final = 10.0
+_LEFTOVER: Final = re.compile(
+    r"#.*#|.*(~|\.(bak|backup|orig|old|rej|save|swp|swo|tmp|part|dpkg-\w+|ucf-\w+|rpmnew|rpmsave))", re.IGNORECASE
+)
+"""Of editors and package managers. Upstream runs them, and so the old version of a pod in place of the new."""
+
+Signature = tuple[int, int, int]
+"""A file's inode, size and time of change."""
+
+
+@dataclass(frozen=True)
+class Manifest:
+    """What one file or URL asks for."""
+
+    origin: str
+    pods: Sequence[JsonObject] = ()
+    complaints: Sequence[str] = ()
+    is_known: bool = True
+    """False: it was never read whole, so what a former agent started may be of it."""
+
+
+class Source(Protocol):
+    def follow(self) -> AsyncIterator[Sequence[Manifest]]:
+        """All that it has: at once, and whenever that may have changed."""
+
+
+def of_config(config: Config, http: HttpClient) -> list[Source]:
+    """Raises ValueError."""
+    found: list[Source] = []
+    if config.pod_manifest_path:
+        found.append(Files(config.pod_manifest_path, config.node_name, config.file_check_frequency))
+    if config.manifest_url:
+        found.append(Url(config, http))
+    return found
+
+
+def _renewed(before: Manifest, data: bytes, source: str, node: str) -> Manifest:
+    """In a thread, as loading the rules takes a while."""
+    from argosy.config_file.documents import Mistake
+    from argosy.node_agent.pod.static import manifest
+
+    try:
+        return Manifest(before.origin, *manifest.read(data, before.origin, source, node))
+    except Mistake as mistake:
+        return _kept(before, str(mistake))
+    except Exception as error:  # one manifest must not end the others' pods
+        log.exception("a manifest cannot be judged", origin=before.origin)
+        return _kept(before, f"{before.origin}: {error!r}")
+
+
+def _kept(before: Manifest, complaint: str) -> Manifest:
+    ending = "; what it held before goes on running" if before.pods else ""
+    return replace(before, complaints=[complaint + ending])
+
+
+class Files:
+    def __init__(self, path: str, node: str, check_s: float) -> None:
+        """`check_s`: the kernel does not tell of what changes behind a link or a mount."""
+        self._path = os.path.normpath(path)
+        self._node = node
+        self._check_s = check_s
+        self._read: dict[str, tuple[Signature, Manifest]] = {}
+
+    async def follow(self) -> AsyncIterator[Sequence[Manifest]]:
+        with contextlib.closing(FolderWatch(NAMES | CONTENTS)) as watch:
+            while True:
+                folder = self._watched()
+                watch.add(folder)
+                try:
+                    found = await self._settled()
+                except OSError as error:
+                    kept = [manifest for _, manifest in self._read.values()]
+                    yield [*kept, Manifest(self._path, (), [f"{self._path}: {error.strerror}"], is_known=False)]
+                    is_idle = False
+                else:
+                    self._read = {path: await self._current(path, found[path]) for path in found}
+                    yield [manifest for _, manifest in self._read.values()]
+                    is_idle = not found and folder == self._path
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(None if is_idle else self._check_s):
+                        await watch.wait()
+
+    def _watched(self) -> str:
+        """The folder, or the nearest one above it."""
+        path = os.path.abspath(self._path)
+        while not os.path.isdir(path):
+            path = os.path.dirname(path)
+        return path
+
+    async def _settled(self) -> dict[str, Signature]:
+        """Raises OSError."""
+        before, found = {path: signature for path, (signature, _) in self._read.items()}, self._look()
+        for _ in range(SETTLE_TRIES):
+            if found == before:
+                break
+            await asyncio.sleep(SETTLE_S)
+            before, found = found, self._look()
+        return found
+
+    def _look(self) -> dict[str, Signature]:
+        """Raises OSError."""
+        paths = [self._path]
+        if os.path.isdir(self._path):
+            paths = [os.path.join(self._path, name) for name in sorted(os.listdir(self._path)) if name[0] != "."]
+        found = {}
+        for path in paths:
+            with contextlib.suppress(FileNotFoundError):
+                about = os.stat(path)
+                is_file = stat.S_ISREG(about.st_mode)
+                found[path] = (about.st_ino, about.st_size, about.st_ctime_ns) if is_file else (0, 0, 0)
+        return found
+
+    async def _current(self, path: str, signature: Signature) -> tuple[Signature, Manifest]:
+        known, before = self._read.get(path, (None, Manifest(path)))
+        return signature, before if known == signature else await asyncio.to_thread(self._load, before)
+
+    def _load(self, before: Manifest) -> Manifest:
+        path = before.origin
+        if path != self._path and _LEFTOVER.fullmatch(os.path.basename(path)):
+            log.info("a copy among the manifests is passed over", file=path)
+            return Manifest(path)
+        if not os.path.isfile(path):
+            return Manifest(path, (), [f"{path}: is no file; folders within the manifests' folder are not read"])
+        try:
+            with open(path, "rb") as file:
+                data = file.read(MAX_BODY_BYTES + 1)
+        except OSError as error:
+            return _kept(before, f"{path}: {error.strerror}")
+        if not data:  # most likely it is about to be written
+            return _kept(before, f"{path}: is empty") if before.pods else Manifest(path)
+        return _renewed(before, data, "file", self._node)
+
+
+class Url:
+    def __init__(self, config: Config, http: HttpClient) -> None:
+        """Raises ValueError."""
+        headers = {}
+        for text in config.manifest_url_header:
+            name, colon, value = text.partition(":")
+            if not colon or not name.strip() or not text.isprintable():
+                raise ValueError("--manifest-url-header: NAME:VALUE is wanted")
+            headers[name.strip()] = value.strip()
+        try:
+            self._tls = verifying_context() if parse_url(config.manifest_url).is_tls else None
+        except ValueError as error:
+            raise ValueError(f"--manifest-url: {error}") from None
+        parts = urlsplit(config.manifest_url)
+        if parts.username:
+            raise ValueError("--manifest-url: give the login by --manifest-url-header=Authorization:VALUE")
+        self._origin = parts._replace(query="").geturl()
+        """For events, which many may read: a query may be a signature."""
+        self._request = Request("GET", config.manifest_url, headers)
+        self._config = config
+        self._http = http
+
+    async def follow(self) -> AsyncIterator[Sequence[Manifest]]:
+        good, last = Manifest(self._origin, is_known=False), None
+        while True:
+            try:
+                data = await self._fetch()
+            except HttpError as error:
+                log.warning("static pods cannot be fetched", url=self._origin, error=error)
+                yield [_kept(good, f"{self._origin}: {error}")]
+            else:
+                if data != last:
+                    good, last = await asyncio.to_thread(_renewed, good, data, "http", self._config.node_name), data
+                yield [good]
+            await asyncio.sleep(self._config.http_check_frequency)
+
+    async def _fetch(self) -> bytes:
+        """Raises HttpError."""
+        answer = await self._http.send(
+            self._request, timeout_s=HTTP_TIMEOUT_S, tls=self._tls, max_body_bytes=MAX_BODY_BYTES + 1
+        )
+        if answer.status != 200:
+            raise HttpError(f"it answers {answer.status}")
+        return answer.body

@@ -1,0 +1,170 @@
+"""Runs the pods that a node's manifests ask for, whether or not an API server answers.
+
+Each gets a worker as any other pod. A changed manifest is another pod of the same name, which begins when the one
+before it has ended: they would want the same ports and files.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Sequence
+from typing import Final
+
+from argosy import logs
+from argosy.node_agent.node.informers import AnyInformer
+from argosy.node_agent.node.registration import Registration
+from argosy.node_agent.pod.context import PodContext
+from argosy.node_agent.pod.manager import PodManager
+from argosy.node_agent.pod.static.mirror_reporter import MirrorReporter
+from argosy.node_agent.pod.static.mirrors import Mirrors
+from argosy.node_agent.pod.static.sources import Manifest, Source
+from argosy.node_agent.pod.worker import PodWorker
+from argosy.node_agent.runtime.interface import RuntimeFailure, Sandbox
+from argosy.objects import meta
+from argosy.objects.times import rfc3339
+from argosy.objects.types import JsonObject
+from argosy.scheduling import ports
+
+log = logs.get("node_agent.pod.static")
+
+SEEN: Final = "kubernetes.io/config.seen"
+API_WAIT_S: Final = 3.0
+"""So long an agent that starts waits to hear of mirrors, which have its pods' last status, and of the other pods."""
+RETRY_S: Final = 1.0
+
+
+class StaticPods:
+    def __init__(
+        self, context: PodContext, manager: PodManager, informer: AnyInformer, registration: Registration
+    ) -> None:
+        """`informer` is of this node's pods."""
+        self._context = context
+        self._manager = manager
+        self._registration = registration
+        self._manifests: list[Sequence[Manifest] | None] = []
+        """By source; None until it has answered."""
+        self._wanted: dict[str, JsonObject] = {}
+        """By namespace/name."""
+        self._begun: dict[str, tuple[JsonObject, PodWorker]] = {}
+        """The same of those that have a worker, each as its manifest had it."""
+        self._found: list[Sandbox] = []
+        """What former agents started, until it is taken over or ended."""
+        self._told: list[str] = []
+        self._wake = asyncio.Event()
+        self._mirrors = Mirrors(context, informer, registration.node, self._reporters, self._is_expected)
+        manager.leave_static_pods_to(self._wake.set)
+
+    async def run(self, sources: Sequence[Source]) -> None:
+        """Until cancelled."""
+        self._manifests = [None] * len(sources)
+        self._found = await self._sandboxes()
+        async with asyncio.TaskGroup() as group:
+            for at, source in enumerate(sources):
+                group.create_task(self._follow(at, source), name="manifests")
+            group.create_task(self._mirrors.run(), name="mirror pods")
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(API_WAIT_S):
+                    await self._manager.wait_known()
+            while True:
+                self._wake.clear()
+                self._reconcile()
+                self._mirrors.look_now()
+                await self._wake.wait()
+
+    async def _sandboxes(self) -> list[Sandbox]:
+        while True:
+            try:
+                return [sandbox for sandbox in await self._context.runtime.list_sandboxes() if sandbox.is_static]
+            except RuntimeFailure as failure:
+                log.warning("static pods wait for the runtime", error=failure.message)
+                await asyncio.sleep(RETRY_S)
+
+    async def _follow(self, at: int, source: Source) -> None:
+        async for manifests in source.follow():
+            self._manifests[at] = manifests
+            self._wanted, complaints = _chosen([item for each in self._manifests for item in each or ()])
+            for complaint in complaints:
+                if complaint not in self._told:
+                    log.warning("a static pod's manifest is at fault", fault=complaint)
+                    node = self._registration.reference()
+                    self._context.recorder.event(node, "Warning", "FailedValidation", complaint)
+            self._told = complaints
+            self._wake.set()
+
+    def _reconcile(self) -> None:
+        for key, (pod, worker) in list(self._begun.items()):
+            if worker.uid not in self._manager.workers:
+                del self._begun[key]
+            elif self._wanted.get(key) != pod and not meta.is_deleting(worker.pod):
+                log.info("static pod is ended", pod=key, uid=worker.uid)
+                worker.update(_with(worker.reporter.pod, deletionTimestamp=rfc3339(self._context.host.clock.now())))
+        self._end_former()
+        for key, pod in self._wanted.items():
+            if key not in self._begun and not self._registration.shutting_down and self._is_free(pod):
+                self._begin(pod)
+
+    def _end_former(self) -> None:
+        """Those whose manifests went or changed while no agent ran."""
+        for sandbox in list(self._found):
+            wanted = self._wanted.get(f"{sandbox.namespace}/{sandbox.name}")
+            if meta.uid(wanted) != sandbox.uid if wanted is not None else self._knows_all():
+                self._found.remove(sandbox)
+                self._manager.end_orphan(sandbox)
+
+    def _is_free(self, pod: JsonObject) -> bool:
+        """Nothing has its uid, and nothing that is about to end has its name or its ports."""
+        workers = self._manager.workers
+        ending = [
+            worker.pod
+            for worker in workers.values()
+            if not worker.ended and (not worker.has_object or meta.is_deleting(worker.pod))
+        ]
+        return meta.uid(pod) not in workers and not any(
+            meta.key(other) == meta.key(pod) or ports.any_conflict(ports.host_ports(pod), ports.host_ports(other))
+            for other in ending
+        )
+
+    def _begin(self, pod: JsonObject) -> None:
+        key, uid = meta.key(pod), meta.uid(pod)
+        own = [sandbox for sandbox in self._found if sandbox.uid == uid]
+        self._found = [sandbox for sandbox in self._found if sandbox.uid != uid]
+        mirror, status = self._mirrors.known.get(key, {}), meta.status(pod)
+        if own:
+            told = meta.status(mirror) if meta.annotations(mirror).get(meta.MIRROR) == uid else {}
+            first = rfc3339(min(sandbox.created_at for sandbox in own))
+            status = {**status, "startTime": first, **told, "qosClass": status["qosClass"]}
+        annotations = {**meta.annotations(pod), SEEN: rfc3339(self._context.host.clock.now())}
+        log.info("static pod begins", pod=key, uid=uid)
+        self._begun[key] = pod, self._manager.begin({**_with(pod, annotations=annotations), "status": status})
+
+    def _knows_all(self) -> bool:
+        return all(each is not None and all(item.is_known for item in each) for each in self._manifests)
+
+    def _is_expected(self, mirror: JsonObject) -> bool:
+        return any(sandbox.uid == meta.annotations(mirror)[meta.MIRROR] for sandbox in self._found)
+
+    def _reporters(self) -> dict[str, MirrorReporter]:
+        found = ((key, worker.reporter) for key, (_, worker) in self._begun.items() if not worker.ended)
+        return {key: reporter for key, reporter in found if isinstance(reporter, MirrorReporter)}
+
+
+def _chosen(manifests: Sequence[Manifest]) -> tuple[dict[str, JsonObject], list[str]]:
+    """(pods by namespace/name, complaints). Of two with one name or uid the first counts."""
+    pods: dict[str, JsonObject] = {}
+    origins: dict[str, str] = {}
+    complaints: list[str] = []
+    for manifest in manifests:
+        complaints += manifest.complaints
+        for pod in manifest.pods:
+            marks = f"name {meta.key(pod)}", f"uid {meta.uid(pod)}"
+            if taken := next((mark for mark in marks if mark in origins), ""):
+                complaints.append(f"{manifest.origin}: duplicate pod {taken}, ignoring; {origins[taken]} has it")
+            else:
+                pods[meta.key(pod)] = pod
+                origins |= dict.fromkeys(marks, manifest.origin)
+    return pods, complaints
+
+
+def _with(pod: JsonObject, **metadata: object) -> JsonObject:
+    return {**pod, "metadata": {**meta.metadata(pod), **metadata}}

@@ -1,0 +1,25 @@
+"""A static pod's manifest, as its tests vary it."""
+
+from typing import Any
+
+import yaml
+
+WEB = """\
+apiVersion: v1
+kind: Pod
+metadata:
+  name: web
+spec:
+  containers:
+  - name: main
+    image: busybox:1
+"""
+
+
+def written(name: str = "web", metadata: dict | None = None, main: dict | None = None, **spec: Any) -> str:
+    """`main` are further fields of its container."""
+    pod = yaml.safe_load(WEB)
+    pod["metadata"] |= {"name": name, **(metadata or {})}
+    pod["spec"]["containers"][0] |= main or {}
+    pod["spec"] |= spec
+    return yaml.safe_dump(pod)

@@ -1,0 +1,99 @@
+"""Manifests as people write them, and the pods that come of them."""
+
+import json
+import re
+
+import pytest
+import yaml
+
+from argosy.config_file.documents import Mistake
+from argosy.node_agent.pod.static import manifest
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+from tests.unit.node_agent.pod.static.manifests import WEB, written
+
+DATA = yaml.safe_load(WEB)
+
+
+def read(text: str | bytes, origin: str = "/m/web.yaml", source: str = "file", node: str = "n1") -> list[JsonObject]:
+    return manifest.read(text.encode() if isinstance(text, str) else text, origin, source, node)[0]
+
+
+def test_a_pod_gets_its_nodes_name_and_upstreams_marks() -> None:
+    (pod,) = read(WEB)
+    assert (meta.key(pod), pod["spec"]["nodeName"]) == ("default/web-n1", "n1")
+    assert re.fullmatch("[0-9a-f]{32}", meta.uid(pod))
+    assert meta.annotations(pod) == {manifest.HASH: meta.uid(pod), meta.CONFIG_SOURCE: "file"}
+    assert pod["spec"]["tolerations"] == [{"operator": "Exists", "effect": "NoExecute"}]
+    assert pod["spec"]["restartPolicy"] == "Always"
+    assert "tolerations" not in read(WEB, source="http")[0]["spec"]
+
+
+def test_the_uid_is_of_content_file_and_node_and_the_same_in_every_release() -> None:
+    others = [read(written(hostNetwork=True)), read(WEB, "/m/other.yaml"), read(WEB, node="n2")]
+    assert len({meta.uid(pod) for (pod,) in (read(WEB), *others)}) == 4
+    assert meta.uid(read(WEB)[0]) == "cf553496ada487f202dcbea4eb0facb4"
+    assert meta.uid(read(written(metadata={"uid": "own-1"}))[0]) == "own-1"
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        b"\xef\xbb\xbf" + WEB.replace("\n", "\r\n").encode(),
+        WEB.encode("utf-16"),
+        f"# mine\n---\n{WEB}---\n",
+        WEB + "    args: []\n    env:\n    tty: false\nstatus: {phase: Failed}\n",
+        json.dumps(DATA, indent="\t"),
+        json.dumps({"apiVersion": "v1", "kind": "List", "items": [DATA]}),
+        json.dumps({"kind": "PodList", "items": [{"metadata": DATA["metadata"], "spec": DATA["spec"]}]}),
+        written(metadata={"uid": "a", "resourceVersion": "7", "creationTimestamp": "2020-01-01T00:00:00Z"}),
+    ],
+)
+def test_however_it_is_written_it_is_the_same_pod(text: str | bytes) -> None:
+    assert read(text) == read(WEB)
+
+
+def test_a_file_may_have_several_pods_or_none() -> None:
+    assert [meta.name(pod) for pod in read(f"{WEB}---\n{written('db')}")] == ["web-n1", "db-n1"]
+    assert read("# kind: Pod\n") == []
+
+
+def test_numbers_are_quantities_and_unknown_fields_are_told() -> None:
+    text = WEB + "    resources: {limits: {cpu: 0.5}}\n    comand: [sleep]\n"
+    (pod,), notes = manifest.read(text.encode(), "web.yaml", "file", "n1")
+    assert pod["spec"]["containers"][0]["resources"] == {"limits": {"cpu": "500m"}, "requests": {"cpu": "500m"}}
+    assert notes == [
+        "web.yaml line 10, spec.containers[0].comand: there is no such field, so it has no effect; "
+        "did you mean command?"
+    ]
+
+
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [
+        (WEB[:-22], "spec.containers[0].image: Required value"),
+        (WEB + "    args: [a", "no YAML"),
+        (b"\xff\xfe\x00", "is not text"),
+        ("hello", "a Pod is wanted"),
+        (WEB.replace("kind: Pod", "kind: Deployment"), "not a Deployment of v1"),
+        (WEB.replace("name: web", "generateName: web"), "name is needed for the pod"),
+        (written("Web"), "metadata.name: a lowercase RFC 1123 subdomain"),
+        (written(metadata={"namespace": "../x"}), "metadata.namespace: a lowercase RFC 1123 label"),
+        (written(metadata={"uid": "../x"}), "metadata.uid: up to 64"),
+        (written(metadata={"labels": {"version": 1}}), "metadata.labels.version: text, perhaps in quotes, is wanted"),
+        (WEB + "    command: sleep 5\n", "line 9, spec.containers[0].command: a list is wanted"),
+        (written(main={"ports": [{"containerPort": "80"}]}), "a whole number is wanted, not '80'"),
+        (written(main={"ports": [None]}), "a table of fields is wanted"),
+        (written(main={"resources": {"limits": {"memory": "1 GB"}}}), "a quantity such as"),
+        (written(priority=1 << 40), "is too large"),
+        (written(serviceAccountName="a"), "static pods may not reference serviceaccounts"),
+        (written(imagePullSecrets=[{"name": "a"}]), "may not reference secrets"),
+        (written(main={"envFrom": [{"configMapRef": {"name": "a"}}]}), "may not reference configmaps"),
+        (written(volumes=[{"name": "v", "persistentVolumeClaim": {"claimName": "a"}}]), "persistentvolumeclaims"),
+        (written(volumes=[{"name": "v", "csi": {"driver": "a.test"}}]), "csidrivers (via CSI volumes)"),
+    ],
+)
+def test_what_is_wrong_is_told_with_the_file(text: str | bytes, said: str) -> None:
+    with pytest.raises(Mistake, match=r"^/m/web\.yaml") as raised:
+        read(text)
+    assert said in str(raised.value)

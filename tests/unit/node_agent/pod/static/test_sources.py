@@ -1,0 +1,111 @@
+"""A folder and a URL of manifests, in real time: the kernel tells of changes."""
+
+import contextlib
+from collections.abc import AsyncIterator, Sequence
+from pathlib import Path
+
+import pytest
+
+from argosy.node_agent.hollow.hollow_agent import hollow_config
+from argosy.node_agent.pod.static import sources
+from argosy.node_agent.pod.static.sources import Files, Manifest, Url
+from argosy.objects import meta
+from argosy.wire.http import HttpError, Request, Response
+from tests.scene import real_time, scene
+from tests.unit.node_agent.pod.static.manifests import WEB, written
+
+NEVER_S = 3600.0
+
+
+@pytest.fixture(autouse=True)
+def quick(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sources, "SETTLE_S", 0.01)
+
+
+async def until(following: AsyncIterator[Sequence[Manifest]], names: list[str], complaint: str = "") -> None:
+    """The test's time ends it where that does not come."""
+    async for manifests in following:
+        said = "\n".join(text for item in manifests for text in item.complaints)
+        found = [meta.name(pod) for item in manifests for pod in item.pods]
+        if found == names and (complaint in said if complaint else not said):
+            return
+
+
+@scene(real_time, 60)
+async def test_a_folder_is_followed_from_before_it_is_there(*, tmp_path: Path) -> None:
+    folder = tmp_path / "kubernetes" / "manifests"
+    async with contextlib.aclosing(Files(f"{folder}/", "n1", NEVER_S).follow()) as following:
+        await until(following, [])
+        folder.mkdir(parents=True)
+        await until(following, [])
+        for name in (".web.yaml.swp", "web.yaml~", "#web.yaml#", "web.yaml.BAK", "web.yaml.dpkg-old"):
+            (folder / name).write_text(written("old"))
+        (folder / "web").write_text(WEB)
+        await until(following, ["web-n1"])
+        (folder / "web").write_text(written("new"))
+        await until(following, ["new-n1"])
+        (folder / "more").mkdir()
+        await until(following, ["new-n1"], "more: is no file")
+        (folder / "more").rmdir()
+        (folder / "web").rename(tmp_path / "web")
+        await until(following, [])
+
+
+@scene(real_time, 60)
+async def test_a_file_that_is_half_written_keeps_its_pod(*, tmp_path: Path) -> None:
+    file = tmp_path / "web.yaml"
+    file.write_text(WEB)
+    async with contextlib.aclosing(Files(str(file), "n1", NEVER_S).follow()) as following:
+        await until(following, ["web-n1"])
+        file.write_text("")
+        await until(following, ["web-n1"], "is empty; what it held before goes on running")
+        file.write_text(WEB[:-22])
+        await until(following, ["web-n1"], "image: Required value; what it held before")
+        file.write_text("# " + WEB.replace("\n", "\n# "))
+        await until(following, [])
+
+
+@scene(real_time, 60)
+async def test_what_changes_behind_a_link_is_found_by_looking(*, tmp_path: Path) -> None:
+    (tmp_path / "m").mkdir()
+    (tmp_path / "web.yaml").write_text(WEB)
+    (tmp_path / "m" / "web.yaml").symlink_to(tmp_path / "web.yaml")
+    async with contextlib.aclosing(Files(str(tmp_path / "m"), "n1", 0.01).follow()) as following:
+        await until(following, ["web-n1"])
+        (tmp_path / "web.yaml").write_text(written("other"))
+        await until(following, ["other-n1"])
+
+
+class Server:
+    answer: Response | None = None
+
+    async def send(self, request: Request, **_: object) -> Response:
+        assert (request.url, request.headers) == ("http://pods.test/all?key=secret", {"X-Node": "a:b"})
+        if self.answer is None:
+            raise HttpError("connection refused")
+        return self.answer
+
+
+@scene(real_time, 60)
+async def test_a_url_that_fails_keeps_its_pods() -> None:
+    flags = {"manifest_url": "http://pods.test/all?key=secret", "manifest_url_header": ("X-Node: a:b",)}
+    server, config = Server(), hollow_config("n1", "10.0.0.1", http_check_frequency=0.001, **flags)
+    async with contextlib.aclosing(Url(config, server).follow()) as following:
+        assert await anext(following) == [
+            Manifest("http://pods.test/all", (), ["http://pods.test/all: connection refused"], is_known=False)
+        ]
+        server.answer = Response(200, {}, WEB.encode())
+        await until(following, ["web-n1"])
+        server.answer = Response(503, {}, b"")
+        await until(following, ["web-n1"], "it answers 503")
+        server.answer = Response(200, {}, b"")
+        await until(following, [])
+
+
+@pytest.mark.parametrize(
+    ("url", "header", "said"),
+    [("ftp://a/b", "a:b", "only http"), ("http://a", "a", "NAME:VALUE"), ("http://u:p@a", "a:b", "give the login")],
+)
+def test_flags_that_cannot_be_are_refused(url: str, header: str, said: str) -> None:
+    with pytest.raises(ValueError, match=said):
+        Url(hollow_config("n1", "10.0.0.1", manifest_url=url, manifest_url_header=(header,)), Server())
