@@ -24,8 +24,8 @@ _MOST_BYTES: Final = 16 << 20
 """Of such a file: configuration is smaller."""
 NODES: Final = "nodes/"
 _VOLUMES: Final = "var/lib/local-path"
-_DISKS: Final = ("var/lib/kubelet", _VOLUMES)
-"""Of a node: what pods and volumes keep there. Images come again."""
+_DISKS: Final = ("var/lib/kubelet", _VOLUMES, "manifests")
+"""Of a node: what pods and volumes keep there, and its static pods. Images come again."""
 
 
 def files(layout: Layout, config: ClusterConfig, *, with_images: bool = True) -> Iterator[tuple[str, str]]:
