@@ -216,8 +216,9 @@ class Snapshot:
         found = [
             event
             for event in self._events.get((kind, namespace, name), ())
-            # A node's agent gives the node's name for its uid.
-            if event["involvedObject"].get("uid") in (None, "", meta.uid(obj), name)
+            # A node's agent gives the node's name for its uid, and a static pod's uid for that of its mirror.
+            if event["involvedObject"].get("uid")
+            in (None, "", meta.uid(obj), name, meta.annotations(obj).get(meta.MIRROR))
             and (not reasons or event.get("reason") in reasons)
         ]
         return sorted(found, key=lambda event: (seconds(event_time(event)), meta.resource_version(event).zfill(20)))

@@ -8,7 +8,7 @@ from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, Reason
 from argosy.why.rules.phrases import Verdict, count, last_message, named, subject
-from argosy.why.snapshot import Snapshot
+from argosy.why.snapshot import Snapshot, event_time
 
 _PRESSURES: Final = {
     "MemoryPressure": "it is short of memory",
@@ -64,4 +64,7 @@ def judge(snapshot: Snapshot, node: JsonObject) -> Verdict:
         found.append(
             Finding(Reason.SUSPENDED, subject(node), "it is cordoned, and takes no new pods", (), *next_step)
         )
-    return Verdict("Ready", found, may_be_meant=all(each.reason is Reason.SUSPENDED for each in found))
+    summary = "Ready"
+    for event in snapshot.events(node, "FailedValidation", "FailedCreateMirrorPod")[-1:]:
+        summary += f"; {snapshot.age(event_time(event))} ago its agent said of static pods: {event.get('message')}"
+    return Verdict(summary, found, may_be_meant=all(each.reason is Reason.SUSPENDED for each in found))

@@ -109,6 +109,10 @@ def source_of(snapshot: Snapshot, pod: JsonObject) -> JsonObject:
 
 def change(snapshot: Snapshot, pod: JsonObject, what: str, verb: str = "edit", *words: str) -> tuple[str, str]:
     """(advice, command) for a change of a pod's spec, which only a workload's template allows."""
+    if meta.is_mirror(pod):
+        node = str(meta.spec(pod).get("nodeName"))
+        command = snapshot.argosy("node", "exec", node) + " -- ls /etc/kubernetes/manifests"
+        return f"{what}, in its manifest on {node}: it is a static pod", command
     source = source_of(snapshot, pod)
     if kind_of(source) in ("Pod", "Job"):
         return anew(snapshot, source, what)

@@ -65,3 +65,12 @@ async def test_a_pod_that_fills_its_volume_is_evicted(world: World) -> None:
     assert world.events("Evicted") == [message]
     assert world.condition("default/web", "DisruptionTarget") == "", "its own fault, which a Job is to count"
     assert world.container("default/web")["state"]["terminated"]["exitCode"] == 137
+
+
+@scene(play)
+async def test_a_critical_pod_stays_whatever_it_uses(world: World) -> None:
+    uses = {"fake.argosy.dev/uses-bytes.v": str(2 << 20)}
+    world.api.put("pods", make_pod("system", volumes=SIZED, annotations=uses, priority=2_000_000_000))
+    world.api.put("pods", make_pod("plain", volumes=SIZED, annotations=uses))
+    await world.until(lambda: world.status("default/plain").get("reason") == "Evicted")
+    assert world.status("default/system")["phase"] == "Running"

@@ -92,3 +92,14 @@ def test_a_node_that_is_told_of_no_resolver_file_gives_pods_none_of_its_servers(
     """For a configuration without anything in it, containerd copies the node's /etc/resolv.conf."""
     files = NodeFiles(str(tmp_path / "root"), str(tmp_path / "logs"), "cluster.local", "")
     assert files.node_dns().servers == ("127.0.0.1",)
+
+
+def test_a_static_pod_that_comes_back_keeps_its_logs(tmp_path: Path) -> None:
+    files = NodeFiles(str(tmp_path / "root"), str(tmp_path / "pods"), "cluster.local", "")
+    pod = {"metadata": {"name": "web", "namespace": "default", "uid": "abc"}}
+    files.prepare(pod)
+    files.remove("abc")
+    logs = files.prepare(pod)
+    for _ in range(SWEEPS):
+        files.sweep()
+    assert Path(logs).is_dir()

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from tests.unit.argosy.why.objects import condition, node, pod, told
+from argosy.objects import meta
+from tests.unit.argosy.why.objects import condition, event, node, pod, told, waiting
 
 
 def test_one_that_says_it_is_not_ready() -> None:
@@ -19,3 +20,18 @@ def test_one_under_pressure_and_cordoned() -> None:
         ("DiskPressure has been True for 30s: low",),
     )
     assert cordon.command == "kubectl uncordon node-1"
+
+
+def test_a_manifest_that_is_at_fault_is_named() -> None:
+    explanation = told(node(), event(node(), "FailedValidation", "/m/web.yaml line 2: no YAML"))
+    assert explanation.summary == "Ready; 5s ago its agent said of static pods: /m/web.yaml line 2: no YAML"
+
+
+def test_a_static_pod_is_changed_on_its_node_and_has_events_by_its_own_uid() -> None:
+    static = {"annotations": {meta.MIRROR: "abc"}}
+    (finding,) = told(pod(state=waiting("CreateContainerError"), metadata=static), node()).findings
+    assert finding.command == "argosy node exec node-1 --name argosy -- ls /etc/kubernetes/manifests"
+    mirror = pod(state=waiting("ContainerCreating"), metadata=static)
+    mirror["status"]["phase"] = "Pending"
+    failed = event(pod(metadata={"uid": "abc"}), "FailedMount", "no such folder")
+    assert told(mirror, node(), failed).findings[0].evidence == ("no such folder",)

@@ -1,0 +1,90 @@
+"""What has to do with the node itself: static pods, `kubectl debug node`, user namespaces."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+
+from argosy.testing import Cluster
+from tests.e2e import namespaces
+from tests.e2e.conftest import EXAMPLES
+
+NODE = "node-1"
+SPACE = "on-the-node"
+FILE = "/etc/kubernetes/manifests/test.yaml"
+MIRROR = f"clock-{NODE}"
+
+
+@pytest.fixture(scope="module")
+def space(cluster: Cluster) -> Iterator[str]:
+    namespaces.create(cluster, SPACE)
+    yield SPACE
+    namespaces.delete(cluster, SPACE)
+
+
+def on_node(cluster: Cluster, *command: str) -> str:
+    return cluster.argosy("node exec", NODE, "--", *command)
+
+
+@pytest.fixture
+def put(cluster: Cluster, space: str, tmp_path: Path) -> Iterator[Callable[[str], None]]:
+    """Gives the node the example, as a Windows editor saves it, with the word that it prints first."""
+
+    def copy(word: str) -> None:
+        text = (EXAMPLES / "static-pod.yaml").read_text().replace("started", word)
+        text = text.replace("metadata:\n", f"metadata:\n  namespace: {space}\n")
+        (tmp_path / "pod.yaml").write_text(text, encoding="utf-8-sig", newline="\r\n")
+        cluster.argosy("node cp", tmp_path / "pod.yaml", f"{NODE}:{FILE}")
+
+    yield copy
+    on_node(cluster, "rm", "-f", FILE)
+    cluster.eventually(lambda: MIRROR not in cluster.kubectl("get", "pods", "-n", space, "-o", "name"))
+
+
+def says(cluster: Cluster, word: str) -> None:
+    cluster.eventually(lambda: cluster.kubectl("logs", "-n", SPACE, MIRROR).startswith(f"{word} on {MIRROR}"))
+
+
+def test_a_static_pod_follows_its_file_and_not_its_mirror(cluster: Cluster, put: Callable[[str], None]) -> None:
+    put("first")
+    says(cluster, "first")
+    cluster.exec(MIRROR, "touch", "/tmp/mark", namespace=SPACE)
+    cluster.kubectl("delete", "pod", "-n", SPACE, MIRROR, "--wait=false")
+    cluster.eventually(lambda: "deletionTimestamp" not in cluster.get("pod", "-n", SPACE, MIRROR)["metadata"])
+    cluster.wait(f"pod/{MIRROR}", "condition=Ready", "-n", SPACE)
+    assert "mark" in cluster.exec(MIRROR, "ls", "/tmp", namespace=SPACE)
+    put("second")
+    says(cluster, "second")
+
+
+@pytest.mark.soak
+def test_a_static_pod_starts_on_a_node_that_boots_alone(cluster: Cluster, put: Callable[[str], None]) -> None:
+    put("first")
+    says(cluster, "first")
+    with cluster.chaos.partition(NODE, from_=["apiserver-1"]):
+        cluster.argosy("chaos restart", NODE)
+        logs = f"cat /var/log/pods/{SPACE}_{MIRROR}_*/clock/1.log"
+        cluster.eventually(lambda: "first on" in on_node(cluster, "sh", "-c", logs))
+    cluster.wait(f"pod/{MIRROR}", "jsonpath={.status.containerStatuses[0].restartCount}=1", "-n", SPACE)
+    cluster.wait(f"node/{NODE}", "condition=Ready")
+
+
+@pytest.mark.parametrize(
+    ("profile", "script"),
+    [
+        ("sysadmin", "nsenter -t $(pidof kubelet) -m cat /etc/hostname"),
+        ("general", "[ $(chroot /host pgrep -x kubelet) = $(pidof kubelet) ] && chroot /host cat /etc/hostname"),
+        pytest.param(
+            "netadmin", "ip link add probe type bridge && ip link del probe && hostname", marks=pytest.mark.soak
+        ),
+    ],
+)
+def test_a_node_is_debugged(cluster: Cluster, space: str, profile: str, script: str) -> None:
+    if profile not in cluster.kubectl("debug", "--help"):
+        pytest.skip(f"this kubectl has no profile {profile}")
+    flags = ("-n", space, f"--profile={profile}", "--image=busybox:1.35")
+    said = cluster.kubectl("debug", f"node/{NODE}", *flags, "--", "sh", "-c", script)
+    pod = next(word for word in said.split() if word.startswith("node-debugger-"))
+    cluster.eventually(lambda: cluster.kubectl("logs", "-n", space, pod).strip(), equals=NODE)
