@@ -18,7 +18,7 @@ MutatingAdmissionPolicy NFTablesProxyMode NodeInclusionPolicyInPodTopologySpread
 PodIndexLabel PodLevelResources PodLifecycleSleepAction PodObservedGenerationTracking
 PodReadyToStartContainersCondition PodSchedulingReadiness PodTopologyLabelsAdmission RecursiveReadOnlyMounts
 ServerSideApply ServiceTrafficDistribution SidecarContainers StatefulSetAutoDeletePVC StatefulSetStartOrdinal
-SupplementalGroupsPolicy ValidatingAdmissionPolicy WatchList
+PreventStaticPodAPIReferences SupplementalGroupsPolicy ValidatingAdmissionPolicy WatchList
 """
 GATES: Final = frozenset(_GATES.split())
 """Features that are there."""

@@ -32,6 +32,11 @@ FIELDS: Final = {
     "allowedUnsafeSysctls": "allowed-unsafe-sysctls",
     "imagePullCredentialsVerificationPolicy": "image-pull-credentials-verification-policy",
     "containerLogMaxFiles": "container-log-max-files",
+    "staticPodPath": "pod-manifest-path",
+    "staticPodURL": "manifest-url",
+    "staticPodURLHeader": "manifest-url-header",
+    "fileCheckFrequency": "file-check-frequency",
+    "httpCheckFrequency": "http-check-frequency",
     "featureGates": "feature-gates",
 }
 """Each with its flag, which the kubelet and the agent call by the same name."""
@@ -40,7 +45,7 @@ FLAGS_ONLY: Final[tuple[str, ...]] = ()
 _TUNING_FIELDS: Final = """
     syncFrequency cgroupDriver cgroupRoot failSwapOn authentication authorization tlsCipherSuites tlsMinVersion
     serializeImagePulls maxParallelImagePulls registryPullQPS registryBurst eventRecordQPS eventBurst kubeAPIQPS
-    kubeAPIBurst nodeStatusUpdateFrequency nodeStatusReportFrequency httpCheckFrequency fileCheckFrequency
+    kubeAPIBurst nodeStatusUpdateFrequency nodeStatusReportFrequency
     rotateCertificates serverTLSBootstrap verbosity logging streamingConnectionIdleTimeout runtimeRequestTimeout
     cpuManagerReconcilePeriod volumeStatsAggPeriod imageMinimumGCAge readOnlyPort
 """
@@ -94,6 +99,10 @@ def take_fields(found: Findings, path: Path, body: Mapping[str, Any], node: Node
         elif key not in FIELDS:
             shown = "" if isinstance(value, dict | list) else f" ({value!r})"
             found.lack(here, f"Argosy has no such setting{shown}{suggestion(str(key), list(FIELDS))}")
+        elif key == "staticPodURLHeader" and isinstance(value, dict):
+            for name, texts in value.items():
+                text = ", ".join(map(str, texts)) if isinstance(texts, list) else texts
+                take_flag(found, here, FIELDS[key], f"{name}:{text}", node)
         elif value is not None:
             take_flag(found, here, FIELDS[key], _as_flag_value(key, value), node)
 

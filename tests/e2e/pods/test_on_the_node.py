@@ -61,12 +61,12 @@ def test_a_static_pod_follows_its_file_and_not_its_mirror(cluster: Cluster, put:
 
 @pytest.mark.soak
 def test_a_static_pod_starts_on_a_node_that_boots_alone(cluster: Cluster, put: Callable[[str], None]) -> None:
-    put("first")
-    says(cluster, "first")
+    put("alone")
+    says(cluster, "alone")
     with cluster.chaos.partition(NODE, from_=["apiserver-1"]):
         cluster.argosy("chaos restart", NODE)
         logs = f"cat /var/log/pods/{SPACE}_{MIRROR}_*/clock/1.log"
-        cluster.eventually(lambda: "first on" in on_node(cluster, "sh", "-c", logs))
+        cluster.eventually(lambda: "alone on" in on_node(cluster, "sh", "-c", logs))
     cluster.wait(f"pod/{MIRROR}", "jsonpath={.status.containerStatuses[0].restartCount}=1", "-n", SPACE)
     cluster.wait(f"node/{NODE}", "condition=Ready")
 
