@@ -53,3 +53,8 @@ def test_each_setting_is_a_flag_of_the_agent_and_on_the_page() -> None:
     assert {*kubelet.FIELDS.values(), *kubelet.FLAGS_ONLY} - known == {"feature-gates"}
     section = (ROOT / "docs" / "configuration.md").read_text().partition("## Settings of nodes")[2]
     assert set(kubelet.FIELDS) <= set(re.findall(r"`(\w+)`", section))
+
+
+def test_each_header_for_static_pods_is_a_flag_of_its_own() -> None:
+    flags, _ = read(HEAD + "staticPodURLHeader: {Accept: [a, b], X-Node: [n]}\n")
+    assert flags == ("--manifest-url-header=Accept:a, b", "--manifest-url-header=X-Node:n")
