@@ -13,6 +13,9 @@ from argosy.objects import meta, selectors, storage
 from argosy.objects.types import JsonObject
 from argosy.scheduling.node_affinity import selector_matches
 
+TOO_MANY_VOLUMES = "node(s) exceed max volume count"
+NO_ROOM = "node(s) did not have enough free storage"
+
 
 @dataclass(frozen=True)
 class NodeView:
@@ -35,6 +38,22 @@ def is_bound_to(volume: JsonObject, claim: JsonObject) -> bool:
     if (reference.get("namespace"), reference.get("name")) != (meta.namespace(claim), meta.name(claim)):
         return False
     return not reference.get("uid") or reference["uid"] == meta.uid(claim)
+
+
+def bound_to(volume: JsonObject, claim: JsonObject) -> JsonObject:
+    """The volume as it is written to give it to the claim."""
+    reference = {
+        "kind": "PersistentVolumeClaim",
+        "namespace": meta.namespace(claim),
+        "name": meta.name(claim),
+        "uid": meta.uid(claim),
+        "apiVersion": "v1",
+        "resourceVersion": meta.resource_version(claim),
+    }
+    metadata = meta.metadata(volume)
+    if claim_reference(volume) is None:
+        metadata = {**metadata, "annotations": {**meta.annotations(volume), storage.BOUND_BY_CONTROLLER: "yes"}}
+    return {**volume, "metadata": metadata, "spec": {**meta.spec(volume), "claimRef": reference}}
 
 
 def node_fits(volume: JsonObject, node: NodeView) -> bool:

@@ -43,9 +43,16 @@ class Change(Enum):
         "VolumeBinding",
         "VolumeZone",
     )
-    VOLUME = ("VolumeBinding", "VolumeZone", "VolumeRestrictions")
+    VOLUME = ("VolumeBinding", "VolumeZone", "VolumeRestrictions", "NodeVolumeLimits")
     NODE_TAINTS = ("TaintToleration", "NodeUnschedulable", "PodTopologySpread")
-    POD_GONE = ("NodeResourcesFit", "NodePorts", "PodTopologySpread", "InterPodAffinity", "VolumeRestrictions")
+    POD_GONE = (
+        "NodeResourcesFit",
+        "NodePorts",
+        "PodTopologySpread",
+        "InterPodAffinity",
+        "VolumeRestrictions",
+        "NodeVolumeLimits",
+    )
     POD_PLACED = ("PodTopologySpread", "InterPodAffinity")
     NAMESPACE = ("InterPodAffinity", "PodTopologySpread")
 

@@ -28,6 +28,7 @@ from argosy.control_plane.scheduler.framework.plugins.opinion import EXTENDER
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.control_plane.scheduler.framework.volume_claims import VolumeClaims
+from argosy.control_plane.scheduler.framework.volume_writes import VolumeWrites
 from argosy.control_plane.scheduler.metrics import Metrics
 from argosy.control_plane.scheduler.placer import NoRoom, Placer
 from argosy.control_plane.scheduler.queue import Change, QueuedPod, SchedulingQueue
@@ -120,6 +121,7 @@ class Scheduler:
         self._volumes = VolumeClaims(
             self._factory, self._pods, self._client, lambda: self.queue.changed(Change.VOLUME)
         )
+        self._volume_writes = VolumeWrites(self._factory, client, self._nodes.get)
         selector = DefaultSelector(informer(client.services), controllers)
         placers = {}
         for item in self._settings.profiles:
@@ -155,6 +157,7 @@ class Scheduler:
     def _node_deleted(self, node: JsonObject) -> None:
         self.snapshot.remove_node(meta.name(node))
         self.queue.changed(Change.NODE_GONE)
+        self._volume_writes.tell(node)
         self._nominated.node_changed(meta.name(node))
 
     def _namespace_put(self, space: JsonObject) -> None:
@@ -408,7 +411,7 @@ class Scheduler:
         timeout_s = self._config.bind_timeout_s if placer.volume_timeout_s is None else placer.volume_timeout_s
 
         async def carry_out() -> None:
-            await self._volumes.carry_out(plan, node_name, timeout_s)
+            await self._volume_writes.carry_out(plan, node_name, timeout_s)
             self._volumes.forget(info.uid)
 
         return carry_out

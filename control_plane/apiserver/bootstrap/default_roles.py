@@ -168,7 +168,7 @@ CLUSTER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule("get list", ("custom.metrics.k8s.io", "external.metrics.k8s.io"), "*"),
         rule("get list watch update delete", "", "nodes"),
         rule(READ, "", "namespaces persistentvolumeclaims persistentvolumes limitranges"),
-        rule(READ, "storage.k8s.io", "storageclasses"),
+        rule(READ, "storage.k8s.io", "csidrivers csinodes csistoragecapacities storageclasses volumeattachments"),
         rule("list watch", "apps", "daemonsets"),
         rule(READ, "policy", "poddisruptionbudgets"),
     ),

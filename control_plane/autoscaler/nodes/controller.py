@@ -48,6 +48,9 @@ from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.resource_names import (
     CONFIG_MAPS,
+    CSI_DRIVERS,
+    CSI_NODES,
+    CSI_STORAGE_CAPACITIES,
     DAEMON_SETS,
     DISRUPTION_BUDGETS,
     NAMESPACES,
@@ -55,6 +58,7 @@ from argosy.resource_names import (
     PERSISTENT_VOLUME_CLAIMS,
     PODS,
     STORAGE_CLASSES,
+    VOLUME_ATTACHMENTS,
     VOLUMES,
 )
 
@@ -84,6 +88,10 @@ class NodeAutoscaler(Controller[Config]):
         PERSISTENT_VOLUME_CLAIMS,
         VOLUMES,
         STORAGE_CLASSES,
+        CSI_DRIVERS,
+        CSI_NODES,
+        CSI_STORAGE_CAPACITIES,
+        VOLUME_ATTACHMENTS,
     )
     writes = (PODS, NODES, CONFIG_MAPS)
     provider: ClassVar[NodeProvider | None] = None

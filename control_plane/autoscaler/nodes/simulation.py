@@ -15,7 +15,7 @@ from argosy.control_plane.scheduler.framework.columns import Mask
 from argosy.control_plane.scheduler.framework.cycle import feasible, rejections
 from argosy.control_plane.scheduler.framework.plugins import Profile, default_profile
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
-from argosy.control_plane.scheduler.framework.snapshot import Snapshot
+from argosy.control_plane.scheduler.framework.snapshot import MODEL, Snapshot
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling import node_affinity, taints
@@ -103,7 +103,8 @@ def fresh_node(template: JsonObject, name: str) -> JsonObject:
     if not status["allocatable"]:
         status["allocatable"] = status["capacity"]
     metadata = {"name": name, "labels": labels, "annotations": meta.annotations(template)}
-    return {"apiVersion": "v1", "kind": "Node", "metadata": metadata, "spec": spec, "status": status}
+    node = {"apiVersion": "v1", "kind": "Node", "metadata": metadata, "spec": spec, "status": status}
+    return {**node, MODEL: meta.name(template)}
 
 
 def daemon_pods(node: JsonObject, daemon_sets: Sequence[JsonObject]) -> list[JsonObject]:

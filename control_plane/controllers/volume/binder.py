@@ -21,7 +21,7 @@ from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 from argosy.resource_names import PERSISTENT_VOLUME_CLAIMS, PODS, STORAGE_CLASSES, VOLUMES
-from argosy.scheduling.volume_binding import claim_reference, find_volume, is_bound_to, mismatch
+from argosy.scheduling.volume_binding import bound_to, claim_reference, find_volume, is_bound_to, mismatch
 
 log = logs.get("controllers.volume.binder")
 
@@ -258,18 +258,7 @@ class VolumeBinder(Controller):
         reference = claim_reference(volume)
         if reference is not None and reference.get("uid") == meta.uid(claim):
             return volume
-        wanted = {
-            "kind": "PersistentVolumeClaim",
-            "namespace": meta.namespace(claim),
-            "name": meta.name(claim),
-            "uid": meta.uid(claim),
-            "apiVersion": "v1",
-            "resourceVersion": meta.resource_version(claim),
-        }
-        new = {**volume, "spec": {**meta.spec(volume), "claimRef": wanted}}
-        if reference is None:
-            new = _annotate(new, {storage.BOUND_BY_CONTROLLER: "yes"})
-        return await self._write_volume(new)
+        return await self._write_volume(bound_to(volume, claim))
 
     async def _bind_claim(self, claim: JsonObject, volume: JsonObject) -> JsonObject:
         notes = {} if storage.BIND_COMPLETED in meta.annotations(claim) else {storage.BIND_COMPLETED: "yes"}

@@ -16,8 +16,8 @@ from argosy.objects.types import JsonObject
 ALL: Final = "*"
 _NEEDED: Final = {"queueSort": "PrioritySort", "bind": "DefaultBinder"}
 _BEFORE: Final = {"filter": "preFilter", "score": "preScore"}
-_IDLE: Final = ("NodeVolumeLimits", "NodeDeclaredFeatures")
-"""They are about CSI drivers and about kubelets of different releases, and turn no node down here."""
+_IDLE: Final = ("NodeDeclaredFeatures",)
+"""It is about kubelets of different releases, and turns no node down here."""
 
 
 def read(found: Findings, path: Path, written: JsonObject) -> tuple[dict[str, tuple[str, ...]], dict[str, int]]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from functools import cached_property
 
-from argosy.objects import meta
+from argosy.objects import meta, storage
 from argosy.objects.selectors import SelectorError
 from argosy.objects.types import JsonObject
 from argosy.scheduling import pod_affinity, resources, topology_spread
@@ -66,6 +66,10 @@ class PodInfo:
     @cached_property
     def host_ports(self) -> tuple[HostPort, ...]:
         return host_ports(self.pod)
+
+    @cached_property
+    def claim_keys(self) -> list[str]:
+        return storage.pod_claim_keys(self.pod)
 
     @cached_property
     def terms(self) -> Terms:

@@ -19,6 +19,9 @@ from argosy.scheduling import resources
 from argosy.scheduling.pod_affinity import AffinityTerm, PodGroup
 from argosy.scheduling.taints import HARD, PREFER_NO_SCHEDULE
 
+MODEL = "model"
+"""A key that only the node autoscaler's imagined nodes have: the name of the node that they will be like."""
+
 Taint = tuple[str, str, str]
 """(key, value, effect)"""
 
@@ -56,6 +59,8 @@ class Snapshot:
         self.names: list[str] = []
         self.rows: dict[str, int] = {}
         self.nodes: dict[str, JsonObject] = {}
+        self.models: dict[str, str] = {}
+        """Of nodes that have a MODEL."""
         self.namespace_labels: dict[str, Mapping[str, str]] = {}
         self.labels = LabelColumns(self.columns, self._all_labels)
         self.ports: dict[tuple[str, int], dict[int, dict[str, str]]] = {}
@@ -98,6 +103,11 @@ class Snapshot:
     def pod_counts(self) -> Ints:
         return self.columns.ints("pods")
 
+    @property
+    def claim_counts(self) -> Ints:
+        """Per row how many claims its pods name; one that several share counts for each."""
+        return self.columns.ints("claims")
+
     def rows_with_taint(self, taint: Taint) -> Mask:
         return self.columns.mask(("taint", taint))
 
@@ -139,6 +149,8 @@ class Snapshot:
         if row is None:
             row = self._take_row(name)
         self.nodes[name] = node
+        if MODEL in node:
+            self.models[name] = node[MODEL]
         self.alive[row] = True
         self.unschedulable[row] = bool(meta.spec(node).get("unschedulable"))
         amounts = resources.allocatable(node)
@@ -161,6 +173,7 @@ class Snapshot:
         self._set_taints(row, {})
         self._set_images(row, {})
         del self.nodes[name]
+        self.models.pop(name, None)
         self.names[row] = ""
         self.columns.clear_row(row)
         self._free.append(row)
@@ -229,6 +242,8 @@ class Snapshot:
 
     def _count(self, row: int, info: PodInfo, by: int) -> None:
         self.pod_counts[row] += by
+        if info.claim_keys:
+            self.claim_counts[row] += by * len(info.claim_keys)
         for resource, amount in info.requests.items():
             self.requested_column(resource)[row] += by * amount
         cpu, memory = info.score_requests

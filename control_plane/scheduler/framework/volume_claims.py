@@ -7,21 +7,21 @@ node's name on the claim before it binds the pod, and waits until the claim is b
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy import logs
 from argosy.client import Client
+from argosy.control_plane.scheduler.framework.columns import Mask
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
+from argosy.control_plane.scheduler.framework.snapshot import Snapshot
+from argosy.control_plane.scheduler.framework.storage_capacity import StorageCapacity
+from argosy.control_plane.scheduler.framework.volume_limits import VolumeLimits
+from argosy.control_plane.scheduler.framework.volume_writes import PodVolumes
 from argosy.informer import Informer, InformerFactory
 from argosy.objects import meta, storage
-from argosy.objects.errors import timeout, unavailable
 from argosy.objects.types import JsonObject
-from argosy.scheduling.volume_binding import NodeView, claim_reference, find_volume, topology_fits
-
-log = logs.get("scheduler.framework.volume_claims")
+from argosy.scheduling.volume_binding import NodeView, find_volume, topology_fits
 
 FREE_INDEX: Final = "free-of-class"
 CLAIM_INDEX: Final = "kept-for-claim"
@@ -40,27 +40,13 @@ class PodClaims:
     """Why the pod can go nowhere now."""
 
 
-@dataclass
-class PodVolumes:
-    """What must be written so that a pod's volumes are on its node."""
-
-    static: list[tuple[JsonObject, JsonObject]] = field(default_factory=list)
-    """(claim, free volume)"""
-    dynamic: list[JsonObject] = field(default_factory=list)
-    """Claims whose volume is to be made."""
-
-
 def _free_class(volume: JsonObject) -> tuple[str, ...]:
     return () if meta.spec(volume).get("claimRef") else (storage.volume_class(volume),)
 
 
 def _kept_for(volume: JsonObject) -> tuple[str, ...]:
-    reference = meta.spec(volume).get("claimRef")
-    return (f"{reference.get('namespace', '')}/{reference.get('name', '')}",) if reference else ()
-
-
-def _pod_claims(pod: JsonObject) -> list[str]:
-    return [f"{meta.namespace(pod)}/{name}" for name in storage.pod_claim_names(pod)]
+    key = storage.volume_claim(volume)
+    return (key,) if key else ()
 
 
 class VolumeClaims:
@@ -73,22 +59,15 @@ class VolumeClaims:
         self._pods = pods
         self._volumes.add_index(FREE_INDEX, _free_class)
         self._volumes.add_index(CLAIM_INDEX, _kept_for)
-        pods.add_index(POD_INDEX, _pod_claims)
-        self._write_claims = client.persistentvolumeclaims
-        self._write_volumes = client.persistentvolumes
+        pods.add_index(POD_INDEX, storage.pod_claim_keys)
         self._promised: dict[str, str] = {}
         """Names of free volumes that pods being bound will get, with the pod's uid."""
-        self._waiters: dict[str, asyncio.Event] = {}
-        """By claim: somebody waits for it to be bound."""
-        self._changed = changed
+        self.limits = VolumeLimits(factory, client, changed)
+        self._capacity = StorageCapacity(factory, client, changed)
         for informer in (self._claims, self._volumes, self._classes):
-            informer.add_handler(added=self._tell, updated=lambda _old, new: self._tell(new), deleted=self._tell)
-
-    def _tell(self, obj: JsonObject) -> None:
-        event = self._waiters.pop(meta.key(obj), None)
-        if event is not None:
-            event.set()
-        self._changed()
+            informer.add_handler(
+                added=lambda _new: changed(), updated=lambda _old, _new: changed(), deleted=lambda _old: changed()
+            )
 
     # Deciding
 
@@ -104,6 +83,9 @@ class VolumeClaims:
             if problem:
                 found.problem = problem
                 return found
+        if found is not None:
+            # Small claims choose first, and leave the large volumes to those that need them.
+            found.waiting.sort(key=storage.claim_bytes)
         return found
 
     def _sort(self, info: PodInfo, volume: JsonObject, name: str, found: PodClaims) -> str:
@@ -115,21 +97,24 @@ class VolumeClaims:
         if volume.get("ephemeral") and not storage.is_owned_by(claim, info.pod):
             return f"PVC {meta.key(claim)} was not created for pod {info.key} (pod is not owner)"
         if meta.status(claim).get("phase") == "Lost":
-            return f'persistentvolumeclaim "{name}" bound to non-existent persistentvolume "{_volume_name(claim)}"'
+            gone = storage.claim_volume(claim)
+            return f'persistentvolumeclaim "{name}" bound to non-existent persistentvolume "{gone}"'
         if meta.is_deleting(claim):
             return f'persistentvolumeclaim "{name}" is being deleted'
+        if claim in found.waiting:
+            return ""  # two of the pod's volumes name it
         if storage.is_bound(claim):
             found.bound.append(claim)
             return ""
         storage_class = self._classes.get(storage.claim_class(claim))
-        if _volume_name(claim) or storage_class is None or not storage.waits_for_consumer(storage_class):
+        if storage.claim_volume(claim) or storage_class is None or not storage.waits_for_consumer(storage_class):
             return "pod has unbound immediate PersistentVolumeClaims"
         found.waiting.append(claim)
         return ""
 
     def volume_of(self, claim: JsonObject) -> JsonObject | None:
         """Of a bound claim."""
-        return self._volumes.get(_volume_name(claim))
+        return self._volumes.get(storage.claim_volume(claim))
 
     def plan(self, claims: PodClaims, node: NodeView, uid: str) -> PodVolumes | None:
         """How the waiting claims get their volumes there; None when one cannot."""
@@ -157,8 +142,18 @@ class VolumeClaims:
             plan.dynamic.append(claim)
         return plan
 
+    def rooms(self, claims: PodClaims, snapshot: Snapshot) -> dict[str, Mask]:
+        """By a waiting claim's name the rows with room for a new volume, where its driver tells of that."""
+        found = {}
+        for claim in claims.waiting:
+            storage_class = self._classes.get(storage.claim_class(claim)) or {}
+            rows = self._capacity.rows(storage_class, storage.claim_bytes(claim), snapshot)
+            if rows is not None:
+                found[meta.name(claim)] = rows
+        return found
+
     def go_anywhere(self, claims: PodClaims) -> bool:
-        """Whether any node will do for the waiting claims: their volumes are made where the pod goes."""
+        """Whether any node with room will do for the waiting claims: their volumes are made where the pod goes."""
         for claim in claims.waiting:
             class_name = storage.claim_class(claim)
             storage_class = self._classes.get(class_name) or {}
@@ -174,7 +169,7 @@ class VolumeClaims:
 
     def once_pod_users(self, info: PodInfo) -> Iterator[str]:
         """Uids of other pods that use a claim which only one pod at a time may use."""
-        for key in _pod_claims(info.pod):
+        for key in info.claim_keys:
             claim = self._claims.get(key)
             if claim is None or ONCE_POD not in (meta.spec(claim).get("accessModes") or ()):
                 continue
@@ -182,7 +177,7 @@ class VolumeClaims:
                 if meta.uid(pod) != info.uid:
                     yield meta.uid(pod)
 
-    # Doing
+    # Promising
 
     def promise(self, info: PodInfo, node: NodeView) -> PodVolumes | None:
         """Keep free volumes for a pod that goes to `node`; None when nothing is to be done for it."""
@@ -200,61 +195,3 @@ class VolumeClaims:
         for name in kept:
             del self._promised[name]
         return bool(kept)
-
-    async def carry_out(self, plan: PodVolumes, node_name: str, timeout_s: float) -> None:
-        """Write what was planned and wait until every claim is bound. Raises ApiError."""
-        for claim, volume in plan.static:
-            await self._keep(claim, volume)
-        for claim in plan.dynamic:
-            if storage.selected_node(claim) != node_name:
-                notes = {**meta.annotations(claim), storage.SELECTED_NODE: node_name}
-                await self._write_claims.update({**claim, "metadata": {**meta.metadata(claim), "annotations": notes}})
-        claims = [claim for claim, _ in plan.static] + plan.dynamic
-        try:
-            async with asyncio.timeout(timeout_s):
-                for claim in claims:
-                    await self._wait(claim, node_name)
-        except TimeoutError:
-            raise timeout(
-                'running PreBind plugin "VolumeBinding": binding volumes: context deadline exceeded'
-            ) from None
-
-    async def _keep(self, claim: JsonObject, volume: JsonObject) -> None:
-        """Name the claim on the volume: the volume binder does the rest."""
-        if claim_reference(volume) is not None and meta.spec(volume)["claimRef"].get("uid"):
-            return
-        spec = {
-            **meta.spec(volume),
-            "claimRef": {
-                "kind": "PersistentVolumeClaim",
-                "namespace": meta.namespace(claim),
-                "name": meta.name(claim),
-                "uid": meta.uid(claim),
-                "apiVersion": "v1",
-                "resourceVersion": meta.resource_version(claim),
-            },
-        }
-        metadata = meta.metadata(volume)
-        if claim_reference(volume) is None:
-            notes = {**meta.annotations(volume), storage.BOUND_BY_CONTROLLER: "yes"}
-            metadata = {**metadata, "annotations": notes}
-        await self._write_volumes.update({**volume, "metadata": metadata, "spec": spec})
-
-    async def _wait(self, claim: JsonObject, node_name: str) -> None:
-        key = meta.key(claim)
-        while True:
-            event = self._waiters.setdefault(key, asyncio.Event())
-            now = self._claims.get(key)
-            if now is None or meta.uid(now) != meta.uid(claim):
-                raise unavailable(f'binding volumes: persistentvolumeclaim "{meta.name(claim)}" not found')
-            if storage.is_bound(now):
-                return
-            chosen = storage.selected_node(now)
-            newer = int(meta.resource_version(now) or 0) > int(meta.resource_version(claim) or 0)
-            if newer and chosen not in ("", node_name):
-                raise unavailable(f'binding volumes: selectedNode annotation reset for PVC "{meta.name(claim)}"')
-            await event.wait()
-
-
-def _volume_name(claim: JsonObject) -> str:
-    return str(meta.spec(claim).get("volumeName") or "")

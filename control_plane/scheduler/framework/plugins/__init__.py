@@ -20,6 +20,7 @@ from argosy.control_plane.scheduler.framework.plugins.node_ports import NodePort
 from argosy.control_plane.scheduler.framework.plugins.node_resources_balanced import NodeResourcesBalancedAllocation
 from argosy.control_plane.scheduler.framework.plugins.node_resources_fit import NodeResourcesFit
 from argosy.control_plane.scheduler.framework.plugins.node_unschedulable import NodeUnschedulable
+from argosy.control_plane.scheduler.framework.plugins.node_volume_limits import NodeVolumeLimits
 from argosy.control_plane.scheduler.framework.plugins.pod_topology_spread import PodTopologySpread
 from argosy.control_plane.scheduler.framework.plugins.taint_toleration import TaintToleration
 from argosy.control_plane.scheduler.framework.plugins.volume_binding import (
@@ -65,7 +66,7 @@ PLUGINS: Final[Mapping[str, Plugin]] = {
     "NodePorts": Plugin(_FILTER, lambda _: NodePorts(), "filter"),
     "NodeResourcesFit": Plugin(_BOTH, lambda given: NodeResourcesFit(given.arguments), "filter"),
     "VolumeRestrictions": Plugin(_FILTER, lambda given: given.claims and VolumeRestrictions(given.claims), "filter"),
-    "NodeVolumeLimits": Plugin(_FILTER),
+    "NodeVolumeLimits": Plugin(_FILTER, lambda given: given.claims and NodeVolumeLimits(given.claims.limits)),
     "VolumeBinding": Plugin(
         f"{_BOTH} reserve preBind", lambda given: given.claims and VolumeBinding(given.claims), "filter"
     ),

@@ -11,7 +11,7 @@ from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.control_plane.scheduler.framework.volume_claims import PodClaims, VolumeClaims
 from argosy.objects import meta
-from argosy.scheduling.volume_binding import NodeView
+from argosy.scheduling.volume_binding import NO_ROOM, NodeView
 
 NODE_CONFLICT = "node(s) didn't match PersistentVolume's node affinity"
 BIND_CONFLICT = "node(s) didn't find available persistent volumes to bind"
@@ -49,13 +49,24 @@ class VolumeBinding:
         if found.problem:
             return _none(snapshot)
         mask = self._reachable(found, snapshot)
-        if not found.waiting or self._claims.go_anywhere(found):
+        if not found.waiting:
             return mask
         left = snapshot.alive if mask is None else snapshot.alive & mask
-        result = _none(snapshot)
+        bindable, roomy = self._bindable(info, found, snapshot, left)
+        return bindable & roomy
+
+    def _bindable(self, info: PodInfo, found: PodClaims, snapshot: Snapshot, left: Mask) -> tuple[Mask, Mask]:
+        """Those of `left` where the waiting claims find or get volumes, and rows with room for the new ones."""
+        rooms = self._claims.rooms(found, snapshot)
+        if self._claims.go_anywhere(found):
+            return left, np.all([left, *rooms.values()], axis=0)
+        bindable, roomy = _none(snapshot), _none(snapshot)
         for row in np.flatnonzero(left):
-            result[row] = self._claims.plan(found, node_view(snapshot, int(row)), info.uid) is not None
-        return result
+            plan = self._claims.plan(found, node_view(snapshot, int(row)), info.uid)
+            if plan is not None:
+                bindable[row] = True
+                roomy[row] = all(rooms[name][row] for name in map(meta.name, plan.dynamic) if name in rooms)
+        return bindable, roomy
 
     def _reachable(self, found: PodClaims, snapshot: Snapshot) -> Mask | None:
         """Rows that reach the volumes of every bound claim."""
@@ -80,14 +91,10 @@ class VolumeBinding:
         if any(self._claims.volume_of(claim) is None for claim in found.bound):
             return [(Reason(NO_VOLUME, evictable=False), rows)]
         mask = self._reachable(found, snapshot)
-        away = rows[~mask[rows]] if mask is not None else rows[:0]
-        other = rows[mask[rows]] if mask is not None else rows
-        reasons: Reasons = []
-        if len(away):
-            reasons.append((Reason(NODE_CONFLICT, evictable=False), away))
-        if len(other):
-            reasons.append((Reason(BIND_CONFLICT, evictable=False), other))
-        return reasons
+        near = snapshot.alive if mask is None else snapshot.alive & mask
+        bindable, _ = self._bindable(info, found, snapshot, near)
+        causes = ((NODE_CONFLICT, ~near), (BIND_CONFLICT, near & ~bindable), (NO_ROOM, bindable))
+        return [(Reason(text, evictable=False), rows[where[rows]]) for text, where in causes if where[rows].any()]
 
 
 class UsableClaims(VolumeBinding):

@@ -52,6 +52,8 @@ def said(api: FakeApi, name: str) -> str:
 def bind(api: FakeApi, name: str, volume_name: str) -> None:
     """As the volume binder does."""
     held = api.objects["persistentvolumeclaims", f"default/{name}"]
+    if ("persistentvolumes", volume_name) not in api.objects:
+        api.put("persistentvolumes", volume(volume_name, spec={"claimRef": {"namespace": "default", "name": name}}))
     notes = {**meta.annotations(held), storage.BIND_COMPLETED: "yes"}
     api.put(
         "persistentvolumeclaims",
@@ -234,3 +236,34 @@ async def test_a_volumes_zone_by_its_former_label(
     api.put("pods", using("p", "data"))
     await asyncio.sleep(1)
     assert bool(api.where("p")) == fits
+
+
+@scene(run)
+async def test_the_one_pod_of_a_claim_gives_way_to_one_of_higher_priority(
+    api: FakeApi, _scheduler: Scheduler, _host: Host
+) -> None:
+    api.put("nodes", node("a"))
+    api.put("nodes", node("b"))
+    api.put("persistentvolumes", volume("one"))
+    api.put("persistentvolumeclaims", claim("single", volume="one", accessModes=["ReadWriteOncePod"]))
+    api.put("pods", pod("bystander", nodeName="a"))
+    api.put("pods", using("low", "single", nodeName="b"))
+    await asyncio.sleep(1)
+    api.put("pods", using("high", "single", priority=10))
+    await asyncio.sleep(1)
+    assert api.event_texts("Preempted") == ["Preempted by pod uid-high on node b"]
+
+
+@scene(run)
+async def test_a_claim_that_a_pod_names_twice_needs_one_volume(
+    api: FakeApi, _scheduler: Scheduler, _host: Host
+) -> None:
+    api.put("nodes", node("a"))
+    api.put("storageclasses", storage_class("local"))
+    api.put("persistentvolumes", volume("v", "a"))
+    api.put("persistentvolumeclaims", claim("c"))
+    api.put("pods", pod("p", volumes=[{"name": name, "persistentVolumeClaim": {"claimName": "c"}} for name in "xy"]))
+    await asyncio.sleep(1)
+    bind(api, "c", "v")
+    await asyncio.sleep(1)
+    assert api.where("p") == "a"

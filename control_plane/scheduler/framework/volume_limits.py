@@ -1,0 +1,117 @@
+"""How many volumes of a CSI driver a node can have, by its CSINode, and which ones it has.
+
+Upstream: pkg/scheduler/framework/plugins/nodevolumelimits. A volume counts once however many pods use it, from the
+moment that a pod with its claim is placed until its VolumeAttachment is gone.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterator
+from typing import Final
+
+from argosy.client import Client
+from argosy.control_plane.scheduler.framework.pod_info import PodInfo
+from argosy.control_plane.scheduler.framework.snapshot import Snapshot
+from argosy.informer import InformerFactory
+from argosy.objects import meta, storage
+from argosy.objects.types import JsonObject
+
+NODE_INDEX: Final = "attached-to"
+
+Volume = tuple[str, str]
+"""Driver and handle."""
+
+
+def _limits(csi_node: JsonObject) -> dict[str, int]:
+    drivers = meta.spec(csi_node).get("drivers") or ()
+    counts = {driver["name"]: (driver.get("allocatable") or {}).get("count") for driver in drivers}
+    return {name: count for name, count in counts.items() if count is not None}
+
+
+def _node(attachment: JsonObject) -> str:
+    return str(meta.spec(attachment).get("nodeName", ""))
+
+
+class VolumeLimits:
+    """`changed` is called when a node may take a volume that it did not."""
+
+    def __init__(self, factory: InformerFactory, client: Client, changed: Callable[[], None]) -> None:
+        self._changed = changed
+        self._claims = factory.of(client.persistentvolumeclaims)
+        self._volumes = factory.of(client.persistentvolumes)
+        self._classes = factory.of(client.storageclasses)
+        self._attachments = factory.of(client.volumeattachments)
+        self._limits: dict[str, dict[str, int]] = {}
+        """By driver and node."""
+        self._attached: Counter[str] = Counter()
+        """By node, of all drivers."""
+        self._attachments.add_index(NODE_INDEX, lambda attachment: (_node(attachment),))
+        self._attachments.add_handler(added=lambda new: self._attached.update([_node(new)]), deleted=self._detached)
+        factory.of(client.csinodes).add_handler(
+            added=lambda new: self._replace({}, new),
+            updated=self._replace,
+            deleted=lambda old: self._replace(old, {}),
+        )
+
+    def _detached(self, attachment: JsonObject) -> None:
+        self._attached[_node(attachment)] -= 1
+        if self._attached[_node(attachment)] <= 0:
+            del self._attached[_node(attachment)]
+        self._changed()
+
+    def _replace(self, old: JsonObject, new: JsonObject) -> None:
+        before, after = _limits(old), _limits(new)
+        for driver in before:
+            del self._limits[driver][meta.name(old)]
+            if not self._limits[driver]:
+                del self._limits[driver]
+        for driver, count in after.items():
+            self._limits.setdefault(driver, {})[meta.name(new)] = count
+        if before and before != after:
+            self._changed()
+
+    def full_rows(self, info: PodInfo, snapshot: Snapshot) -> list[int]:
+        """Rows that cannot have the pod's volumes beside those that they have."""
+        wanted = self._of_pod(info) if self._limits else set()
+        found: list[int] = []
+        for driver in sorted({driver for driver, _ in wanted} & self._limits.keys()):
+            own = {volume for volume in wanted if volume[0] == driver}
+            claims = snapshot.claim_counts.tolist()
+            for name, limit in self._limited(driver, snapshot):
+                row = snapshot.rows.get(name)
+                # Most nodes have room by the crudest count, which needs no look at their pods.
+                if row is None or claims[row] + self._attached[name] + len(own) <= limit:
+                    continue
+                held = {volume for volume in self._on_node(name, snapshot) if volume[0] == driver}
+                if own - held and len(own | held) > limit:
+                    found.append(row)
+        return found
+
+    def _limited(self, driver: str, snapshot: Snapshot) -> Iterator[tuple[str, int]]:
+        limits = self._limits[driver]
+        yield from limits.items()
+        yield from ((name, limits[model]) for name, model in snapshot.models.items() if model in limits)
+
+    def _on_node(self, name: str, snapshot: Snapshot) -> Iterator[Volume]:
+        for other in snapshot.pods_on(name):
+            yield from self._of_pod(other)
+        for attachment in self._attachments.by_index(NODE_INDEX, name):
+            volume = self._volumes.get((meta.spec(attachment).get("source") or {}).get("persistentVolumeName") or "")
+            if source := storage.csi_source(volume or {}):
+                yield source["driver"], source["volumeHandle"]
+
+    def _of_pod(self, info: PodInfo) -> set[Volume]:
+        found: set[Volume] = set()
+        for key in info.claim_keys:
+            claim = self._claims.get(key)
+            if claim is None:
+                continue
+            volume = self._volumes.get(storage.claim_volume(claim))
+            if volume is None:
+                # It will be of its class's driver; until it has a handle, the claim stands for it.
+                if storage_class := self._classes.get(storage.claim_class(claim)):
+                    found.add((storage_class.get("provisioner", ""), f"\0{key}"))
+            elif source := storage.csi_source(volume):
+                found.add((source["driver"], source["volumeHandle"]))
+        return found

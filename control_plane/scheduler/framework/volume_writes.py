@@ -1,0 +1,131 @@
+"""What the scheduler writes for a pod's claims before it binds the pod, and its wait until they are bound.
+
+Upstream: BindPodVolumes and checkBindings in pkg/scheduler/framework/plugins/volumebinding, whose messages these are.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import Final
+
+from argosy.client import Client
+from argosy.informer import InformerFactory
+from argosy.objects import meta, storage
+from argosy.objects.errors import ApiError, status_error, timeout
+from argosy.objects.types import JsonObject
+from argosy.scheduling.volume_binding import NodeView, bound_to, claim_reference, node_fits
+
+FAILED: Final = 'running PreBind plugin "VolumeBinding": binding volumes: '
+
+Nodes = Callable[[str], JsonObject | None]
+
+
+@dataclass
+class PodVolumes:
+    """What must be written so that a pod's volumes are on its node."""
+
+    static: list[tuple[JsonObject, JsonObject]] = field(default_factory=list)
+    """(claim, free volume)"""
+    dynamic: list[JsonObject] = field(default_factory=list)
+    """Claims whose volume is to be made."""
+
+
+def _failure(detail: str) -> ApiError:
+    return status_error(409, "Conflict", FAILED + detail)
+
+
+def _is_as_new(cached: JsonObject, written: JsonObject) -> bool:
+    return int(meta.resource_version(cached) or 0) >= int(meta.resource_version(written) or 0)
+
+
+class VolumeWrites:
+    def __init__(self, factory: InformerFactory, client: Client, nodes: Nodes) -> None:
+        self._client = client
+        self._nodes = nodes
+        self._claims = factory.of(client.persistentvolumeclaims)
+        self._volumes = factory.of(client.persistentvolumes)
+        self._waiters: dict[str, set[asyncio.Event]] = {}
+        """By a claim's key, or the name of a volume or node."""
+        for informer in (self._claims, self._volumes):
+            informer.add_handler(added=self.tell, updated=lambda _old, new: self.tell(new), deleted=self.tell)
+
+    def tell(self, obj: JsonObject) -> None:
+        """A claim, volume or node has changed."""
+        for key in (meta.key(obj), storage.volume_claim(obj)):
+            for event in self._waiters.get(key, ()):
+                event.set()
+
+    async def carry_out(self, plan: PodVolumes, node_name: str, timeout_s: float) -> None:
+        """Write what was planned and wait until every claim is bound. Raises ApiError."""
+        written = PodVolumes(
+            [(claim, await self._keep(claim, volume)) for claim, volume in plan.static],
+            [await self._select(claim, node_name) for claim in plan.dynamic],
+        )
+        keys = {node_name, *(meta.key(obj) for pair in plan.static for obj in pair), *map(meta.key, plan.dynamic)}
+        changed = asyncio.Event()
+        for key in keys:
+            self._waiters.setdefault(key, set()).add(changed)
+        try:
+            async with asyncio.timeout(timeout_s):
+                while not self._is_done(written, node_name):
+                    await changed.wait()
+                    changed.clear()
+        except TimeoutError:
+            raise timeout(FAILED + "context deadline exceeded") from None
+        finally:
+            for key in keys:
+                self._waiters[key].discard(changed)
+                if not self._waiters[key]:
+                    del self._waiters[key]
+
+    async def _keep(self, claim: JsonObject, volume: JsonObject) -> JsonObject:
+        """Name the claim on the volume: the volume binder does the rest."""
+        if (claim_reference(volume) or {}).get("uid"):
+            return volume
+        return await self._client.persistentvolumes.update(bound_to(volume, claim))
+
+    async def _select(self, claim: JsonObject, node_name: str) -> JsonObject:
+        """Name the node on the claim: its provisioner does the rest."""
+        if storage.selected_node(claim) == node_name:
+            return claim
+        metadata = {
+            **meta.metadata(claim),
+            "annotations": {**meta.annotations(claim), storage.SELECTED_NODE: node_name},
+        }
+        return await self._client.persistentvolumeclaims.update({**claim, "metadata": metadata})
+
+    def _is_done(self, written: PodVolumes, node_name: str) -> bool:
+        """Raises ApiError when the pod must be placed anew."""
+        found = self._nodes(node_name)
+        if found is None:
+            raise _failure(f'failed to get node "{node_name}": node "{node_name}" not found')
+        for claim, volume in written.static:
+            now = self._volumes.get(meta.name(volume))
+            if now is None:
+                raise _failure(f'failed to check binding: persistentvolume "{meta.name(volume)}" not found')
+            if _is_as_new(now, volume) and (claim_reference(now) or {}).get("uid") != meta.uid(claim):
+                raise _failure(f'ClaimRef got reset for pv "{meta.name(volume)}"')
+        for claim in written.dynamic:
+            now = self._claim(claim)
+            # A provisioner takes the node's name away when it cannot make the volume there.
+            if _is_as_new(now, claim) and storage.selected_node(now) != node_name:
+                raise _failure(f'provisioning failed for PVC "{meta.name(claim)}"')
+        node = NodeView(node_name, meta.labels(found))
+        claims = [*(claim for claim, _ in written.static), *written.dynamic]
+        waiting = [claim for claim in claims if not self._is_usable(self._claim(claim), node)]
+        return not waiting
+
+    def _claim(self, claim: JsonObject) -> JsonObject:
+        now = self._claims.get(meta.key(claim))
+        if now is None or meta.uid(now) != meta.uid(claim):
+            raise _failure(f'persistentvolumeclaim "{meta.name(claim)}" not found')
+        return now
+
+    def _is_usable(self, claim: JsonObject, node: NodeView) -> bool:
+        volume = self._volumes.get(storage.claim_volume(claim))
+        if volume is not None and not node_fits(volume, node):
+            detail = "no matching NodeSelectorTerms"
+            raise _failure(f'pv "{meta.name(volume)}" node affinity doesn\'t match node "{node.name}": {detail}')
+        return volume is not None and storage.is_bound(claim)

@@ -1,0 +1,78 @@
+"""New volumes are made where their driver says that it has room."""
+
+import asyncio
+
+import pytest
+
+from argosy.control_plane.scheduler.scheduler import Scheduler
+from argosy.host import Host
+from argosy.objects import meta, storage
+from argosy.objects.types import JsonObject
+from tests.scene import scene
+from tests.unit.control_plane.scheduler.framework.test_volume_claims import claim, said, storage_class, using, volume
+from tests.unit.control_plane.scheduler.world import FakeApi, node, run
+
+ON_B = {"matchLabels": {storage.HOSTNAME: "b"}}
+NOT_A = {"matchExpressions": [{"key": storage.HOSTNAME, "operator": "NotIn", "values": ["a"]}]}
+
+
+def publish(api: FakeApi, fields: JsonObject) -> None:
+    metadata = {"name": "room", "namespace": "driver"}
+    api.put("csistoragecapacities", {"metadata": metadata, "storageClassName": "local", **fields})
+
+
+def driver(api: FakeApi, tells: bool) -> None:
+    api.put("csidrivers", {"metadata": {"name": "disk"}, "spec": {"storageCapacity": tells}})
+
+
+async def waiting_pod(api: FakeApi) -> None:
+    """It asks for 1Gi, and would rather go to `a`."""
+    api.put("nodes", node("a", cpu="64"))
+    api.put("nodes", node("b"))
+    api.put("storageclasses", storage_class("local", provisioner="disk"))
+    driver(api, True)
+    api.put("persistentvolumeclaims", claim("c"))
+    await asyncio.sleep(1)
+    api.put("pods", using("p", "c", cpu="1"))
+    await asyncio.sleep(1)
+    assert "2 node(s) did not have enough free storage" in said(api, "p")
+
+
+async def selected(api: FakeApi) -> str:
+    await asyncio.sleep(3)
+    return storage.selected_node(api.objects["persistentvolumeclaims", "default/c"])
+
+
+@pytest.mark.parametrize(
+    ("fields", "where"),
+    [
+        ({"nodeTopology": ON_B, "capacity": "1Gi"}, "b"),
+        ({"nodeTopology": NOT_A, "capacity": "1Gi"}, "b"),
+        ({"nodeTopology": {}, "capacity": "1Gi"}, "a"),
+        ({"nodeTopology": ON_B, "capacity": "1G"}, ""),
+        ({"nodeTopology": ON_B, "capacity": "1Ti", "maximumVolumeSize": "1Mi"}, ""),
+        ({"nodeTopology": ON_B, "capacity": "1Gi", "storageClassName": "other"}, ""),
+        ({"nodeTopology": ON_B}, ""),
+        ({"capacity": "1Gi"}, ""),
+    ],
+)
+@scene(run)
+async def test_a_pod_waits_for_room(api: FakeApi, _s: Scheduler, _h: Host, *, fields: JsonObject, where: str) -> None:
+    await waiting_pod(api)
+    publish(api, fields)
+    assert await selected(api) == where
+
+
+@scene(run)
+async def test_a_driver_that_does_not_tell_has_room_everywhere(api: FakeApi, _s: Scheduler, _h: Host) -> None:
+    await waiting_pod(api)
+    driver(api, False)
+    assert await selected(api) == "a"
+
+
+@scene(run)
+async def test_a_volume_that_is_there_needs_no_room(api: FakeApi, _s: Scheduler, _h: Host) -> None:
+    await waiting_pod(api)
+    api.put("persistentvolumes", volume("v", "b"))
+    assert await selected(api) == ""
+    assert meta.spec(api.objects["persistentvolumes", "v"])["claimRef"]["name"] == "c"

@@ -1,0 +1,93 @@
+"""Nodes take no more volumes of a CSI driver than their CSINode says."""
+
+import asyncio
+
+from argosy.control_plane.autoscaler.nodes.simulation import Simulation, fresh_node
+from argosy.control_plane.scheduler.framework.plugins import default_profile
+from argosy.control_plane.scheduler.framework.pod_info import PodInfo
+from argosy.control_plane.scheduler.scheduler import Scheduler
+from argosy.host import Host
+from argosy.objects import meta
+from tests.scene import scene
+from tests.unit.control_plane.scheduler.framework.test_volume_claims import claim, said, storage_class, using, volume
+from tests.unit.control_plane.scheduler.world import FakeApi, node, run
+
+DRIVER = "disk.example.com"
+FULL = "1 node(s) exceed max volume count"
+
+
+def limit(api: FakeApi, count: int) -> None:
+    drivers = [{"name": DRIVER, "nodeID": "a", "allocatable": {"count": count}}]
+    api.put("csinodes", {"metadata": {"name": "a"}, "spec": {"drivers": drivers}})
+
+
+def limited(api: FakeApi, count: int, *claims: str) -> None:
+    """Node `a`, and bound claims of the driver."""
+    api.put("nodes", node("a"))
+    limit(api, count)
+    for name in claims:
+        api.put("persistentvolumes", volume(name, spec={"csi": {"driver": DRIVER, "volumeHandle": name}}))
+        api.put("persistentvolumeclaims", claim(name, volume=name))
+
+
+@scene(run)
+async def test_a_volume_counts_once_and_a_higher_limit_wakes_pods(api: FakeApi, _s: Scheduler, _h: Host) -> None:
+    limited(api, 2, "x", "y", "z")
+    api.put("persistentvolumes", volume("other", spec={"csi": {"driver": "other", "volumeHandle": "x"}}))
+    api.put("persistentvolumeclaims", claim("other", volume="other"))
+    for name, claims in (("p", ("x", "y")), ("q", ("x", "other")), ("r", ("z",))):
+        api.put("pods", using(name, *claims))
+        await asyncio.sleep(1)
+    assert (api.where("p"), api.where("q")) == ("a", "a")
+    assert FULL in said(api, "r")
+    limit(api, 3)
+    await asyncio.sleep(3)
+    assert api.where("r") == "a"
+
+
+@scene(run)
+async def test_a_volume_counts_until_it_is_detached(api: FakeApi, _s: Scheduler, _h: Host) -> None:
+    limited(api, 1, "x", "y")
+    spec = {"attacher": DRIVER, "nodeName": "a", "source": {"persistentVolumeName": "x"}}
+    api.put("volumeattachments", {"metadata": {"name": "left"}, "spec": spec})
+    await asyncio.sleep(1)
+    api.put("pods", using("other", "y"))
+    api.put("pods", using("again", "x"))
+    await asyncio.sleep(1)
+    assert api.where("again") == "a"
+    api.remove("pods", "default/again")
+    await asyncio.sleep(10)
+    assert FULL in said(api, "other") and not api.where("other")
+    api.remove("volumeattachments", "left")
+    await asyncio.sleep(3)
+    assert api.where("other") == "a"
+
+
+@scene(run)
+async def test_a_volume_counts_before_it_is_made(api: FakeApi, _s: Scheduler, _h: Host) -> None:
+    limited(api, 1)
+    api.put("storageclasses", storage_class("local", provisioner=DRIVER))
+    for name in "pq":
+        api.put("persistentvolumeclaims", claim(name))
+        api.put("pods", using(name, name))
+        await asyncio.sleep(1)
+    assert FULL in said(api, "q") and not said(api, "p")
+
+
+@scene(run)
+async def test_a_pod_of_lower_priority_gives_its_volumes_place(api: FakeApi, _s: Scheduler, _h: Host) -> None:
+    limited(api, 1, "x", "y")
+    api.put("pods", using("bystander", nodeName="a"))
+    api.put("pods", using("low", "x", nodeName="a"))
+    await asyncio.sleep(1)
+    api.put("pods", using("high", "y", priority=10))
+    await asyncio.sleep(1)
+    assert len(api.event_texts("Preempted")) == 1 and not meta.is_deleting(api.pod("bystander"))
+
+
+@scene(run)
+async def test_an_imagined_node_has_the_limits_of_its_model(api: FakeApi, scheduler: Scheduler, _h: Host) -> None:
+    limited(api, 1, "x", "y")
+    await asyncio.sleep(1)
+    simulation = Simulation([fresh_node(node("a"), "new")], [], profile=default_profile(claims=scheduler._volumes))
+    assert [simulation.place(PodInfo.of(using(name, name))) for name in "xy"] == ["new", ""]
