@@ -180,6 +180,11 @@ def csi_source(volume: JsonObject) -> JsonObject | None:
     return found if isinstance(found, dict) else None
 
 
+def is_shared(volume: JsonObject) -> bool:
+    """Whether it may be attached to several nodes at once."""
+    return any(mode in ("ReadWriteMany", "ReadOnlyMany") for mode in meta.spec(volume).get("accessModes") or ())
+
+
 def unique_volume_name(driver: str, handle: str) -> str:
     """As a node's volumesAttached and volumesInUse list it."""
     return f"{CSI_PLUGIN}/{driver}^{handle}"

@@ -8,6 +8,7 @@ from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
 from argosy.scheduling import volume_binding
 from argosy.why.explanation import Finding, Reason
+from argosy.why.rules import drivers
 from argosy.why.rules.phrases import Verdict, about, anew, hint, listed, nearest, subject
 from argosy.why.snapshot import Snapshot
 
@@ -31,7 +32,8 @@ def of_pod(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
             )
             found.append(Finding(Reason.STORAGE, subject(pod), f"its claim {name} is being deleted", (), *next_step))
         elif claim is not None:
-            found += judge(snapshot, claim).findings
+            # What a bound claim still waits for keeps no pod from starting.
+            found += () if meta.status(claim).get("phase") == "Bound" else judge(snapshot, claim).findings
         elif snapshot.lacks(KIND, namespace, name):
             evidence = (hint(name, snapshot.names(KIND, namespace)),)
             next_step = "create it, or correct claimName", snapshot.kubectl(namespace, "get", "pvc")
@@ -44,7 +46,7 @@ def of_pod(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
 def judge(snapshot: Snapshot, claim: JsonObject) -> Verdict:
     phase, volume = meta.status(claim).get("phase") or "Pending", meta.spec(claim).get("volumeName", "")
     if phase == "Bound":
-        return Verdict(f"Bound to the volume {volume}")
+        return Verdict(f"Bound to the volume {volume}", drivers.of_bound(snapshot, claim))
     if phase == "Lost" or snapshot.lacks("PersistentVolume", "", volume):
         next_step = "create that volume, or make the claim anew without it", snapshot.kubectl("", "get", "pv")
         cause = f"its volume {volume} {'is gone' if phase == 'Lost' else 'does not exist'}"
@@ -56,6 +58,8 @@ def judge(snapshot: Snapshot, claim: JsonObject) -> Verdict:
     provisioner = (class_ or {}).get("provisioner")
     if volume or not name or provisioner == storage.NO_PROVISIONER:
         return _by_hand(snapshot, claim, class_)
+    if finding := drivers.of_source(snapshot, claim):
+        return Verdict(phase, [finding])
     events = [each for each in snapshot.events(claim) if each.get("type") == "Warning"]
     if events:
         evidence = (str(events[-1].get("message") or ""),)

@@ -58,6 +58,12 @@ def findings(snapshot: Snapshot, obj: JsonObject) -> list[Finding]:
                 Reason.FINALIZER, subject(obj), cause, (), "it goes with its claim, and so does its data", command
             )
         ]
+    if storage.VAC_PROTECTION in held:
+        everything = [*snapshot.all("PersistentVolumeClaim"), *snapshot.all("PersistentVolume")]
+        if users := [each for each in everything if meta.name(obj) in storage.attributes_classes(each)]:
+            next_step = "give their claims another class", snapshot.kubectl("", "get", "pvc", "--all-namespaces")
+            cause = f"it is still used by {listed(map(subject, users))}"
+            return [Finding(Reason.FINALIZER, subject(obj), cause, (), *next_step)]
     is_stopping = kind_of(obj) == "Pod" and meta.status(obj).get("phase") == "Running"
     if is_stopping and is_in_time(snapshot, obj):
         grace_s = meta.metadata(obj).get("deletionGracePeriodSeconds")

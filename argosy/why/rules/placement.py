@@ -7,7 +7,7 @@ from typing import Final
 
 from argosy.objects import conditions, meta, quantity
 from argosy.objects.types import JsonObject
-from argosy.scheduling import fit, node_affinity, ports, resources, taints
+from argosy.scheduling import fit, node_affinity, ports, resources, taints, volume_binding
 from argosy.why.explanation import Finding, Reason
 from argosy.why.rules.phrases import about, change, count, listed, pairs, subject
 from argosy.why.snapshot import Snapshot
@@ -73,6 +73,11 @@ def _detail(snapshot: Snapshot, pod: JsonObject, nodes: list[JsonObject], text: 
     if text == fit.NODE_PORTS:
         asked = listed(each.port for each in ports.host_ports(pod))
         return f"hostPort {asked}", change(snapshot, pod, "a hostPort fits once on a node: use a Service instead")
+    if text == volume_binding.TOO_MANY_VOLUMES:
+        return "", ("add a node, or use fewer volumes", snapshot.kubectl("", "describe", "csinodes"))
+    if text == volume_binding.NO_ROOM:
+        command = snapshot.kubectl("", "describe", "csistoragecapacities", "--all-namespaces")
+        return "", ("ask for less in its claims, or give the driver more room", command)
     if text == fit.TOO_MANY_PODS or "anti-affinity" in text:
         return "", ("add a node, or run fewer pods", snapshot.argosy("node", "add"))
     command = snapshot.kubectl("", "get", "nodes", "--show-labels")

@@ -9,7 +9,7 @@ from typing import Final
 from argosy.objects import conditions, meta, storage
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, Reason
-from argosy.why.rules import claim, deletion, image, node, placement, policies, references
+from argosy.why.rules import claim, deletion, drivers, image, node, placement, policies, references
 from argosy.why.rules.container import Container, bad_end, containers_of, exit_text, state_of
 from argosy.why.rules.phrases import Verdict, about, change, count, subject
 from argosy.why.snapshot import Snapshot
@@ -77,6 +77,9 @@ def _findings(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
     may_lack = is_held or (not found and status.get("phase", "Pending") == "Pending")
     if may_lack and (absent := [*references.missing(snapshot, pod), *claim.of_pod(snapshot, pod)]):
         return [*absent, *(each for each in found if each.reason is not Reason.CANNOT_START)]
+    has_begun = any(each.get("containerID") for each in _statuses(pod))
+    if may_lack and not has_begun and (awaited := drivers.of_pod(snapshot, pod)):
+        return awaited
     if suspects := [each for each in found if each.reason in (Reason.CRASH, Reason.PROBE, Reason.IN_PROGRESS)]:
         limit = policies.outward_limit(snapshot, pod)
         found = [replace(each, evidence=(*each.evidence, limit)) if each is suspects[0] else each for each in found]

@@ -203,7 +203,7 @@ class AttachDetachController(Controller):
             if self.informer(NODES).get(now.name) is None or not _is_managed(now.node):
                 return
             others = (self._state.holders(unique) | self._holding.get(unique, set())) - {now.name}
-            if others and not want.is_shared:
+            if others and not storage.is_shared(want.volume):
                 self._holding.get(unique, set()).discard(now.name)
                 self._blocked.setdefault(unique, set()).add(now.name)
                 self._tell_taken(now, unique, want, others)

@@ -19,7 +19,6 @@ ON_NODE_INDEX: Final = "storage-on-node"
 VOLUME_INDEX: Final = "volume"
 HANDLE_INDEX: Final = "csi-handle"
 DRIVER_INDEX: Final = "csi-driver"
-SHARED_MODES: Final = ("ReadWriteMany", "ReadOnlyMany")
 _STATUSES: Final = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
 
 
@@ -29,11 +28,6 @@ class Wanted:
 
     volume: JsonObject
     pods: list[JsonObject] = field(default_factory=list)
-
-    @property
-    def is_shared(self) -> bool:
-        """Whether it may be attached to several nodes."""
-        return any(mode in SHARED_MODES for mode in meta.spec(self.volume).get("accessModes") or ())
 
 
 def unique_name(volume: JsonObject) -> str:

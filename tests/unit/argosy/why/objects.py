@@ -6,16 +6,18 @@ from argosy.objects.times import rfc3339
 from argosy.why import Explanation, Snapshot, explain
 
 NOW = 1_800_000_000.0
+STORAGE = ("StorageClass", "CSIDriver", "CSINode", "VolumeAttachment", "VolumeAttributesClass")
 VERSIONS = {
     **dict.fromkeys(("Deployment", "ReplicaSet", "StatefulSet", "DaemonSet"), "apps/v1"),
     **dict.fromkeys(("Job", "CronJob"), "batch/v1"),
     **dict.fromkeys(("Ingress", "IngressClass", "NetworkPolicy"), "networking.k8s.io/v1"),
-    "StorageClass": "storage.k8s.io/v1",
+    **dict.fromkeys(STORAGE, "storage.k8s.io/v1"),
+    "VolumeSnapshot": "snapshot.storage.k8s.io/v1",
     "EndpointSlice": "discovery.k8s.io/v1",
     "ValidatingWebhookConfiguration": "admissionregistration.k8s.io/v1",
     "Database": "example.com/v1",
 }
-OF_THE_CLUSTER = ("Node", "Namespace", "StorageClass", "IngressClass", "PersistentVolume")
+OF_THE_CLUSTER = ("Node", "Namespace", "IngressClass", "PersistentVolume", *STORAGE)
 
 
 def ago(seconds: float) -> str:

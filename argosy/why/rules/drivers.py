@@ -1,0 +1,189 @@
+"""What waits for a CSI driver: a pod for the driver itself or for an attachment, a claim for a change or its data."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from argosy.objects import conditions, meta, storage
+from argosy.objects.types import JsonObject
+from argosy.scheduling.taints import OUT_OF_SERVICE
+from argosy.why.explanation import Finding, Reason
+from argosy.why.rules import node
+from argosy.why.rules.phrases import about, anew, hint, last_message, listed, merge_patch, named, subject
+from argosy.why.snapshot import Snapshot, kind_name
+
+CLAIM = "PersistentVolumeClaim"
+
+
+def _all_pods(snapshot: Snapshot) -> str:
+    return snapshot.kubectl("", "get", "pods", "--all-namespaces", "-o", "wide")
+
+
+# Pods
+
+
+def of_pod(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
+    """Of one that has a node, and has not started."""
+    where, found = meta.spec(pod)["nodeName"], list[Finding]()
+    for name, driver, volume in _volumes(snapshot, pod):
+        if storage.CONTROLLER_ATTACHES not in meta.annotations(snapshot.get("Node", "", where) or {}):
+            break  # a hollow node needs no driver
+        finding = _unregistered(snapshot, pod, name, driver)
+        if finding is None and volume and storage.needs_attachment(snapshot.get("CSIDriver", "", driver)):
+            finding = _unattached(snapshot, pod, name, volume)
+        if finding is not None:
+            found.append(finding)
+    return found
+
+
+def _volumes(snapshot: Snapshot, pod: JsonObject) -> Iterator[tuple[str, str, JsonObject]]:
+    """Name in the pod, driver, and the PersistentVolume, which an inline volume lacks."""
+    for source in meta.spec(pod).get("volumes") or ():
+        claim = snapshot.get(CLAIM, meta.namespace(pod), storage.pod_claim_name(pod, source) or "")
+        volume = snapshot.get("PersistentVolume", "", storage.claim_volume(claim or {})) or {}
+        if csi := source.get("csi") or storage.csi_source(volume):
+            yield source.get("name", ""), csi.get("driver", ""), volume
+
+
+def _unregistered(snapshot: Snapshot, pod: JsonObject, name: str, driver: str) -> Finding | None:
+    where = meta.spec(pod)["nodeName"]
+    names = [each["name"] for each in meta.spec(snapshot.get("CSINode", "", where) or {}).get("drivers") or ()]
+    if driver in names or not snapshot.knows("CSINode", "", where):
+        return None
+    cause = f"its volume {name} needs the CSI driver {driver}, which is not registered on {where}"
+    evidence = (f"registered there: {listed(names) or 'none'}",)
+    advice = "install the driver, or see why its pod does not run on that node"
+    return Finding(Reason.STORAGE, subject(pod), cause, evidence, advice, _all_pods(snapshot))
+
+
+def _unattached(snapshot: Snapshot, pod: JsonObject, name: str, volume: JsonObject) -> Finding | None:
+    where, csi = meta.spec(pod)["nodeName"], meta.spec(volume)["csi"]
+    own = snapshot.get("VolumeAttachment", "", storage.attachment_name(csi["driver"], csi["volumeHandle"], where))
+    if own is None:
+        for other in () if storage.is_shared(volume) else snapshot.all("VolumeAttachment"):
+            if (meta.spec(other).get("source") or {}).get("persistentVolumeName") == meta.name(volume):
+                return _taken(snapshot, pod, name, volume, other)
+        return None
+    if meta.is_deleting(own):
+        return _with_attacher(snapshot, pod, f"its volume {name} is still being detached from {where}", own)
+    if meta.status(own).get("attached"):
+        return None
+    return _with_attacher(snapshot, pod, f"its volume {name} is not attached to {where}", own)
+
+
+def _with_attacher(snapshot: Snapshot, pod: JsonObject, cause: str, attachment: JsonObject) -> Finding:
+    driver = meta.spec(attachment).get("attacher")
+    error = meta.status(attachment).get("detachError" if meta.is_deleting(attachment) else "attachError")
+    if error:
+        next_step = "correct what the message names", about(snapshot, "describe", attachment)
+        return Finding(Reason.STORAGE, subject(pod), cause, (f"{driver}: {error.get('message')}",), *next_step)
+    asked = meta.metadata(attachment).get("deletionTimestamp") or meta.metadata(attachment).get("creationTimestamp")
+    evidence = (f"the attacher of {driver} was asked {snapshot.age(asked)} ago, and has not answered",)
+    advice = "see whether that attacher runs; a driver without one needs attachRequired: false in its CSIDriver"
+    return Finding(Reason.STORAGE, subject(pod), cause, evidence, advice, _all_pods(snapshot))
+
+
+def _taken(snapshot: Snapshot, pod: JsonObject, name: str, volume: JsonObject, attachment: JsonObject) -> Finding:
+    other = meta.spec(attachment)["nodeName"]
+    cause = f"its volume {name} is attached to {other}, and can be on one node only"
+    if meta.is_deleting(attachment):
+        return _with_attacher(snapshot, pod, cause, attachment)
+    if node.is_lost(snapshot, other):
+        evidence = (f"{other} is lost; it keeps a volume for six minutes after its pods are gone",)
+        command = snapshot.kubectl("", "taint", "node", other, f"{OUT_OF_SERVICE}=nodeshutdown:NoExecute")
+        return Finding(Reason.STORAGE, subject(pod), cause, evidence, "if that node is really off, say so", command)
+    users = [each for each in snapshot.pods_on(other) if storage.volume_claim(volume) in storage.pod_claim_keys(each)]
+    if not users:
+        next_step = "wait for it", about(snapshot, "wait", attachment, "--for=delete")
+        return Finding(Reason.IN_PROGRESS, subject(pod), cause, (f"{other} has not unmounted it yet",), *next_step)
+    advice = "stop that pod first; a Deployment with such a volume needs the strategy Recreate"
+    evidence = (f"it is used there by {listed(map(subject, users))}",)
+    return Finding(Reason.STORAGE, subject(pod), cause, evidence, advice, about(snapshot, "delete", users[0]))
+
+
+# Claims
+
+
+def of_bound(snapshot: Snapshot, claim: JsonObject) -> list[Finding]:
+    """What it asks for and has not got."""
+    found = [_growth(snapshot, claim)] if storage.is_growing(claim) else []
+    wanted = meta.spec(claim).get("volumeAttributesClassName")
+    if wanted and wanted != meta.status(claim).get("currentVolumeAttributesClassName"):
+        found.append(_modification(snapshot, claim, wanted))
+    return found
+
+
+def _said(claim: JsonObject, *types: str) -> str:
+    return next((str(each.get("message") or name) for name in types if (each := conditions.get(claim, name))), "")
+
+
+def _growth(snapshot: Snapshot, claim: JsonObject) -> Finding:
+    status, asked = meta.status(claim), meta.spec(claim)["resources"]["requests"]["storage"]
+    sizes = f"it asks for {asked} and has {(status.get('capacity') or {}).get('storage')}"
+    state = (status.get("allocatedResourceStatuses") or {}).get("storage", "")
+    error = _said(claim, "ControllerResizeError", "NodeResizeError")
+    if state == "ControllerResizeInfeasible":
+        smaller = merge_patch(snapshot, claim, {"spec": {"resources": {"requests": {"storage": "SIZE"}}}})
+        next_step = "ask for less, but for more than it has", smaller
+        return Finding(Reason.STORAGE, subject(claim), "its volume cannot grow that much", (sizes, error), *next_step)
+    if conditions.is_true(claim, "FileSystemResizePending") and not error:
+        pods = snapshot.all("Pod", meta.namespace(claim))
+        is_used = any(meta.name(claim) in storage.pod_claim_names(pod) for pod in pods)
+        advice = "wait for its pod's node to do that" if is_used else "start a pod that uses it: its node does that"
+        cause = "its volume has grown, and its file system has not yet"
+        return Finding(
+            Reason.IN_PROGRESS, subject(claim), cause, (sizes,), advice, about(snapshot, "get", claim, "-w")
+        )
+    if error := error or last_message(snapshot, claim, "VolumeResizeFailed"):
+        next_step = "correct what the message names", about(snapshot, "describe", claim)
+        return Finding(Reason.STORAGE, subject(claim), "its volume fails to grow", (sizes, error), *next_step)
+    if state or conditions.is_true(claim, "Resizing"):
+        next_step = "wait for it", about(snapshot, "get", claim, "-w")
+        return Finding(Reason.IN_PROGRESS, subject(claim), "its volume is growing", (sizes,), *next_step)
+    next_step = "see whether the resizer of its driver runs", _all_pods(snapshot)
+    return Finding(Reason.STORAGE, subject(claim), "nothing has begun to make its volume grow", (sizes,), *next_step)
+
+
+def _modification(snapshot: Snapshot, claim: JsonObject, wanted: str) -> Finding:
+    kind = "VolumeAttributesClass"
+    if snapshot.lacks(kind, "", wanted):
+        next_step = "create it, or correct volumeAttributesClassName", snapshot.kubectl("", "get", "vac")
+        cause = f"its {kind} {wanted} does not exist"
+        return Finding(Reason.MISSING, subject(claim), cause, (hint(wanted, snapshot.names(kind)),), *next_step)
+    cause = f"its volume has not been changed to the {kind} {wanted}"
+    if error := _said(claim, "ModifyVolumeError"):
+        next_step = "choose a class that the driver takes", about(snapshot, "edit", claim)
+        return Finding(Reason.STORAGE, subject(claim), cause, (error,), *next_step)
+    if meta.status(claim).get("modifyVolumeStatus"):
+        return Finding(
+            Reason.IN_PROGRESS, subject(claim), cause, (), "wait for it", about(snapshot, "get", claim, "-w")
+        )
+    next_step = "see whether the resizer of its driver runs", _all_pods(snapshot)
+    return Finding(Reason.STORAGE, subject(claim), cause, ("nothing has begun to change it",), *next_step)
+
+
+def of_source(snapshot: Snapshot, claim: JsonObject) -> Finding | None:
+    """Of a claim without a volume that is to be filled from another object."""
+    source = meta.spec(claim).get("dataSourceRef") or meta.spec(claim).get("dataSource")
+    if not source:
+        return None
+    group, name, namespace = source.get("apiGroup") or "", source.get("name", ""), meta.namespace(claim)
+    kind = kind_name(f"{group}/v1", source.get("kind", ""))
+    if snapshot.lacks(kind, namespace, name):
+        cause = f"it is to be filled from {named(kind, name)}, which does not exist"
+        evidence = (hint(name, snapshot.names(kind, namespace)),)
+        next_step = anew(snapshot, claim, "create that, or else correct dataSource")
+        return Finding(Reason.MISSING, subject(claim), cause, evidence, *next_step)
+    found = snapshot.get(kind, namespace, name)
+    if found is None or kind == CLAIM or meta.status(found).get("readyToUse"):
+        return None
+    if kind == "VolumeSnapshot":
+        said = (str((meta.status(found).get("error") or {}).get("message") or ""),)
+        cause = f"it is to be filled from {subject(found)}, which is not ready"
+        return Finding(Reason.STORAGE, subject(claim), cause, said, "see why", about(snapshot, "describe", found))
+    storage_class = snapshot.get("StorageClass", "", storage.claim_class(claim)) or {}
+    if storage.waits_for_consumer(storage_class) and not storage.selected_node(claim):
+        return None
+    cause = f"no populator has filled it from {subject(found)} yet"
+    advice = f"see whether a populator for {source.get('kind')} runs: provisioners leave such claims alone"
+    return Finding(Reason.STORAGE, subject(claim), cause, (), advice, _all_pods(snapshot))

@@ -1,0 +1,131 @@
+"""Pods and claims that wait for a CSI driver."""
+
+from __future__ import annotations
+
+import pytest
+
+from argosy.objects import storage
+from argosy.why.explanation import Reason
+from tests.unit.argosy.why.objects import ago, condition, make, node, pod, told, waiting
+
+DRIVER = "disk.test"
+USES = {"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}
+STARTING = pod(state=waiting("ContainerCreating"), spec=USES)
+MANAGED = node(metadata={"annotations": {storage.CONTROLLER_ATTACHES: "true"}})
+REGISTERED = make("CSINode", "node-1", spec={"drivers": [{"name": DRIVER}]})
+VOLUME = make(
+    "PersistentVolume",
+    "v",
+    spec={
+        "accessModes": ["ReadWriteOnce"],
+        "csi": {"driver": DRIVER, "volumeHandle": "h"},
+        "claimRef": {"namespace": "shop", "name": "data"},
+    },
+)
+
+
+def bound(asks: str = "1Gi", spec: dict | None = None, **status) -> dict:
+    full = {"volumeName": "v", "resources": {"requests": {"storage": asks}}, **(spec or {})}
+    has = {"phase": "Bound", "capacity": {"storage": "1Gi"}, **status}
+    return make("PersistentVolumeClaim", "data", spec=full, status=has)
+
+
+def attachment(at: str = "node-1", metadata: dict | None = None, **status) -> dict:
+    spec = {"attacher": DRIVER, "nodeName": at, "source": {"persistentVolumeName": "v"}}
+    name = storage.attachment_name(DRIVER, "h", at)
+    return make("VolumeAttachment", name, metadata=metadata, spec=spec, status=status)
+
+
+def of_pod(*others: dict):
+    (finding,) = told(STARTING, bound("2Gi"), VOLUME, *others).findings
+    return finding
+
+
+def test_a_driver_that_is_not_registered_is_named() -> None:
+    finding = of_pod(MANAGED, make("CSINode", "node-1", spec={"drivers": [{"name": "other"}]}))
+    assert finding.cause == "its volume data needs the CSI driver disk.test, which is not registered on node-1"
+    assert finding.evidence == ("registered there: other",)
+
+
+@pytest.mark.parametrize(
+    "others",
+    [
+        (node(), make("CSINode", "node-2")),
+        (MANAGED, REGISTERED, attachment(attached=True)),
+        (MANAGED, REGISTERED, attachment(), make("CSIDriver", DRIVER, spec={"attachRequired": False})),
+    ],
+)
+def test_a_pod_that_has_what_it_needs_is_only_starting(others: tuple[dict, ...]) -> None:
+    assert of_pod(*others).cause == "it is still starting"
+
+
+def test_an_attacher_that_fails_is_told_from_one_that_is_silent() -> None:
+    failing = of_pod(MANAGED, REGISTERED, attachment(attachError={"message": "no slot"}))
+    assert (failing.cause, failing.evidence) == ("its volume data is not attached to node-1", ("disk.test: no slot",))
+    assert "has not answered" in of_pod(MANAGED, REGISTERED, attachment()).evidence[0]
+    going = attachment("node-2", {"deletionTimestamp": ago(5)}, detachError={"message": "busy"})
+    assert of_pod(MANAGED, REGISTERED, going).evidence == ("disk.test: busy",)
+
+
+def test_a_volume_on_another_node_leads_to_its_pod_or_to_the_taint() -> None:
+    elsewhere = (
+        MANAGED,
+        REGISTERED,
+        attachment("node-2", attached=True),
+        pod("old", spec={**USES, "nodeName": "node-2"}),
+    )
+    finding = of_pod(*elsewhere, node("node-2"))
+    assert finding.cause == "its volume data is attached to node-2, and can be on one node only"
+    assert finding.command == "kubectl delete pod/old -n shop"
+    command = "kubectl taint node node-2 node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
+    assert of_pod(*elsewhere, node("node-2", "Unknown")).command == command
+
+
+@pytest.mark.parametrize(
+    ("state", "type_", "cause"),
+    [
+        ("", "", "nothing has begun to make its volume grow"),
+        ("ControllerResizeInProgress", "Resizing", "its volume is growing"),
+        ("ControllerResizeInProgress", "ControllerResizeError", "its volume fails to grow"),
+        ("ControllerResizeInfeasible", "ControllerResizeError", "its volume cannot grow that much"),
+        ("NodeResizePending", "FileSystemResizePending", "its volume has grown, and its file system has not yet"),
+    ],
+)
+def test_a_claim_that_is_to_grow(state: str, type_: str, cause: str) -> None:
+    growing = bound("2Gi", allocatedResourceStatuses={"storage": state}, conditions=[condition(type_)])
+    (finding,) = told(growing).findings
+    assert (finding.cause, finding.evidence[0]) == (cause, "it asks for 2Gi and has 1Gi")
+
+
+def test_a_claim_that_is_to_get_other_attributes() -> None:
+    wish, gold = {"volumeAttributesClassName": "gold"}, make("VolumeAttributesClass", "gold")
+    assert told(bound(spec=wish, currentVolumeAttributesClassName="gold"), gold).is_well
+    assert told(bound(spec=wish), make("VolumeAttributesClass", "golf")).findings[0].reason is Reason.MISSING
+    refused = bound(spec=wish, conditions=[condition("ModifyVolumeError", message="no such iops")])
+    assert told(refused, gold).findings[0].evidence == ("no such iops",)
+
+
+@pytest.mark.parametrize(
+    ("source", "name", "cause"),
+    [
+        (make("VolumeSnapshot", "s"), "t", "it is to be filled from volumesnapshot/t, which does not exist"),
+        (make("VolumeSnapshot", "s"), "s", "it is to be filled from volumesnapshot/s, which is not ready"),
+        (make("Database", "s"), "s", "no populator has filled it from database.example.com/s yet"),
+    ],
+)
+def test_a_claim_that_waits_for_its_data(source: dict, name: str, cause: str) -> None:
+    reference = {"apiGroup": source["apiVersion"].partition("/")[0], "kind": source["kind"], "name": name}
+    claim = make("PersistentVolumeClaim", "data", spec={"storageClassName": "c", "dataSourceRef": reference})
+    assert told(claim, source, make("StorageClass", "c", provisioner=DRIVER)).findings[0].cause == cause
+
+
+def test_an_attributes_class_that_is_deleted_names_its_users() -> None:
+    going = make(
+        "VolumeAttributesClass",
+        "gold",
+        metadata={"deletionTimestamp": ago(9), "finalizers": [storage.VAC_PROTECTION]},
+    )
+    assert (
+        told(going, bound(currentVolumeAttributesClassName="gold")).findings[0].cause
+        == "it is still used by pvc/data"
+    )
