@@ -1,8 +1,8 @@
 """persistentVolumeClaim and ephemeral: the volume that a claim is bound to, where it is on this node.
 
 Upstream: the kubelet's desired_state_of_world_populator (which claims a pod may use) and the volume plug-ins `local`
-and `host_path`. The volume's own path is given to the containers: nothing is mounted in the pod's folder, so that
-removing that folder can never reach the data.
+and `host_path`. The volume's own path is given to the containers: nothing is mounted in the pod's folder but for
+`nfs` and `mountOptions`.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ import os
 import stat
 
 from argosy.node_agent.pod_spec.containers import named_containers
+from argosy.node_agent.volumes import mount_options, nfs
 from argosy.node_agent.volumes.bounded_io import ANSWER_S, ask
 from argosy.node_agent.volumes.host_path import provide
 from argosy.node_agent.volumes.source import Setting
@@ -51,12 +52,13 @@ class _Claimed:
 
     async def _provide(self, setting: Setting, volume: JsonObject) -> str:
         spec, name = meta.spec(volume), meta.name(volume)
-        if spec.get("mountOptions"):
-            raise setting.error(
-                f"mountOptions of PersistentVolume {name!r} are not supported on this node", final=True
-            )
         (kind,) = storage.source_names(spec) or ("",)
+        options = mount_options.of_volume(volume)
+        if kind == "nfs":
+            return await nfs.mount(setting, spec[kind], options)
         if kind == "hostPath":
+            if options:
+                raise setting.error("Mount options are not supported for this volume type")
             path = str(spec[kind].get("path", ""))
             type_ = str(spec[kind].get("type") or "")
             complaint = _outside(path) or await ask(path, ANSWER_S, provide, path, type_)
@@ -70,6 +72,9 @@ class _Claimed:
             raise setting.error(complaint)
         if kind == "local" and setting.fs_group is not None and setting.is_new:
             await give_to_group(setting, path, setting.fs_group)
+        if options:
+            mount_options.bind(path, setting.path, mount_options.flags(options))
+            return setting.path
         return path
 
 

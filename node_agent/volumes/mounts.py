@@ -48,8 +48,12 @@ def read_only(kind: str, source: str, target: str, options: Sequence[str]) -> No
         bind(source, target)
     else:
         _mount_layers(kind, source, target, flags, data)
-    sealed = MS_REMOUNT | MS_BIND | MS_RDONLY | MS_NOSUID | MS_NODEV
-    _check(_libc.mount(None, os.fsencode(target), None, sealed, None), target)
+    set_flags(target, MS_RDONLY | MS_NOSUID | MS_NODEV)
+
+
+def set_flags(target: str, flags: int) -> None:
+    """Of one mount, not of its file system. Raises OSError."""
+    _check(_libc.mount(None, os.fsencode(target), None, MS_REMOUNT | MS_BIND | flags, None), target)
 
 
 _FLAGS = {"ro": MS_RDONLY, "bind": MS_BIND, "rbind": MS_BIND}

@@ -9,6 +9,7 @@ from argosy.node_agent.volumes.downward_api import DownwardApiVolume
 from argosy.node_agent.volumes.empty_dir import EmptyDirVolume
 from argosy.node_agent.volumes.host_path import HostPathVolume
 from argosy.node_agent.volumes.image import ImageVolume
+from argosy.node_agent.volumes.nfs import NfsVolume
 from argosy.node_agent.volumes.projected import ProjectedVolume
 from argosy.node_agent.volumes.secret import SecretVolume
 from argosy.node_agent.volumes.source import Source
@@ -22,6 +23,7 @@ ALL: tuple[Source, ...] = (
     ImageVolume(),
     InlineCsiVolume(),
     ClaimVolume(),
+    NfsVolume(),
     ProjectedVolume(),
     SecretVolume(),
 )

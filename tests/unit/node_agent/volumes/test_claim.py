@@ -52,6 +52,24 @@ def test_a_local_block_device_is_given_as_it_is(tmp_path: Path) -> None:
     assert node.volumes.devices(pod, container) == [Device("/dev/v", disk, "r")]
 
 
+@needs_root
+def test_mount_options_hold_for_the_pod_alone_and_the_data_outlive_it(tmp_path: Path) -> None:
+    node, data = Node(tmp_path / "node"), tmp_path / "data"
+    data.mkdir()
+    (data / "file").write_text("kept")
+    bound(node, {"local": {"path": str(data)}}, mountOptions=["noexec, nosuid", "noatime", "suid", "ro"])
+    pod = with_volume(CLAIMED)
+    try:
+        for _ in range(2):
+            node.set_up(pod)
+        changed = os.statvfs(node.path(pod)).f_flag & ~os.statvfs(data).f_flag
+        assert changed | os.ST_NOATIME == os.ST_NOEXEC | os.ST_RDONLY | os.ST_NOATIME
+        assert (node.path(pod) / "file").read_text() == "kept"
+    finally:
+        node.tear_down()
+    assert (data / "file").read_text() == "kept"
+
+
 def test_a_claims_volume_is_mounted_where_it_is(tmp_path: Path) -> None:
     node = Node(tmp_path / "node")
     (tmp_path / "data").mkdir()
@@ -93,14 +111,16 @@ def test_claims_that_cannot_be_used_say_why(tmp_path: Path) -> None:
     assert complaint(node) == f'path "{tmp_path}/gone" does not exist'
     bound(node, {"local": {"path": "/a/../b"}})
     assert "must be absolute" in complaint(node)
-    bound(node, {"nfs": {"server": "a", "path": "/b"}})
-    assert complaint(node) == "volume source nfs of PersistentVolume 'v' is not supported on this node"
+    bound(node, {"iscsi": {"targetPortal": "a"}})
+    assert complaint(node) == "volume source iscsi of PersistentVolume 'v' is not supported on this node"
     bound(node, {"local": {"path": str(tmp_path)}}, volumeMode="Block")
     assert complaint(node) == f'path "{tmp_path}" is not a block device'
     bound(node, {"hostPath": {"path": str(tmp_path)}}, volumeMode="Block")
     assert complaint(node) == "volumeMode Block is not supported for volume source hostPath"
-    bound(node, {"local": {"path": str(tmp_path)}}, mountOptions=["ro"])
-    assert "mountOptions" in complaint(node)
+    bound(node, {"local": {"path": str(tmp_path)}}, mountOptions=["ro", "discard"])
+    assert complaint(node).startswith("mountOptions discard are not supported for a folder")
+    bound(node, {"hostPath": {"path": str(tmp_path)}}, mountOptions=["ro"])
+    assert complaint(node) == "Mount options are not supported for this volume type"
     bound(node, {"local": {"path": str(tmp_path)}}, nodeAffinity=storage.local_affinity("node-2"))
     assert "NodeAffinity check failed" in complaint(node)
     bound(node, {"local": {"path": str(tmp_path)}})

@@ -50,7 +50,7 @@ def test_config_map_keys_items_and_modes(tmp_path: Path) -> None:
          "references non-existent config key: z", False),
         ({"configMap": {"name": "cfg", "items": [{"key": "a", "path": "../a"}]}},
          "invalid path '../a': must be relative, without '..'", False),
-        ({"nfs": {"server": "x", "path": "/"}}, "volume source nfs is not supported on this node", True),
+        ({"iscsi": {"targetPortal": "x"}}, "volume source iscsi is not supported on this node", True),
         ({"iscsi": {"targetPortal": "x"}}, "volume source iscsi is not supported on this node", True),
         ({"emptyDir": {"medium": "HugePages"}}, "emptyDir medium 'HugePages' is not supported on this node", True),
         ({"hostPath": {"path": "/etc/../x"}}, "hostPath '/etc/../x' must be absolute, without '..'", True),

@@ -1,0 +1,73 @@
+"""`mountOptions` of a volume that is a folder of the node: it is mounted once more, with these flags.
+
+Only what belongs to a mount can be set so. What belongs to the file system below, such as `discard`, is refused.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable
+from typing import Final
+
+from argosy.node_agent.volumes import mounts
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+
+_OLD_OPTIONS: Final = "volume.beta.kubernetes.io/mount-options"
+_NOATIME, _RELATIME, _STRICTATIME = 1024, 1 << 21, 1 << 24
+_TIMES: Final = _NOATIME | _RELATIME | _STRICTATIME
+_FLAGS: Final = {
+    "ro": ("rw", mounts.MS_RDONLY),
+    "nosuid": ("suid", mounts.MS_NOSUID),
+    "nodev": ("dev", mounts.MS_NODEV),
+    "noexec": ("exec", 8),
+    "nosymfollow": ("symfollow", 256),
+    "nodiratime": ("diratime", 2048),
+}
+"""By an option, its opposite and its flag."""
+_OPTIONS: Final = {
+    **{name: (flag, flag) for name, (_, flag) in _FLAGS.items()},
+    **{opposite: (flag, 0) for opposite, flag in _FLAGS.values()},
+    "noatime": (_TIMES, _NOATIME),
+    "relatime": (_TIMES, _RELATIME),
+    "strictatime": (_TIMES, _STRICTATIME),
+    "atime": (_NOATIME, 0),
+    "bind": (0, 0),
+    "defaults": (0, 0),
+}
+"""The flags that each decides, and what it makes of them."""
+_INHERITED: Final = os.ST_RDONLY | os.ST_NOSUID | os.ST_NODEV | os.ST_NOEXEC
+"""These have the same numbers in statvfs(3) and mount(2)."""
+
+
+def split(options: Iterable[str] | None) -> list[str]:
+    """One item may hold several, as fstab writes them."""
+    return [option.strip() for item in options or () for option in item.split(",") if option.strip()]
+
+
+def of_volume(volume: JsonObject) -> list[str]:
+    """Of a PersistentVolume; the annotation that came before the field still goes first."""
+    noted = meta.annotations(volume).get(_OLD_OPTIONS)
+    return split(meta.spec(volume).get("mountOptions") if noted is None else [noted])
+
+
+def flags(options: Iterable[str] | None) -> int:
+    """Of mount(2); the last of two that disagree counts. Raises ValueError naming those that a folder cannot have."""
+    given = split(options)
+    unknown = [option for option in given if option not in _OPTIONS]
+    if unknown:
+        known = "ro, nosuid, nodev, noexec, nosymfollow, noatime, nodiratime, relatime and strictatime"
+        raise ValueError(f"mountOptions {', '.join(unknown)} are not supported for a folder, which takes {known}")
+    result = 0
+    for option in given:
+        decided, wanted = _OPTIONS[option]
+        result = result & ~decided | wanted
+    return result
+
+
+def bind(source: str, target: str, wanted: int) -> None:
+    """Also where it is mounted already. It stays as restricted as the node's own mount. Raises OSError."""
+    os.makedirs(target, mode=0o750, exist_ok=True)
+    if not mounts.is_mounted(target):
+        mounts.bind(source, target)
+    mounts.set_flags(target, wanted | os.statvfs(source).f_flag & _INHERITED)

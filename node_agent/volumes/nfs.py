@@ -1,0 +1,97 @@
+"""nfs: an export of a file server, named in the pod or by a PersistentVolume.
+
+As upstream's plug-in, it runs the node's `mount -t nfs` for each pod, and leaves owners and modes to the server.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import shutil
+import signal
+from collections.abc import Iterable
+from typing import Final
+
+from argosy.node_agent.volumes import mount_options, mounts
+from argosy.node_agent.volumes.source import Setting
+from argosy.objects.types import JsonObject
+
+FOLDER: Final = "kubernetes.io~nfs"
+MOUNT_S: Final = 150.0
+"""mount.nfs gives up by itself after two minutes."""
+HELPERS: Final = "/sbin:/sbin/fs.d:/sbin/fs:/usr/sbin"
+FILE_SYSTEMS: Final = "/proc/filesystems"
+MAX_OUTPUT_CHARS: Final = 1000
+
+
+class NfsVolume:
+    field = "nfs"
+    folder = FOLDER
+
+    async def set_up(self, setting: Setting) -> str:
+        return await mount(setting, setting.volume[self.field])
+
+
+def arguments(export: JsonObject, options: Iterable[str], target: str) -> list[str]:
+    """Of mount(8). Raises ValueError."""
+    server = str(export.get("server", "")).strip()
+    if server.startswith("-"):
+        raise ValueError(f"nfs server {server!r} is no name or address")
+    if ":" in server and not server.startswith("["):
+        server = f"[{server}]"
+    given = [*mount_options.split(options), *(["ro"] if export.get("readOnly") else [])]
+    if "bg" in given:
+        raise ValueError("mountOptions bg is not supported: the pod would start without its volume")
+    return ["-t", "nfs", *(["-o", ",".join(given)] if given else []), f"{server}:{export.get('path', '')}", target]
+
+
+async def mount(setting: Setting, export: JsonObject, options: Iterable[str] = ()) -> str:
+    """Gives the path on the node. Raises VolumeError, OSError, ValueError."""
+    folder, name = os.path.split(setting.path)
+    target = os.path.join(os.path.dirname(folder), FOLDER, name)
+    if _is_mounted(target):
+        return target
+    words = arguments(export, options, target)
+    os.makedirs(target, mode=0o750, exist_ok=True)
+    outcome, output = await _run(words)
+    if _is_mounted(target):
+        return target
+    said = f"Mounting command: mount\nMounting arguments: {' '.join(words)}\nOutput: {output}"
+    raise setting.error(f"{_lacking()}mount failed: {outcome}\n{said}")
+
+
+def _is_mounted(target: str) -> bool:
+    """Without a look at the mount itself, whose server may be away."""
+    folder, name = os.path.split(target)
+    return os.path.join(os.path.realpath(folder), name) in mounts.mounted_under(folder)
+
+
+async def _run(words: list[str]) -> tuple[str, str]:
+    """How it ended, and what it said. It never outlives this call: it could mount into a folder that is being
+    emptied. Raises OSError."""
+    pipe, nothing = asyncio.subprocess.PIPE, asyncio.subprocess.DEVNULL
+    process = await asyncio.create_subprocess_exec(
+        "mount", *words, stdin=nothing, stdout=nothing, stderr=pipe, start_new_session=True
+    )
+    try:
+        async with asyncio.timeout(MOUNT_S):
+            _, output = await process.communicate()
+        return f"exit status {process.returncode}", output.decode(errors="replace").strip()[:MAX_OUTPUT_CHARS]
+    except TimeoutError:
+        return f"no answer in {MOUNT_S:.0f} s", ""
+    finally:
+        if process.returncode is None:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)
+            await process.wait()
+
+
+def _lacking() -> str:
+    """What this node would need; asked after a try, which loads the kernel's module where there is one."""
+    with open(FILE_SYSTEMS, encoding="ascii") as file:
+        has_client = "nfs" in file.read().split()
+    lacks = [] if has_client else ["a kernel with the NFS client (the module nfs)"]
+    if shutil.which("mount.nfs", path=HELPERS) is None:
+        lacks.append("mount.nfs (the package nfs-common, or nfs-utils)")
+    return f"this node lacks {' and '.join(lacks)}: " if lacks else ""

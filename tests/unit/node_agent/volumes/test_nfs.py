@@ -1,0 +1,108 @@
+"""NFS volumes. A script stands in for mount(8), as a kernel need not have the client: it mounts a folder."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import shutil
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from argosy.node_agent.volumes import mounts, nfs
+from tests.unit.node_agent.volumes.test_claim import CLAIMED, bound, complaint
+from tests.unit.node_agent.volumes.volume_cases import AROUND, Node, needs_root, with_volume
+
+EXPORT = {"server": "files.test", "path": "/srv/a b"}
+
+
+@pytest.fixture
+def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Node]:
+    (tmp_path / "export").mkdir()
+    (tmp_path / "export" / "file").write_text("shared")
+    stand_in(tmp_path, f'for last; do :; done; {shutil.which("mount")} --bind {tmp_path}/export "$last"')
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    made = Node(tmp_path / "node")
+    yield made
+    made.tear_down()
+    assert (tmp_path / "export" / "file").read_text() == "shared"
+
+
+def stand_in(folder: Path, script: str) -> None:
+    (folder / "mount").write_text(f'#!/bin/sh\nprintf "%s|" "$@" >> {folder}/asked\n{script}\n')
+    (folder / "mount").chmod(0o755)
+
+
+@pytest.mark.parametrize(
+    ("export", "options", "words"),
+    [
+        (EXPORT, [], ["files.test:/srv/a b"]),
+        ({"server": "fd00::1", "path": "/", "readOnly": True}, ["rw, hard"], ["-o", "rw,hard,ro", "[fd00::1]:/"]),
+    ],
+)
+def test_arguments_are_upstreams(export: dict, options: list[str], words: list[str]) -> None:
+    assert nfs.arguments(export, options, "/t") == ["-t", "nfs", *words, "/t"]
+
+
+@pytest.mark.parametrize(("server", "option"), [("--bind", "hard"), ("files.test", "hard,bg")])
+def test_what_would_not_mount_the_export_is_refused(server: str, option: str) -> None:
+    with pytest.raises(ValueError, match=r"--bind|bg"):
+        nfs.arguments({"server": server, "path": "/"}, [option], "/t")
+
+
+@needs_root
+@pytest.mark.parametrize("is_claimed", [False, True])
+def test_an_export_is_mounted_once_and_left_as_it_is(node: Node, tmp_path: Path, is_claimed: bool) -> None:
+    bound(node, {"nfs": EXPORT}, mountOptions=["hard", "nfsvers=4.1"])
+    pod = with_volume(CLAIMED if is_claimed else {"nfs": EXPORT}, securityContext={"fsGroup": 77})
+    node.set_up(pod)
+    node = Node(tmp_path / "node")  # the next agent
+    bound(node, {"nfs": EXPORT})
+    node.set_up(pod)
+    target = tmp_path / "node/pods/uid-1/volumes/kubernetes.io~nfs/v"
+    options = "-o|hard,nfsvers=4.1|" * is_claimed
+    assert (tmp_path / "asked").read_text() == f"-t|nfs|{options}files.test:/srv/a b|{target}|"
+    assert node.path(pod) == target and (target / "file").stat().st_gid != 77
+
+
+def test_a_failure_names_what_the_node_lacks(node: Node, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    stand_in(tmp_path, "echo refused >&2; exit 32")
+    monkeypatch.setattr(nfs, "HELPERS", str(tmp_path))
+    monkeypatch.setattr(nfs, "FILE_SYSTEMS", str(tmp_path / "filesystems"))
+    (tmp_path / "filesystems").write_text("nodev\tnfsd\n")
+    said = complaint(node, {"nfs": EXPORT})
+    assert said.startswith("this node lacks a kernel with the NFS client (the module nfs) and mount.nfs (the package")
+    (tmp_path / "filesystems").write_text("nodev\tnfs\n")
+    (tmp_path / "mount.nfs").touch(0o755)
+    said = complaint(node, {"nfs": EXPORT})
+    assert said.startswith("mount failed: exit status 32\n") and said.endswith("Output: refused")
+
+
+def test_a_mount_that_hangs_ends_with_its_pod(node: Node, tmp_path: Path) -> None:
+    os.mkfifo(tmp_path / "pid")
+    stand_in(tmp_path, f"echo $$ > {tmp_path}/pid; sleep 600")
+
+    async def give_up() -> int:
+        setting_up = asyncio.create_task(node.volumes.set_up(with_volume({"nfs": EXPORT}), AROUND))
+        pid = int(await asyncio.to_thread((tmp_path / "pid").read_text))
+        setting_up.cancel()
+        await asyncio.wait([setting_up])
+        return pid
+
+    assert not Path(f"/proc/{asyncio.run(give_up())}").exists()
+
+
+@needs_root
+@pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="a mount is broken by way of FUSE")
+def test_a_sub_path_whose_mount_has_gone_stale_is_mounted_anew(node: Node) -> None:
+    pod = with_volume({"nfs": EXPORT})
+    node.set_up(pod)
+    target = node.path(pod, {"subPath": "part"})
+    mounts.unmount(str(target))
+    with open("/dev/fuse", "r+b", buffering=0) as server:
+        options = f"fd={server.fileno()},rootmode=40000,user_id=0,group_id=0"
+        assert mounts._libc.mount(b"gone", bytes(target), b"fuse", 0, options.encode()) == 0
+    with pytest.raises(OSError, match="not connected"):
+        target.stat()
+    assert node.path(pod, {"subPath": "part"}).samefile(node.path(pod) / "part")
