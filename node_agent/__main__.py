@@ -71,6 +71,7 @@ def real_machine(config: Config, host: Host, network: Http2Network) -> tuple[Mac
         boots=BootMark(config.root_dir),
         metrics=metrics,
         local_path_dir=config.local_path_dir,
+        cgroup_folders=cgroups.folders,
         plugins=plugins,
         pulls=FileStore(os.path.join(config.root_dir, "image_manager")),
         stops=FileStore(config.root_dir),

@@ -37,6 +37,8 @@ from argosy.node_agent.pod_spec.sysctls import allowlist
 from argosy.node_agent.runtime.interface import RuntimeFailure, State
 from argosy.node_agent.runtime.leaked_addresses import free_leaked_addresses, leaked_addresses
 from argosy.node_agent.runtime.relister import Relister
+from argosy.node_agent.volumes.local.copier import Copier
+from argosy.node_agent.volumes.local.freezer import Freezer
 from argosy.node_agent.volumes.local_path import LocalFolder, LocalPath, one_node
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
@@ -197,9 +199,17 @@ class NodeAgent:
         await part.run()
 
     async def _run_local_path(self) -> None:
-        await self.registration.registered.wait()
-        folder = LocalFolder(self.machine.local_path_dir)
-        await LocalPath(one_node(self.config.node_name), folder, self._host, self._client).run()
+        machine, root = self.machine, self.machine.local_path_dir
+        pods, probes = self._pod_informer, self.context.probes
+        copier = Copier(root, Freezer(pods.list, machine.cgroups.pod_uids, machine.cgroup_folders, probes.excused))
+        try:
+            await copier.recover()
+        except OSError as error:
+            log.warning("what an interrupted copy has left stays", error=error)
+        await pods.wait_synced()
+        local = LocalPath(one_node(self.config.node_name), LocalFolder(root), self._host, self._client, copier=copier)
+        local.follow_node(self._node_informer.add_handler)
+        await local.run()
 
     async def _run_interruption(self) -> None:
         config = self.config

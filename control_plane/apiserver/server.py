@@ -168,7 +168,7 @@ class ApiServer:
                 await own_writes.ensure(self.pipeline, objects.priority_classes())
                 await own_writes.ensure(self.pipeline, flow_defaults.initial_objects())
                 if self.config.local_path_storage:
-                    await own_writes.ensure(self.pipeline, objects.storage_classes())
+                    await objects.ensure_storage_class(self.pipeline)
                 await rbac_objects.ensure(self.pipeline)
                 await service_addresses.ensure(self.parts)
                 if self.config.advertise_address:

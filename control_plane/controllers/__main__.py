@@ -26,7 +26,7 @@ def main() -> int:
     logs.setup(options.log_level, options.log_file)
     try:
         options.validate()
-        select(options.controllers)
+        select(options.controllers, snapshots=options.volume_snapshots)
     except ValueError as error:
         print(error, file=sys.stderr)
         return 2

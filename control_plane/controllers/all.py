@@ -15,6 +15,8 @@ from argosy.control_plane.controllers.garbage_collection.pod_gc import PodGarbag
 from argosy.control_plane.controllers.job.controller import JobController
 from argosy.control_plane.controllers.job.cron_job import CronJobController
 from argosy.control_plane.controllers.job.ttl_after_finished import TtlAfterFinishedController
+from argosy.control_plane.controllers.local_path.copies import LocalPathClones, NoRestores
+from argosy.control_plane.controllers.local_path.resizer import LocalPathResizer
 from argosy.control_plane.controllers.namespace.deletion import NamespaceController
 from argosy.control_plane.controllers.namespace.resource_quota import ResourceQuotaController
 from argosy.control_plane.controllers.node.ipam import NodeIpamController
@@ -71,8 +73,20 @@ ALL: tuple[type[Controller], ...] = (
     AttachDetachController,
     VolumeExpander,
     EphemeralVolumeController,
+    LocalPathResizer,
+    LocalPathClones,
+    NoRestores,
     ResourceQuotaController,
     ServiceCidrController,
     ServiceLbController,
     GarbageCollector,
 )
+
+
+def with_snapshots() -> tuple[type[Controller], ...]:
+    """All, and those of the add-on `snapshots`, which other clusters need not load."""
+    from argosy.control_plane.controllers.local_path.contents import LocalPathContents
+    from argosy.control_plane.controllers.local_path.restores import LocalPathRestores
+    from argosy.control_plane.controllers.snapshot.controller import SnapshotController
+
+    return SnapshotController, LocalPathContents, LocalPathRestores, *(kind for kind in ALL if kind is not NoRestores)

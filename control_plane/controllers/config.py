@@ -36,6 +36,7 @@ class Config:
     load_balancer_pool: tuple[str, ...] = option(
         (), "addresses for Services of type LoadBalancer, CIDR or FIRST-LAST; empty: they stay pending"
     )
+    volume_snapshots: bool = option(False, "serve VolumeSnapshots, whose definitions the add-on snapshots makes")
     root_ca: str = option("", "PEM file that is published as kube-root-ca.crt in every namespace")
     cluster_signing_certificate: str = option(
         "", "PEM file of the authority that signs nodes' certificates", needs=("cluster_signing_key",)

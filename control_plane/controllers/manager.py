@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from argosy.client import Client
-from argosy.control_plane.controllers.all import ALL
+from argosy.control_plane.controllers.all import ALL, with_snapshots
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.config import Config
 from argosy.controller import run_controllers
@@ -26,7 +26,7 @@ class ControllerManager:
         self._config = config
         self._host = host
         self._client = client
-        self._selected = select(config.controllers)
+        self._selected = select(config.controllers, snapshots=config.volume_snapshots)
         self.elector: LeaderElector | None = None
         self.controllers: list[Controller] = []
         """Those of the present term."""
@@ -58,9 +58,9 @@ class ControllerManager:
         self.controllers = controllers
 
 
-def select(names: Sequence[str]) -> list[type[Controller]]:
+def select(names: Sequence[str], *, snapshots: bool = False) -> list[type[Controller]]:
     """The controllers of `--controllers`: names, `*` for all, `-NAME` to leave one out. Raises ValueError."""
-    by_name = {kind.name: kind for kind in ALL}
+    by_name = {kind.name: kind for kind in (with_snapshots() if snapshots else ALL)}
     for name in names:
         if name != "*" and name.removeprefix("-") not in by_name:
             raise ValueError(f"--controllers: there is no controller {name.removeprefix('-')}")

@@ -155,7 +155,7 @@ async def _clear(layout: Layout, before: ClusterConfig, gone: Sequence[Addon]) -
             for reference in (each for each in item.objects if each not in shared):
                 await bring_up.until(partial(_delete, api, reference), f"{reference[3]} stays", READY_S)
             for kind in item.kinds:
-                attempt = partial(_delete_kind, api, kind, item.finalizer)
+                attempt = partial(_delete_kind, api, kind, item.finalizers)
                 stays.append(await bring_up.until(attempt, f"{kind} stay", READY_S))
             if item.program == "nginx" and all(other.program != "nginx" for other in kept):
                 for number in range(1, before.apiservers + 1):
@@ -195,7 +195,7 @@ async def _delete(api: Client, reference: Reference) -> bool:
     return True
 
 
-async def _delete_kind(api: Client, name: str, finalizer: str) -> str:
+async def _delete_kind(api: Client, name: str, finalizers: Sequence[str]) -> str:
     """Gives what stays: objects that somebody made, which can still be deleted. Raises ApiError."""
     async with _there():
         definition = await api.customresourcedefinitions.get(name)
@@ -203,7 +203,7 @@ async def _delete_kind(api: Client, name: str, finalizer: str) -> str:
         objects = api.resource(meta.spec(definition)["group"], versions[0], name.partition(".")[0])
         found = (await objects.list()).items
         for item in found:
-            others = [one for one in meta.finalizers(item) if one != finalizer]
+            others = [one for one in meta.finalizers(item) if one not in finalizers]
             if others != meta.finalizers(item):
                 patch = {"metadata": {"uid": meta.uid(item), "finalizers": others or None}}
                 await objects.patch(meta.name(item), patch, namespace=meta.namespace(item))

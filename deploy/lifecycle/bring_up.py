@@ -21,7 +21,7 @@ from argosy.client import Client, EventType
 from argosy.control_plane.dns.corefile import config_maps
 from argosy.deploy.join import cluster_info
 from argosy.deploy.join.cluster_info import ClusterInfo, Resource
-from argosy.deploy.lifecycle import gateway_api, registry_hosting
+from argosy.deploy.lifecycle import definitions, gateway_api, registry_hosting
 from argosy.deploy.network.network import topology_of
 from argosy.deploy.spec import addon_objects
 from argosy.deploy.spec.cluster import ClusterConfig
@@ -29,7 +29,7 @@ from argosy.deploy.spec.layout import DNS_METRICS_PORT, DNS_PORT, HOLLOW_LABEL, 
 from argosy.deploy.spec.topology import DnsPlace
 from argosy.errors import UserError
 from argosy.ip_families import family_of
-from argosy.objects import meta
+from argosy.objects import meta, snapshots
 from argosy.objects.endpoint_slice import BUILT_IN, DNS_SLICE, MANAGED_BY_LABEL, SERVICE_LABEL
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
@@ -175,6 +175,11 @@ async def ensure_objects(api: Client, layout: Layout, config: ClusterConfig, tim
     if config.gateway:
         await until(partial(gateway_api.install, api), "the Gateway API's kinds cannot be made", timeout_s)
         wanted.append(addon_objects.gateway_class())
+    if config.snapshots:
+        from argosy.control_plane.controllers.snapshot.definitions import ALL, LOCAL_CLASS
+
+        await until(partial(definitions.install, api, ALL), "the kinds of snapshots cannot be made", timeout_s)
+        wanted.append((snapshots.GROUP, "v1", snapshots.CLASSES, LOCAL_CLASS))
     if config.has_nginx:
         clients = [ip for item in topology.control for ip in item.ingress_client_ips]
         for at in range(len(config.families)):

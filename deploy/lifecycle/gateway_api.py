@@ -5,12 +5,9 @@ The definitions are made from here, so that the process that faces the network h
 
 from __future__ import annotations
 
-import asyncio
-
 from argosy.client import Client
-from argosy.control_plane.autoscaler.registration.crd_installer import disown
 from argosy.control_plane.ingress.gateway.names import CLASS, CONTROLLER, GROUP, PLURALS, version
-from argosy.deploy.spec.addon_objects import is_own
+from argosy.deploy.lifecycle.definitions import install as install_definitions
 from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
@@ -20,25 +17,7 @@ async def install(api: Client) -> bool | None:
     """None while a kind is not served yet. Definitions that somebody else has applied stay. Raises ApiError."""
     from argosy.control_plane.ingress.gateway import definitions
 
-    found = await asyncio.gather(*(_ensure(api, each) for each in definitions.ALL))
-    return all(conditions.is_true(each, "Established") for each in found) or None
-
-
-async def _ensure(api: Client, wanted: JsonObject) -> JsonObject:
-    resource = api.customresourcedefinitions
-    try:
-        found = await resource.get(meta.name(wanted))
-    except ApiError as error:
-        if error.code != 404:
-            raise
-        found = await resource.create(wanted)
-    if is_own(found):
-        if not meta.annotations(wanted).items() <= meta.annotations(found).items():
-            # Of an earlier release.
-            change = {"metadata": {"annotations": meta.annotations(wanted)}, "spec": wanted["spec"]}
-            found = await resource.patch(meta.name(wanted), change)
-        await disown(api, found)
-    return found
+    return await install_definitions(api, definitions.ALL)
 
 
 async def is_served(api: Client) -> bool | None:

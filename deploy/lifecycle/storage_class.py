@@ -19,6 +19,7 @@ async def ensure(api: Client, name: str) -> bool:
             "kind": "StorageClass",
             "metadata": {"name": name, "annotations": {storage.DEFAULT_CLASS: "true"} if is_default else {}},
             "provisioner": storage.LOCAL_PATH_PROVISIONER,
+            "allowVolumeExpansion": True,
             "reclaimPolicy": "Delete",
             "volumeBindingMode": storage.WAIT_FOR_FIRST_CONSUMER,
         }

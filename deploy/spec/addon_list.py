@@ -12,9 +12,10 @@ from typing import Any, Final, Protocol
 
 from argosy.control_plane.ingress.gateway import names as gateway
 from argosy.deploy.spec.addon_objects import METRICS_SERVICE, NAMESPACE
-from argosy.deploy.spec.cluster import GATEWAY_FLAG, ClusterConfig
+from argosy.deploy.spec.cluster import GATEWAY_FLAG, SNAPSHOTS_FLAG, ClusterConfig
 from argosy.deploy.spec.layout import LOCAL_REGISTRY_PORT
 from argosy.deploy.spec.processes import REGISTRY_PROGRAM
+from argosy.objects import snapshots, storage
 from argosy.objects.endpoint_slice import INGRESS_SLICES
 
 Reference = tuple[str, str, str, str, str]
@@ -89,7 +90,7 @@ class Addon:
     """What it has in the cluster, which goes with it."""
     kinds: tuple[str, ...] = ()
     """CustomResourceDefinitions: each goes with it, unless somebody has objects of that kind."""
-    finalizer: str = ""
+    finalizers: tuple[str, ...] = ()
     """Which its objects have, and nobody would take away after it."""
 
     def is_added(self, config: ClusterConfig) -> bool:
@@ -138,6 +139,14 @@ REGISTRY: Final = Addon(
     needs_lan=True,
     program=REGISTRY_PROGRAM,
 )
+SNAPSHOTS: Final = Addon(
+    "snapshots",
+    "serves VolumeSnapshots, of local-path and of CSI drivers",
+    ProcessFlag("controllers", SNAPSHOTS_FLAG),
+    objects=((snapshots.GROUP, "v1", snapshots.CLASSES, storage.LOCAL_PATH, ""),),
+    kinds=tuple(f"{each}.{snapshots.GROUP}" for each in (snapshots.SNAPSHOTS, snapshots.CONTENTS, snapshots.CLASSES)),
+    finalizers=(snapshots.SOURCE_PROTECTION, snapshots.BOUND_PROTECTION),
+)
 ALL: Final = (
     GATEWAY,
     INGRESS,
@@ -151,7 +160,7 @@ ALL: Final = (
             "triggerauthentications.keda.sh",
             "clustertriggerauthentications.keda.sh",
         ),
-        finalizer="finalizer.keda.sh",
+        finalizers=("finalizer.keda.sh",),
     ),
     LOAD_BALANCER,
     METRICS,
@@ -162,6 +171,7 @@ ALL: Final = (
         ProcessFlag("autoscaler", "--event-driven-scaling"),
         kinds=("scaledobjects.scaling.argosy.io",),
     ),
+    SNAPSHOTS,
     Addon(
         "vpa",
         "serves VerticalPodAutoscalers",
@@ -178,6 +188,8 @@ ALIASES: Final = {
     "local-registry": "registry",
     "ingress-nginx": "ingress",
     "gateway-api": "gateway",
+    "volumesnapshots": "snapshots",
+    "snapshot-controller": "snapshots",
 }
 """As minikube, the flags of `argosy up` and charts call them."""
 

@@ -38,6 +38,7 @@ _TAKEN_NAME: Final = re.compile(
 )
 """Of other parts of a cluster, which `argosy status` shows beside its nodes."""
 GATEWAY_FLAG: Final = "--gateway-api"
+SNAPSHOTS_FLAG: Final = "--volume-snapshots"
 
 
 class ConfigError(UserError):
@@ -251,6 +252,11 @@ class ClusterConfig:
     def gateway(self) -> bool:
         """Whether the ingress process serves the Gateway API."""
         return GATEWAY_FLAG in self.flags.get("ingress", ())
+
+    @property
+    def snapshots(self) -> bool:
+        """Whether the controller manager serves VolumeSnapshots."""
+        return SNAPSHOTS_FLAG in self.flags.get("controllers", ())
 
     @property
     def has_nginx(self) -> bool:

@@ -173,6 +173,9 @@ class NoFolder:
     def remove(self, path: str) -> None:
         """Nothing was made."""
 
+    def check(self, path: str) -> None:
+        """Any will do."""
+
 
 def hollow_volumes(names: frozenset[str], host: Host, client: Client) -> LocalPath:
     """The provisioner of all these nodes."""

@@ -64,6 +64,8 @@ class Machine:
     """Of static pods. None: the node knows nothing of such pods, and takes a mirror for a pod like others."""
     local_path_dir: str = ""
     """Where claims' volumes are made on this node's disk; empty: nowhere."""
+    cgroup_folders: Callable[[str], list[str]] = field(default=lambda _pod_uid: [])
+    """A pod's groups in every hierarchy."""
     plugins: PluginRegistry | None = None
     """Where drivers of volumes and devices register; None: nowhere."""
 

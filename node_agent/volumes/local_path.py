@@ -4,6 +4,8 @@ It works as CSI's external-provisioner does in its deployment on every node: the
 (`volume.kubernetes.io/selected-node`), that node makes the folder and the PersistentVolume, and removes both when the
 volume is released and its policy says Delete. The API server shows a node its own claims and volumes alone, and lets
 it write no others (NodeRestriction).
+
+A claim with a data source begins as a copy (`local/`); the control plane sends it to the node that has the original.
 """
 
 from __future__ import annotations
@@ -11,7 +13,7 @@ from __future__ import annotations
 import asyncio
 import os
 import shutil
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final, Protocol
 
@@ -20,7 +22,10 @@ from argosy.client import Client
 from argosy.events import EventRecorder
 from argosy.host import Host
 from argosy.informer import Informer
-from argosy.objects import meta, storage
+from argosy.node_agent.volumes import mount_options
+from argosy.node_agent.volumes.local.contents import Contents
+from argosy.node_agent.volumes.local.copier import Aside, Copier
+from argosy.objects import meta, snapshots, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.work_queue import WorkQueue, run_workers
@@ -32,7 +37,7 @@ FINALIZER: Final = "external-provisioner.volume.kubernetes.io/finalizer"
 CLAIM: Final = "claim:"
 VOLUME: Final = "volume:"
 MAX_NAME_CHARS: Final = 250
-Aside = Callable[[Callable[[], None]], Awaitable[None]]
+RETRY_S: Final = 1.0
 
 
 class Unsupported(Exception):
@@ -60,6 +65,8 @@ class Folder(Protocol):
 
     def remove(self, path: str) -> None: ...
 
+    def check(self, path: str) -> None: ...
+
 
 class LocalFolder:
     """The folder that holds the volumes' folders. Nothing outside of it is ever made or removed."""
@@ -75,19 +82,19 @@ class LocalFolder:
     def make(self, path: str) -> None:
         """For any user, as emptyDir; what is there already is kept. Raises OSError."""
         os.makedirs(self.root, mode=0o755, exist_ok=True)
-        self._check(path)
+        self.check(path)
         if not os.path.isdir(path):
             os.mkdir(path)
             os.chmod(path, 0o777)  # noqa: S103  # any user of the pod's containers may write
 
     def remove(self, path: str) -> None:
         """With everything in it. Raises OSError, also for a path that is no volume's folder."""
-        self._check(path)
+        self.check(path)
         if os.path.lexists(path):
             shutil.rmtree(path)
 
-    def _check(self, path: str) -> None:
-        """Directly below the root, and no link that leads elsewhere."""
+    def check(self, path: str) -> None:
+        """Directly below the root, and no link that leads elsewhere. Raises OSError."""
         folder, name = os.path.split(path)
         if folder != self.root or name in ("", ".", "..") or not name.startswith("pvc-") or os.path.islink(path):
             raise PermissionError(f"{path!r} is no folder of a volume")
@@ -98,21 +105,22 @@ def refuse(claim: JsonObject, storage_class: JsonObject) -> None:
     spec = meta.spec(claim)
     if spec.get("selector"):
         raise Unsupported("claim.Spec.Selector is not supported")
-    if spec.get("dataSource") or spec.get("dataSourceRef"):
-        raise Unsupported("claim.Spec.DataSource is not supported")
     if storage.volume_mode(claim) != "Filesystem":
         raise Unsupported("only volumes of volumeMode Filesystem are supported")
     modes = [mode for mode in spec.get("accessModes") or () if mode not in ("ReadWriteOnce", "ReadWriteOncePod")]
     if modes:
         raise Unsupported("only the access modes ReadWriteOnce and ReadWriteOncePod are supported")
-    for field in ("parameters", "mountOptions"):
-        if storage_class.get(field):
-            names = ", ".join(sorted(storage_class[field]))
-            raise Unsupported(f"{field} of a StorageClass are not supported: {names}")
+    if storage_class.get("parameters"):
+        names = ", ".join(sorted(storage_class["parameters"]))
+        raise Unsupported(f"parameters of a StorageClass are not supported: {names}")
+    try:
+        mount_options.flags(storage_class.get("mountOptions"))
+    except ValueError as error:
+        raise Unsupported(str(error)) from None
 
 
 def volume_for(claim: JsonObject, storage_class: JsonObject, node: str, path: str) -> JsonObject:
-    spec = meta.spec(claim)
+    spec, options = meta.spec(claim), storage_class.get("mountOptions")
     return {
         "apiVersion": "v1",
         "kind": "PersistentVolume",
@@ -133,6 +141,7 @@ def volume_for(claim: JsonObject, storage_class: JsonObject, node: str, path: st
                 "resourceVersion": meta.resource_version(claim),
             },
             "local": {"path": path},
+            **({"mountOptions": options} if options else {}),
             "nodeAffinity": storage.local_affinity(node),
             "persistentVolumeReclaimPolicy": storage_class.get("reclaimPolicy") or "Delete",
             "storageClassName": meta.name(storage_class),
@@ -145,10 +154,17 @@ class LocalPath:
     """`run()` makes and removes these nodes' volumes until it is cancelled."""
 
     def __init__(
-        self, nodes: Nodes, folder: Folder, host: Host, client: Client, aside: Aside = asyncio.to_thread
+        self,
+        nodes: Nodes,
+        folder: Folder,
+        host: Host,
+        client: Client,
+        aside: Aside = asyncio.to_thread,
+        copier: Copier | None = None,
     ) -> None:
-        """`aside` does what may take long, such as removing a million files, beside the event loop."""
-        self._nodes, self._folder, self._aside = nodes, folder, aside
+        """Without a `copier` the volumes hold nothing: clones are empty, and there are no snapshots."""
+        self._nodes, self._folder, self._aside, self._copier = nodes, folder, aside, copier
+        self._host, self._client = host, client
         claims, volumes = (client.resource("", "v1", f"persistentvolume{end}") for end in ("claims", "s"))
         self._volumes = volumes
         self._classes = client.storageclasses
@@ -156,14 +172,46 @@ class LocalPath:
         self._volume_cache = Informer(volumes, host, fields=storage.NODE_FIELD + nodes.selector)
         self._events = EventRecorder(client, host, storage.LOCAL_PATH_PROVISIONER, node=nodes.reporter)
         self._queue = WorkQueue()
+        self._copies = WorkQueue(base_s=RETRY_S)
+        """Claims with a data source, which must not hold up the others."""
+        self._contents: Contents | None = None
+        self._serving: asyncio.Task[None] | None = None
         for informer, prefix in ((self._claim_cache, CLAIM), (self._volume_cache, VOLUME)):
             self._follow(informer, prefix)
 
     def _follow(self, informer: Informer, prefix: str) -> None:
         def enqueue(obj: JsonObject) -> None:
-            self._queue.add(prefix + meta.key(obj))
+            queue = self._queue if snapshots.data_source(obj) is None else self._copies
+            queue.add(prefix + meta.key(obj))
 
         informer.add_handler(added=enqueue, updated=lambda _old, new: enqueue(new))
+
+    def follow_node(self, add_handler: Callable[..., object]) -> None:
+        """Of the informer that has this node."""
+        add_handler(
+            added=self._node_changed, updated=lambda _old, new: self._node_changed(new), deleted=self._node_gone
+        )
+
+    def _node_changed(self, node: JsonObject) -> None:
+        """Snapshots are watched only while the control plane says that this node has some."""
+        is_wanted = snapshots.HAS_SNAPSHOTS in meta.annotations(node)
+        if is_wanted and self._serving is None and self._copier is not None:
+            self._contents = Contents(
+                meta.name(node), self._copier, self._original, self._host, self._client, self._events
+            )
+            self._serving = asyncio.get_running_loop().create_task(self._serve(self._contents))
+        elif not is_wanted:
+            self._node_gone(node)
+
+    def _node_gone(self, _node: JsonObject) -> None:
+        """The control plane calls its snapshots lost; when it is back, each is looked at anew."""
+        if self._serving is not None:
+            self._serving.cancel()
+            self._contents = self._serving = None
+
+    async def _serve(self, contents: Contents) -> None:
+        await self._volume_cache.wait_synced()
+        await contents.run()
 
     async def run(self) -> None:
         jobs = (
@@ -171,11 +219,13 @@ class LocalPath:
             self._volume_cache.run(),
             self._events.run(),
             run_workers(self._queue, self._reconcile, count=1, name="local-path"),
+            run_workers(self._copies, self._reconcile, count=1, name="local copies"),
         )
         tasks = [asyncio.get_running_loop().create_task(job) for job in jobs]
         try:
             await asyncio.gather(*tasks)
         finally:
+            tasks += [self._serving] if self._serving is not None else []
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
@@ -184,10 +234,17 @@ class LocalPath:
         if key.startswith(VOLUME):
             volume = self._volume_cache.get(key.removeprefix(VOLUME))
             if volume is not None and self._nodes.holds(storage.local_node(volume)):
+                if self._copier is not None and self._copier.reading == _path(volume):
+                    return RETRY_S
                 await self._release(volume)
             return None
         claim = self._claim_cache.get(key.removeprefix(CLAIM))
-        if claim is not None and self._is_wanted(claim):
+        if claim is None or not self._is_wanted(claim):
+            return None
+        source = snapshots.data_source(claim)
+        if source is not None and source[0] not in (snapshots.FROM_CLAIM, snapshots.FROM_SNAPSHOT):
+            self._tell(claim, "Normal", "Provisioning", "Assuming an external populator will provision the volume")
+        elif source is None or snapshots.ORIGIN in meta.annotations(claim):
             await self._provision(claim)
         return None
 
@@ -209,7 +266,8 @@ class LocalPath:
         try:
             storage_class = await self._classes.get(storage.claim_class(claim))
             refuse(claim, storage_class)
-            self._folder.make(path)
+            if not await self._make(claim, path):
+                return
             volume = await self._volumes.create(volume_for(claim, storage_class, storage.selected_node(claim), path))
         except Unsupported as error:
             self._fail(claim, str(error))
@@ -225,6 +283,40 @@ class LocalPath:
         log.info("volume made", claim=meta.key(claim), path=path)
         self._tell(claim, "Normal", "ProvisioningSucceeded", f"Successfully provisioned volume {meta.name(volume)}")
 
+    async def _make(self, claim: JsonObject, path: str) -> bool:
+        """Whether the claim is still there to get it. Raises OSError."""
+        source = snapshots.data_source(claim)
+        if source is None or self._copier is None:
+            self._folder.make(path)
+            return True
+        if self._copier.made_ns(path) is not None:
+            return True
+        # Whoever made the claim can write its annotations: they only count where they agree with its source.
+        (kind, key), origin = source, meta.annotations(claim)[snapshots.ORIGIN]
+        if kind == snapshots.FROM_CLAIM:
+            await self._volume_cache.wait_synced()
+            volume, folder = self._original(origin)
+            if storage.volume_claim(volume) != key:
+                raise PermissionError(f"volume {origin} is not that of the claim {key}")
+            await self._copier.copy(folder, path, key)
+        elif self._contents is None:
+            raise FileNotFoundError(f"snapshot {key} is not on this node")
+        else:
+            await self._copier.copy(self._contents.folder(origin, key), path)
+        now = self._claim_cache.get(meta.key(claim))
+        if now is None or meta.uid(now) != meta.uid(claim):
+            await self._aside(lambda: self._folder.remove(path))
+            return False
+        return True
+
+    def _original(self, name: str) -> tuple[JsonObject, str]:
+        """A volume that may be copied, and its folder. Raises OSError."""
+        volume = self._volume_cache.get(name)
+        if volume is None or meta.status(volume).get("phase") != "Bound":
+            raise FileNotFoundError(f"there is no bound volume {name} on this node")
+        self._folder.check(_path(volume))
+        return volume, _path(volume)
+
     def _fail(self, claim: JsonObject, why: str) -> None:
         message = f'failed to provision volume with StorageClass "{storage.claim_class(claim)}": {why}'
         self._tell(claim, "Warning", "ProvisioningFailed", message)
@@ -238,7 +330,7 @@ class LocalPath:
             return
         if meta.status(volume).get("phase") not in ("Released", "Failed"):
             return
-        path = str((spec.get("local") or {}).get("path", ""))
+        path = _path(volume)
         try:
             await self._aside(lambda: self._folder.remove(path))
         except OSError as error:
@@ -261,6 +353,10 @@ class LocalPath:
 
     def _tell(self, claim: JsonObject, type_: str, reason: str, message: str) -> None:
         self._events.event(_referable(claim, "PersistentVolumeClaim"), type_, reason, message)
+
+
+def _path(volume: JsonObject) -> str:
+    return str((meta.spec(volume).get("local") or {}).get("path", ""))
 
 
 def _referable(obj: JsonObject, kind: str) -> JsonObject:

@@ -42,7 +42,8 @@ def applied(existing: ClusterConfig, layout: Layout, options: Options, wanted: F
     result = existing
     if options.publish:
         result = replace(result, port_mappings=tuple(map(port_mapping.parse, options.publish)))
-    result = flag_values.with_gateway(_with_registry(_with_ingress(result, options), options), options.gateway)
+    result = _with_registry(_with_ingress(result, options), options)
+    result = flag_values.with_addons(result, gateway=options.gateway, snapshots=options.snapshots)
     if result != existing:
         published_ports.check_change(existing, result)
     if options.registry:

@@ -61,15 +61,18 @@ def check_ingress(ingress: bool, port: int) -> None:
         raise ValueError(f"--ingress-port {port}: between 1 and 65535")
 
 
-def with_gateway(config: ClusterConfig, is_asked: bool) -> ClusterConfig:
-    """As `argosy addons add gateway` has it. Raises AddonError."""
-    if not is_asked or config.gateway:
+def with_addons(config: ClusterConfig, **is_asked: bool) -> ClusterConfig:
+    """As `argosy addons add` has them, by their names. Raises AddonError."""
+    if not any(is_asked.values()):
         return config
     from argosy.deploy.lifecycle import addons
-    from argosy.deploy.spec.addon_list import GATEWAY
+    from argosy.deploy.spec.addon_list import named
 
-    addons.check(GATEWAY, config)
-    return GATEWAY.switch.turned(config, on=True)
+    for addon in named(name for name in is_asked if is_asked[name]):
+        if not addon.switch.is_on(config):
+            addons.check(addon, config)
+            config = addon.switch.turned(config, on=True)
+    return config
 
 
 def local_registry_port(is_asked: bool, port: int, present: int = 0) -> int:

@@ -59,7 +59,7 @@ def config(options: Options, wanted: FileSettings, *, uplink: bool) -> ClusterCo
         manifests=flag_values.manifest_paths(options.manifests or []),
     )
     result = address_ranges.chosen(replace(result, **wanted.cluster), options.ip_family, wanted.cluster, len(nodes))
-    result = flag_values.with_gateway(result, options.gateway)
+    result = flag_values.with_addons(result, gateway=options.gateway, snapshots=options.snapshots)
     if options.kubelet_config:
         result = replace(result, kubelet=kubelet_file.read(options.kubelet_config))
     for node in nodes:

@@ -73,6 +73,7 @@ class Options:
     ingress: Annotated[bool, typer.Option("--ingress", help="An ingress controller (nginx), on the LAN.")] = False
     ingress_port: Annotated[int, typer.Option(help="And its HTTP port on 127.0.0.1 of this machine.")] = 0
     gateway: Annotated[bool, typer.Option("--gateway", help="The Gateway API, served by nginx on the LAN.")] = False
+    snapshots: Annotated[bool, typer.Option("--snapshots", help="VolumeSnapshots, of any driver's claims.")] = False
     publish: Annotated[
         list[str] | None,
         typer.Option("-p", "--publish", help="PORT:NODE_PORT of this machine to a node; repeatable."),

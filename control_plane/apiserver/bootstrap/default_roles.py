@@ -95,6 +95,11 @@ CLUSTER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule("create get update patch", "coordination.k8s.io", "leases"),
         EVENTS,
     ),
+    "argosy:snapshots": (
+        rule("get update", "snapshot.storage.k8s.io", "volumesnapshots"),
+        rule("create delete get patch update", "snapshot.storage.k8s.io", "volumesnapshotcontents"),
+        rule("update", "snapshot.storage.k8s.io", "volumesnapshots/status volumesnapshotcontents/status"),
+    ),
     "argosy:ingress": (
         EVENTS,
         *leader("argosy-ingress"),
@@ -329,6 +334,7 @@ CLUSTER_BINDINGS: Final[dict[str, tuple[str, tuple[str, ...]]]] = {
     "argosy:apiserver-kubelet-client": ("system:kubelet-api-admin", ("User:kube-apiserver-kubelet-client",)),
     "argosy:dns": ("argosy:dns", ("User:system:kube-dns",)),
     "argosy:ingress": ("argosy:ingress", ("User:system:argosy-ingress",)),
+    "argosy:snapshots": ("argosy:snapshots", ("User:system:kube-controller-manager",)),
     "argosy:hollow-nodes": ("argosy:hollow-nodes", ("User:system:argosy-hollow-nodes",)),
     "argosy:network-policy": ("argosy:network-policy", ("User:system:kube-proxy",)),
     "argosy:metrics": ("argosy:metrics", ("User:system:metrics-server",)),

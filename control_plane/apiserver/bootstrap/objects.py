@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy.control_plane.apiserver.background import own_writes
+from argosy.control_plane.apiserver.pipeline.pipeline import Pipeline
 from argosy.objects import storage
 from argosy.objects.types import JsonObject
 
@@ -43,7 +45,21 @@ def storage_classes() -> list[JsonObject]:
             "kind": "StorageClass",
             "metadata": {"name": storage.LOCAL_PATH, "annotations": {storage.DEFAULT_CLASS: "true"}},
             "provisioner": storage.LOCAL_PATH_PROVISIONER,
+            "allowVolumeExpansion": True,
             "reclaimPolicy": "Delete",
             "volumeBindingMode": storage.WAIT_FOR_FIRST_CONSUMER,
         }
     ]
+
+
+async def ensure_storage_class(pipeline: Pipeline) -> None:
+    """Earlier releases made it without `allowVolumeExpansion`; where somebody has set that, it stays.
+
+    Raises ApiError.
+    """
+    await own_writes.ensure(pipeline, storage_classes())
+    served = pipeline.context.resources.storage_resource("storage.k8s.io", "storageclasses")
+    entry = served.cache.get(storage.LOCAL_PATH) if served is not None else None
+    found = entry.obj if entry is not None else {}
+    if found.get("provisioner") == storage.LOCAL_PATH_PROVISIONER and "allowVolumeExpansion" not in found:
+        await own_writes.update(pipeline, {**found, "allowVolumeExpansion": True})

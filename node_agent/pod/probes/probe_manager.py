@@ -7,7 +7,9 @@ liveness or startup probe that failed often enough marks its container, and the 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Mapping
+import contextlib
+import math
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from argosy import logs
@@ -40,6 +42,8 @@ class _Probed:
     started: bool
     ready: bool
     failed: str = ""
+    paused_until_s: float = -math.inf
+    """Probes that began before do not count."""
     tasks: dict[str, asyncio.Task[None]] = field(default_factory=dict)
 
 
@@ -91,6 +95,18 @@ class ProbeManager:
                 if task is not None:
                     task.cancel()
 
+    @contextlib.contextmanager
+    def excused(self, pod_uid: str) -> Iterator[None]:
+        """While the agent itself keeps a pod from running, its containers are not probed."""
+        paused = list(self._pods.get(pod_uid, {}).values())
+        for item in paused:
+            item.paused_until_s = math.inf
+        try:
+            yield
+        finally:
+            for item in paused:
+                item.paused_until_s = self._host.clock.monotonic()
+
     def forget(self, pod_uid: str) -> None:
         self.metrics.forget(pod_uid)
         for item in self._pods.pop(pod_uid, {}).values():
@@ -135,9 +151,11 @@ class ProbeManager:
         last = Outcome.UNKNOWN
         run_length = 0
         while True:
-            if kind == "startup" or item.started:
+            if (kind == "startup" or item.started) and item.paused_until_s != math.inf:
                 begun = self._host.clock.monotonic()
                 result = await self._probe_stubbornly(probe, subject, timeout_s)
+                if begun < item.paused_until_s:
+                    continue
                 self.metrics.observe(_TITLES[kind], subject, result, self._host.clock.monotonic() - begun)
                 self._tell(kind, subject, result)
                 outcome = Outcome.SUCCESS if result.outcome is Outcome.WARNING else result.outcome

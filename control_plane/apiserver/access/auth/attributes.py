@@ -22,6 +22,8 @@ class Action:
     """Set for what is no resource."""
     field_selector: str = ""
     """Of a list or watch that was read from a request."""
+    label_selector: str = ""
+    """Likewise."""
 
     @property
     def full_resource(self) -> str:
@@ -60,6 +62,7 @@ def action_of(request: Request, verb: str = "") -> Action:
         namespace,
         name,
         field_selector=fields_text,
+        label_selector=request.options.label_selector if verb in ("list", "watch") else "",
     )
 
 

@@ -15,7 +15,7 @@ from argosy.control_plane.apiserver.access.auth.node_storage import NodeStorage
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.state.resources import Resources
 from argosy.kinds.pod.api_references import references
-from argosy.objects import load_balancer, meta
+from argosy.objects import load_balancer, meta, snapshots
 from argosy.objects.storage import NODE_FIELD, SELECTED_NODE_FIELD, local_node
 from argosy.objects.types import JsonObject
 
@@ -68,6 +68,7 @@ class NodeAuthorizer:
         self._volumes = resources.require("", "persistentvolumes").cache
         self._attachments = resources.require("storage.k8s.io", "volumeattachments").cache
         self._storage = NodeStorage(resources)
+        self._resources = resources
 
     def decide(self, action: Action) -> Decision:
         node = node_name(action.user)
@@ -90,6 +91,8 @@ class NodeAuthorizer:
             return self._attachment(node, action)
         if (action.group, action.resource) == ("storage.k8s.io", "csinodes"):
             return _csi_node(node, action)
+        if (action.group, action.resource) == (snapshots.GROUP, snapshots.CONTENTS):
+            return self._snapshot_content(node, action)
         if (action.group, action.full_resource) == ("", "serviceaccounts/token"):
             return self._token(node, action)
         if (action.group, action.resource) == ("", "serviceaccounts"):
@@ -171,6 +174,17 @@ class NodeAuthorizer:
             return Decision(False, "can only get individual resources of this type")
         found = self._attachments.get(action.name)
         if found is not None and meta.spec(found.obj).get("nodeName") == node:
+            return Decision(True)
+        return Decision(False, f"no relationship found between node '{node}' and this object")
+
+    def _snapshot_content(self, node: str, action: Action) -> Decision:
+        """It sees those whose data are on its own disk, and tells how they are."""
+        if action.verb in ("list", "watch") and action.label_selector == f"{snapshots.MANAGED_BY}={node}":
+            return Decision(True)
+        served = self._resources.storage_resource(snapshots.GROUP, snapshots.CONTENTS)
+        found = served.cache.get(action.name) if served is not None and action.name else None
+        is_own = found is not None and snapshots.local_node(found.obj) == node
+        if is_own and (action.verb, action.subresource) == ("patch", "status"):
             return Decision(True)
         return Decision(False, f"no relationship found between node '{node}' and this object")
 

@@ -12,6 +12,7 @@ from argosy.control_plane.autoscaler.event_driven import keda_crds
 from argosy.control_plane.autoscaler.registration.webhook_configuration import WEBHOOK
 from argosy.control_plane.autoscaler.vertical import admission_controller
 from argosy.control_plane.autoscaler.vertical import vpa_crds as vertical
+from argosy.control_plane.controllers.snapshot import definitions as snapshots
 from argosy.control_plane.ingress.controller import LEASE_NAME
 from argosy.control_plane.ingress.gateway import definitions
 from argosy.deploy.spec import cluster
@@ -59,7 +60,7 @@ def test_names_are_taken_in_any_case_and_once() -> None:
 
 def test_what_processes_make_is_known_by_its_name() -> None:
     """They are other processes' modules, which what removes their objects does not import."""
-    made = (*keda_crds.ALL, event_driven.SCALED_OBJECT, *vertical.ALL, *definitions.ALL)
+    made = (*keda_crds.ALL, event_driven.SCALED_OBJECT, *vertical.ALL, *definitions.ALL, *snapshots.ALL)
     assert {kind for item in ALL for kind in item.kinds} == {meta.name(item) for item in made}
     objects = {reference[3] for item in ALL for reference in item.objects}
     assert {LEASE_NAME, WEBHOOK, admission_controller.LEASE} < objects

@@ -49,11 +49,10 @@ def test_only_folders_of_volumes_are_removed(tmp_path: Path) -> None:
     ("spec", "fields", "word"),
     [
         ({"selector": {"matchLabels": {"a": "b"}}}, {}, "Selector"),
-        ({"dataSource": {"kind": "PersistentVolumeClaim", "name": "o"}}, {}, "DataSource"),
         ({"volumeMode": "Block"}, {}, "Filesystem"),
         ({"accessModes": ["ReadWriteMany"]}, {}, "ReadWriteOnce"),
         ({}, {"parameters": {"path": "/etc"}}, "parameters of a StorageClass are not supported: path"),
-        ({}, {"mountOptions": ["ro"]}, "mountOptions"),
+        ({}, {"mountOptions": ["ro", "discard"]}, "mountOptions discard are not supported"),
     ],
 )
 def test_what_a_local_volume_cannot_be(spec: JsonObject, fields: JsonObject, word: str) -> None:

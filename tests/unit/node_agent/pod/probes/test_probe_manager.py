@@ -191,3 +191,17 @@ async def test_a_probe_without_a_result_is_told_of_and_ends_nothing(world: World
     await asyncio.sleep(10)
     assert world.events("Unhealthy") == ["Liveness probe errored and resulted in unknown state: no answer"]
     assert world.container("default/web")["restartCount"] == 0
+
+
+@scene(play)
+async def test_probes_do_not_count_while_the_agent_has_paused_a_pod(world: World) -> None:
+    probe = {"exec": {"command": ["x"]}, "periodSeconds": 1, "failureThreshold": 1}
+    world.api.put("pods", probed(livenessProbe=probe))
+    await world.running("default/web")
+    pod = world.pod("default/web")
+    assert pod is not None and world.agent is not None
+    with world.agent.context.probes.excused(pod["metadata"]["uid"]):
+        annotate(world, "live", "false")
+        await asyncio.sleep(60)
+        assert not world.events("Unhealthy")
+    await world.until(lambda: bool(world.events("Killing")), limit_s=5)

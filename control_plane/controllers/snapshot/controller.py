@@ -1,0 +1,278 @@
+"""The snapshot controller: gives VolumeSnapshots their contents, for any driver, and keeps what they need.
+
+It speaks the protocol of external-snapshotter's `snapshot-controller`, whose events these are: a driver's
+csi-snapshotter takes and removes the snapshot that a content stands for. While upstream's controller holds its lease,
+this one serves local-path alone, whose volumes that one takes for no driver's.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from argosy.control_plane.controllers.base import Context, Controller, ResourceName
+from argosy.control_plane.controllers.common.holding import follow, with_finalizers
+from argosy.control_plane.controllers.common.snapshot_resources import SNAPSHOT_CLASSES, SNAPSHOT_CONTENTS, SNAPSHOTS
+from argosy.control_plane.controllers.snapshot import rules
+from argosy.control_plane.controllers.snapshot.rules import Problem
+from argosy.objects import meta, snapshots, storage
+from argosy.objects.errors import ApiError
+from argosy.objects.times import parse_rfc3339, rfc3339
+from argosy.objects.types import JsonObject
+from argosy.resource_names import LEASES, PERSISTENT_VOLUME_CLAIMS, VOLUMES
+from argosy.scheduling.volume_binding import is_bound_to
+
+UPSTREAM_LEASES: Final = LEASES._replace(fields="metadata.name=snapshot-controller-leader")
+SNAPSHOT: Final = "snapshot:"
+CONTENT: Final = "content:"
+CLAIM: Final = "claim:"
+BY_CLAIM: Final = "source-claim"
+BY_CONTENT: Final = "content"
+BY_SNAPSHOT: Final = "restored-snapshot"
+
+
+def _claim_keys(snapshot: JsonObject) -> list[str]:
+    name = snapshots.source(snapshot, "persistentVolumeClaimName")
+    return [f"{meta.namespace(snapshot)}/{name}"] if name else []
+
+
+def _restored(claim: JsonObject) -> list[str]:
+    return snapshots.source_keys(claim, snapshots.FROM_SNAPSHOT)
+
+
+class SnapshotController(Controller):
+    """One worker: a claim's finalizer is never taken away while another snapshot adds it."""
+
+    name = "volume-snapshot-controller"
+    event_source = "snapshot-controller"
+    watches = (SNAPSHOTS, SNAPSHOT_CONTENTS, SNAPSHOT_CLASSES, PERSISTENT_VOLUME_CLAIMS, VOLUMES, UPSTREAM_LEASES)
+    writes = (SNAPSHOTS, SNAPSHOT_CONTENTS, PERSISTENT_VOLUME_CLAIMS)
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self._snapshots, self._contents = self.informer(SNAPSHOTS), self.informer(SNAPSHOT_CONTENTS)
+        self._classes, self._claims = self.informer(SNAPSHOT_CLASSES), self.informer(PERSISTENT_VOLUME_CLAIMS)
+        self._snapshots.add_index(BY_CLAIM, _claim_keys)
+        self._snapshots.add_index(BY_CONTENT, lambda snapshot: [snapshots.content_name(snapshot)])
+        self._claims.add_index(BY_SNAPSHOT, _restored)
+        follow(self._snapshots, self._snapshot_changed)
+        follow(self._contents, self._content_changed)
+        follow(self._classes, self._class_changed)
+        follow(self._claims, self._claim_changed)
+        follow(self.informer(VOLUMES), self._volume_changed)
+
+    # What happens
+
+    def _snapshot_changed(self, snapshot: JsonObject) -> None:
+        self.queue.add(SNAPSHOT + meta.key(snapshot))
+        self.queue.add(CONTENT + snapshots.content_name(snapshot))
+        for key in _claim_keys(snapshot):
+            self.queue.add(CLAIM + key)
+
+    def _content_changed(self, content: JsonObject) -> None:
+        self.queue.add(CONTENT + meta.name(content))
+        for snapshot in self._snapshots.by_index(BY_CONTENT, meta.name(content)):
+            self.queue.add(SNAPSHOT + meta.key(snapshot))
+
+    def _class_changed(self, _class: JsonObject) -> None:
+        for snapshot in self._snapshots.list():
+            if not snapshots.is_ready(snapshot):
+                self.queue.add(SNAPSHOT + meta.key(snapshot))
+
+    def _claim_changed(self, claim: JsonObject) -> None:
+        if snapshots.CLAIM_PROTECTION in meta.finalizers(claim):
+            self.queue.add(CLAIM + meta.key(claim))
+        for key in [*map(meta.key, self._snapshots.by_index(BY_CLAIM, meta.key(claim))), *_restored(claim)]:
+            self.queue.add(SNAPSHOT + key)
+
+    def _volume_changed(self, volume: JsonObject) -> None:
+        for snapshot in self._snapshots.by_index(BY_CLAIM, storage.volume_claim(volume)):
+            self.queue.add(SNAPSHOT + meta.key(snapshot))
+
+    async def reconcile(self, key: str) -> float | None:
+        kind, _, name = key.partition(":")
+        informer, sync = {
+            SNAPSHOT: (self._snapshots, self._sync_snapshot),
+            CONTENT: (self._contents, self._sync_content),
+            CLAIM: (self._claims, self._sync_claim),
+        }[f"{kind}:"]
+        obj = informer.get(name)
+        if obj is None:
+            return None
+        held_s = self._upstream_leads_s()
+        if held_s > 0 and not self._is_local(f"{kind}:", obj):
+            return held_s
+        await sync(obj)
+        return None
+
+    def _upstream_leads_s(self) -> float:
+        """For how long upstream's controller holds its lease yet."""
+        held = [meta.spec(lease) for lease in self.informer(UPSTREAM_LEASES).list()]
+        ends = [
+            parse_rfc3339(spec["renewTime"]) + spec.get("leaseDurationSeconds", 0)
+            for spec in held
+            if spec.get("holderIdentity") and spec.get("renewTime")
+        ]
+        return float(max(ends, default=0.0)) - self.host.clock.now()
+
+    def _is_local(self, kind: str, obj: JsonObject) -> bool:
+        if kind == SNAPSHOT:
+            claims = (self._claims.get(key) or {} for key in _claim_keys(obj))
+            return any(self._is_local(CLAIM, claim) for claim in claims)
+        volume = self.informer(VOLUMES).get(str(meta.spec(obj).get("volumeName", "")))
+        return volume is not None and bool(storage.local_node(volume))
+
+    # Snapshots
+
+    async def _sync_snapshot(self, snapshot: JsonObject) -> None:
+        content = await self._find(SNAPSHOT_CONTENTS, snapshots.content_name(snapshot))
+        if meta.is_deleting(snapshot):
+            await self._let_go(snapshot, content if content and snapshots.is_bound_to(content, snapshot) else None)
+            return
+        try:
+            if content is None:
+                snapshot = await self._with_class(snapshot)
+                snapshot = await with_finalizers(self.writer(SNAPSHOTS), snapshot, add=[snapshots.SOURCE_PROTECTION])
+                content = await self._create_content(snapshot)
+            rules.check_content(content, snapshot)
+        except Problem as problem:
+            await self._fail(snapshot, problem)
+            return
+        is_deleted_with_it = meta.spec(content)["deletionPolicy"] == "Delete"
+        wanted = [snapshots.SOURCE_PROTECTION, *([snapshots.BOUND_PROTECTION] if is_deleted_with_it else [])]
+        snapshot = await with_finalizers(self.writer(SNAPSHOTS), snapshot, add=wanted)
+        await self._report(snapshot, await self._bind(content, snapshot))
+
+    async def _with_class(self, snapshot: JsonObject) -> JsonObject:
+        """The default class of its claim's driver, where it names none. Raises Problem."""
+        spec = meta.spec(snapshot)
+        if spec.get("volumeSnapshotClassName") or not _claim_keys(snapshot):
+            return snapshot
+        try:
+            driver, _ = snapshots.driver_of(self._source(snapshot)[1])
+            if not driver:
+                raise ValueError(f"snapshotting non-CSI volumes is not supported, snapshot:{meta.key(snapshot)}")
+            name = meta.name(rules.default_class(self._classes.list(), driver))
+        except ValueError as error:
+            message = f"Failed to set default snapshot class with error {error}"
+            raise Problem("SetDefaultSnapshotClassFailed", message) from None
+        return await self.writer(SNAPSHOTS).update({**snapshot, "spec": {**spec, "volumeSnapshotClassName": name}})
+
+    def _source(self, snapshot: JsonObject) -> tuple[JsonObject, JsonObject]:
+        """Its claim, and the volume of that. Raises ValueError."""
+        name = snapshots.source(snapshot, "persistentVolumeClaimName")
+        claim = self._claims.get(f"{meta.namespace(snapshot)}/{name}")
+        if claim is None:
+            raise ValueError(f'failed to retrieve PVC {name}: persistentvolumeclaim "{name}" not found')
+        volume = self.informer(VOLUMES).get(str(meta.spec(claim).get("volumeName", "")))
+        if meta.status(claim).get("phase") != "Bound" or volume is None or not is_bound_to(volume, claim):
+            raise ValueError(f"the PVC {name} is not yet bound to a PV, will not attempt to take a snapshot")
+        return claim, volume
+
+    async def _create_content(self, snapshot: JsonObject) -> JsonObject:
+        """Never for one that was taken before: it would be of another moment. Raises Problem."""
+        if not _claim_keys(snapshot) or "creationTime" in meta.status(snapshot):
+            raise Problem("SnapshotContentMissing", "VolumeSnapshotContent is missing")
+        name = meta.spec(snapshot)["volumeSnapshotClassName"]
+        class_ = self._classes.get(name)
+        if class_ is None:
+            why = f'volumesnapshotclass.{snapshots.GROUP} "{name}" not found'
+            raise Problem("GetSnapshotClassFailed", f"Failed to get snapshot class with error {why}")
+        try:
+            claim, volume = self._source(snapshot)
+            wanted = rules.new_content(snapshot, class_, volume)
+            if meta.is_deleting(claim) and snapshots.CLAIM_PROTECTION not in meta.finalizers(claim):
+                raise ValueError("cannot add finalizer on claim because it is being deleted")
+        except ValueError as error:
+            message = f"Failed to create snapshot content with error {error}"
+            raise Problem("SnapshotContentCreationFailed", message) from None
+        await with_finalizers(self.writer(PERSISTENT_VOLUME_CLAIMS), claim, add=[snapshots.CLAIM_PROTECTION])
+        try:
+            content = await self.writer(SNAPSHOT_CONTENTS).create(wanted)
+        except ApiError as error:
+            if error.reason != "AlreadyExists":
+                message = f"Error creating volume snapshot content object for snapshot {meta.key(snapshot)}: "
+                self.events.event(snapshot, "Warning", "CreateSnapshotContentFailed", f"{message}{error.message}.")
+            raise
+        message = f"Waiting for a snapshot {meta.key(snapshot)} to be created by the CSI driver."
+        self.events.event(snapshot, "Normal", "CreatingSnapshot", message)
+        return content
+
+    async def _bind(self, content: JsonObject, snapshot: JsonObject) -> JsonObject:
+        """A content that somebody made gets the uid of the snapshot that it names."""
+        if snapshots.is_bound_to(content, snapshot):
+            return content
+        reference = {**snapshots.reference(content), "uid": meta.uid(snapshot)}
+        spec = {**meta.spec(content), "volumeSnapshotRef": reference}
+        if meta.spec(snapshot).get("volumeSnapshotClassName"):
+            spec["volumeSnapshotClassName"] = meta.spec(snapshot)["volumeSnapshotClassName"]
+        return await self.writer(SNAPSHOT_CONTENTS).update({**content, "spec": spec})
+
+    async def _report(self, snapshot: JsonObject, content: JsonObject) -> None:
+        before, status, key = meta.status(snapshot), rules.status_of(snapshot, content), meta.key(snapshot)
+        if status == before:
+            return
+        await self.writer(SNAPSHOTS).update_status({**snapshot, "status": status})
+        if "creationTime" in status and "creationTime" not in before:
+            message = f"Snapshot {key} was successfully created by the CSI driver."
+            self.events.event(snapshot, "Normal", "SnapshotCreated", message)
+        if status["readyToUse"] and not before.get("readyToUse"):
+            self.events.event(snapshot, "Normal", "SnapshotReady", f"Snapshot {key} is ready to use.")
+
+    async def _fail(self, snapshot: JsonObject, problem: Problem) -> None:
+        """Beside upstream's controller each would write its message over the other's for ever."""
+        if snapshots.error_message(snapshot) == problem.message:
+            return
+        self.events.event(snapshot, "Warning", problem.reason, problem.message)
+        if self._upstream_leads_s() <= 0:
+            error = {"message": problem.message, "time": rfc3339(self.host.clock.now())}
+            status = {**meta.status(snapshot), "readyToUse": False, "error": error}
+            await self.writer(SNAPSHOTS).update_status({**snapshot, "status": status})
+
+    async def _let_go(self, snapshot: JsonObject, content: JsonObject | None) -> None:
+        """With the policy Delete it stays until its content is gone, so that its user sees when the data are."""
+        gone = [snapshots.SOURCE_PROTECTION, snapshots.BOUND_PROTECTION]
+        if content is not None:
+            if self._claims.is_indexed(BY_SNAPSHOT, meta.key(snapshot)) and not snapshots.is_released(content):
+                self.events.event(
+                    snapshot, "Warning", "SnapshotDeletePending", "Snapshot is being used to restore a PVC"
+                )
+                return
+            await self._release(content)
+            if meta.spec(content)["deletionPolicy"] == "Delete":
+                if not meta.is_deleting(content):
+                    await self.writer(SNAPSHOT_CONTENTS).delete(meta.name(content), uid=meta.uid(content))
+                if snapshots.BOUND_PROTECTION in meta.finalizers(snapshot):
+                    gone.remove(snapshots.BOUND_PROTECTION)
+        await with_finalizers(self.writer(SNAPSHOTS), snapshot, remove=gone)
+
+    # Contents and claims
+
+    async def _sync_content(self, content: JsonObject) -> None:
+        if not snapshots.reference(content).get("uid"):
+            return
+        if not meta.is_deleting(content):
+            await with_finalizers(self.writer(SNAPSHOT_CONTENTS), content, add=[snapshots.CONTENT_PROTECTION])
+        elif not snapshots.is_released(content):
+            # Its snapshot may have gone without a word, when somebody took its finalizers away.
+            snapshot = await self._find(SNAPSHOTS, snapshots.snapshot_key(content))
+            if snapshot is None or not snapshots.is_bound_to(content, snapshot):
+                await self._release(content)
+
+    async def _release(self, content: JsonObject) -> None:
+        if snapshots.BEING_DELETED not in meta.annotations(content):
+            patch = {"metadata": {"uid": meta.uid(content), "annotations": {snapshots.BEING_DELETED: "yes"}}}
+            await self.writer(SNAPSHOT_CONTENTS).patch(meta.name(content), patch)
+
+    async def _sync_claim(self, claim: JsonObject) -> None:
+        if not any(map(rules.needs_claim, self._snapshots.by_index(BY_CLAIM, meta.key(claim)))):
+            await with_finalizers(self.writer(PERSISTENT_VOLUME_CLAIMS), claim, remove=[snapshots.CLAIM_PROTECTION])
+
+    async def _find(self, resource: ResourceName, key: str) -> JsonObject | None:
+        """That there is none, only the API itself may say."""
+        space, name = meta.split_key(key)
+        try:
+            return self.informer(resource).get(key) or await self.reader(resource).get(name, namespace=space)
+        except ApiError as error:
+            if error.code != 404:
+                raise
+            return None

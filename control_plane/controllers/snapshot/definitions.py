@@ -1,0 +1,195 @@
+"""The CustomResourceDefinitions of snapshot.storage.k8s.io/v1, and the class of local-path. Pure.
+
+Fields, rules and their messages are those of external-snapshotter 8.6, whose own definitions can take their place.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from argosy.objects import snapshots, storage
+from argosy.objects.types import JsonObject
+
+_APPROVED: Final = {"api-approved.kubernetes.io": "https://github.com/kubernetes-csi/external-snapshotter/pull/814"}
+_TEXT: Final = {"type": "string"}
+_TIME: Final = {"type": "string", "format": "date-time"}
+_NUMBER: Final = {"type": "integer", "format": "int64"}
+_DECIMAL: Final = r"(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))"
+_QUANTITY: Final = {
+    "type": "string",
+    "pattern": f"^{_DECIMAL}(([KMGTPE]i)|[numkMGTPE]|([eE]{_DECIMAL}))?$",
+    "x-kubernetes-int-or-string": True,
+}
+
+
+def _record(*required: str, **properties: JsonObject) -> JsonObject:
+    return {"type": "object", "properties": properties, **({"required": list(required)} if required else {})}
+
+
+def _about(schema: JsonObject, description: str) -> JsonObject:
+    return {**schema, "description": description}
+
+
+def _checked(schema: JsonObject, rules: dict[str, str]) -> JsonObject:
+    """`rules`: by its message, what must hold, in CEL."""
+    return {**schema, "x-kubernetes-validations": [{"message": said, "rule": rule} for said, rule in rules.items()]}
+
+
+def _immutable(name: str, description: str) -> JsonObject:
+    return _checked(_about(_TEXT, description), {f"{name} is immutable": "self == oldSelf"})
+
+
+def _kept(*names: str) -> dict[str, str]:
+    return {f"{name} is required once set": f"!has(oldSelf.{name}) || has(self.{name})" for name in names}
+
+
+def _source(**fields: str) -> JsonObject:
+    """One of two fields, for good; each with its description."""
+    one, other = fields
+    record = _record(**{name: _immutable(name, description) for name, description in fields.items()})
+    either = {f"exactly one of {one} and {other} must be set": f"has(self.{one}) != has(self.{other})"}
+    return _about(_checked(record, _kept(one, other) | either), "Where the data come from.")
+
+
+_POLICY: Final = _about({**_TEXT, "enum": ["Delete", "Retain"]}, "Whether the data go with the VolumeSnapshot.")
+_DRIVER: Final = _about(_TEXT, "The driver that takes and keeps the snapshot.")
+_READY: Final = _about({"type": "boolean"}, "Whether a claim can be filled from it.")
+_ERROR: Final = _about(_record(message=_TEXT, time=_TIME), "What went wrong last; it is tried again.")
+_SIZE: Final = "The least that a claim must ask for to be filled from it."
+_REFERENCE: Final = _checked(
+    {
+        **_record(
+            **dict.fromkeys(("apiVersion", "fieldPath", "kind", "name", "namespace", "resourceVersion", "uid"), _TEXT)
+        ),
+        "description": "The VolumeSnapshot that has it, or is to get it.",
+        "x-kubernetes-map-type": "atomic",
+    },
+    {
+        "both spec.volumeSnapshotRef.name and spec.volumeSnapshotRef.namespace must be set": (
+            "has(self.name) && has(self.__namespace__)"
+        )
+    },
+)
+
+
+def _definition(
+    kind: str, plural: str, short: list[str], schema: JsonObject, columns: dict[str, tuple[str, str]]
+) -> JsonObject:
+    """`columns`: by its name, the type and the path of each."""
+    common = {"apiVersion": _TEXT, "kind": _TEXT, "metadata": {"type": "object"}}
+    shown = columns | {"Age": ("date", ".metadata.creationTimestamp")}
+    version = {
+        "name": "v1",
+        "served": True,
+        "storage": True,
+        "schema": {"openAPIV3Schema": {**schema, "properties": common | schema["properties"]}},
+        "subresources": {"status": {}} if "status" in schema["properties"] else {},
+        "additionalPrinterColumns": [
+            {"name": name, "type": type_, "jsonPath": path} for name, (type_, path) in shown.items()
+        ],
+    }
+    names = {"kind": kind, "listKind": f"{kind}List", "plural": plural, "singular": kind.lower(), "shortNames": short}
+    scope = "Namespaced" if plural == snapshots.SNAPSHOTS else "Cluster"
+    return {
+        "apiVersion": "apiextensions.k8s.io/v1",
+        "kind": "CustomResourceDefinition",
+        "metadata": {"name": f"{plural}.{snapshots.GROUP}", "annotations": _APPROVED},
+        "spec": {"group": snapshots.GROUP, "scope": scope, "names": names, "versions": [version]},
+    }
+
+
+_SNAPSHOT: Final = _record(
+    "spec",
+    spec=_record(
+        "source",
+        source=_source(
+            volumeSnapshotContentName="A VolumeSnapshotContent that exists already.",
+            persistentVolumeClaimName="The claim to take a snapshot of, in the same namespace.",
+        ),
+        volumeSnapshotClassName=_checked(
+            _about(_TEXT, "Without one, the default class of the claim's driver."),
+            {"volumeSnapshotClassName must not be the empty string when set": "size(self) > 0"},
+        ),
+    ),
+    status=_record(
+        boundVolumeSnapshotContentName=_about(_TEXT, "The VolumeSnapshotContent that stands for its data."),
+        creationTime=_about(_TIME, "When it was taken."),
+        error=_ERROR,
+        readyToUse=_READY,
+        restoreSize=_about(_QUANTITY, _SIZE),
+        volumeGroupSnapshotName=_about(_TEXT, "The VolumeGroupSnapshot that it is a part of."),
+    ),
+)
+_CONTENT: Final = _record(
+    "spec",
+    spec=_checked(
+        _record(
+            *("deletionPolicy", "driver", "source", "volumeSnapshotRef"),
+            deletionPolicy=_POLICY,
+            driver=_DRIVER,
+            source=_source(
+                volumeHandle="The volume to take a snapshot of, as its driver calls it.",
+                snapshotHandle="A snapshot that the driver has already.",
+            ),
+            sourceVolumeMode=_immutable("sourceVolumeMode", "Filesystem or Block, as its volume was."),
+            volumeSnapshotClassName=_about(_TEXT, "The class that it was made by."),
+            volumeSnapshotRef=_REFERENCE,
+        ),
+        _kept("sourceVolumeMode"),
+    ),
+    status=_record(
+        creationTime=_about(_NUMBER, "When it was taken, in nanoseconds since 1970."),
+        error=_ERROR,
+        readyToUse=_READY,
+        restoreSize=_about({**_NUMBER, "minimum": 0}, _SIZE),
+        snapshotHandle=_about(_TEXT, "What its driver calls it."),
+        volumeGroupSnapshotHandle=_about(_TEXT, "What its driver calls the group that it is a part of."),
+    ),
+)
+_CLASS: Final = _record(
+    *("deletionPolicy", "driver"),
+    deletionPolicy=_POLICY,
+    driver=_DRIVER,
+    parameters=_about({"type": "object", "additionalProperties": _TEXT}, "Passed on to the driver."),
+)
+
+ALL: Final = (
+    _definition(
+        *("VolumeSnapshot", snapshots.SNAPSHOTS, ["vs"]),
+        _about(_SNAPSHOT, "A namespace's snapshot of one of its claims."),
+        {
+            "ReadyToUse": ("boolean", ".status.readyToUse"),
+            "SourcePVC": ("string", ".spec.source.persistentVolumeClaimName"),
+            "SourceSnapshotContent": ("string", ".spec.source.volumeSnapshotContentName"),
+            "RestoreSize": ("string", ".status.restoreSize"),
+            "SnapshotClass": ("string", ".spec.volumeSnapshotClassName"),
+            "SnapshotContent": ("string", ".status.boundVolumeSnapshotContentName"),
+            "CreationTime": ("date", ".status.creationTime"),
+        },
+    ),
+    _definition(
+        *("VolumeSnapshotContent", snapshots.CONTENTS, ["vsc", "vscs"]),
+        _about(_CONTENT, "A snapshot as its driver keeps it: to a VolumeSnapshot what a volume is to a claim."),
+        {
+            "ReadyToUse": ("boolean", ".status.readyToUse"),
+            "RestoreSize": ("integer", ".status.restoreSize"),
+            "DeletionPolicy": ("string", ".spec.deletionPolicy"),
+            "Driver": ("string", ".spec.driver"),
+            "VolumeSnapshotClass": ("string", ".spec.volumeSnapshotClassName"),
+            "VolumeSnapshot": ("string", ".spec.volumeSnapshotRef.name"),
+            "VolumeSnapshotNamespace": ("string", ".spec.volumeSnapshotRef.namespace"),
+        },
+    ),
+    _definition(
+        *("VolumeSnapshotClass", snapshots.CLASSES, ["vsclass", "vsclasses"]),
+        _about(_CLASS, "Which driver takes snapshots, and how."),
+        {"Driver": ("string", ".driver"), "DeletionPolicy": ("string", ".deletionPolicy")},
+    ),
+)
+LOCAL_CLASS: Final[JsonObject] = {
+    "apiVersion": f"{snapshots.GROUP}/v1",
+    "kind": "VolumeSnapshotClass",
+    "metadata": {"name": storage.LOCAL_PATH, "annotations": {snapshots.DEFAULT_CLASS: "true"}},
+    "driver": storage.LOCAL_PATH_PROVISIONER,
+    "deletionPolicy": "Delete",
+}

@@ -1,0 +1,135 @@
+"""What a VolumeSnapshot's content is to be, and what its status says of that content. Pure.
+
+Rules and messages: external-snapshotter's `pkg/common-controller` and `pkg/utils`.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from typing import Final
+
+from argosy.objects import meta, names, quantity, snapshots, storage
+from argosy.objects.times import rfc3339
+from argosy.objects.types import JsonObject
+
+_SECRET: Final = "csi.storage.k8s.io/snapshotter-secret-"  # noqa: S105  # the name of a parameter
+_NOTED: Final = "snapshot.storage.kubernetes.io/deletion-secret-"
+_VARIABLE: Final = re.compile(r"\$\{([^}]*)\}|\$(\w+)")
+
+
+class Problem(Exception):
+    """Why a snapshot does not get on: its event's reason, and the message that its status has too."""
+
+    def __init__(self, reason: str, message: str) -> None:
+        super().__init__(message)
+        self.reason, self.message = reason, message
+
+
+def default_class(classes: Iterable[JsonObject], driver: str) -> JsonObject:
+    """Raises ValueError."""
+    found = [
+        each
+        for each in classes
+        if each.get("driver") == driver and meta.annotations(each).get(snapshots.DEFAULT_CLASS) == "true"
+    ]
+    if not found:
+        raise ValueError("cannot find default snapshot class")
+    if len(found) > 1:
+        raise ValueError(f"{len(found)} default snapshot classes were found")
+    return found[0]
+
+
+def new_content(snapshot: JsonObject, class_: JsonObject, volume: JsonObject) -> JsonObject:
+    """Raises ValueError."""
+    driver, handle = snapshots.driver_of(volume)
+    if not driver:
+        raise ValueError(f"cannot find CSI PersistentVolumeSource for volume {meta.name(volume)}")
+    if class_["driver"] != driver:
+        raise ValueError(f"class {meta.name(class_)} is of the driver {class_['driver']}, the volume of {driver}")
+    node, parameters = storage.local_node(volume), class_.get("parameters") or {}
+    if node and parameters:
+        raise ValueError(f"parameters of a VolumeSnapshotClass are not supported: {', '.join(sorted(parameters))}")
+    name = snapshots.content_name(snapshot)
+    return {
+        "apiVersion": f"{snapshots.GROUP}/v1",
+        "kind": "VolumeSnapshotContent",
+        "metadata": {
+            "name": name,
+            "annotations": _secret_notes(parameters, name, snapshot),
+            "labels": {snapshots.MANAGED_BY: node} if node else {},
+            "finalizers": [snapshots.CONTENT_PROTECTION],
+        },
+        "spec": {
+            "deletionPolicy": class_["deletionPolicy"],
+            "driver": driver,
+            "source": {"volumeHandle": handle},
+            "sourceVolumeMode": storage.volume_mode(volume),
+            "volumeSnapshotClassName": meta.name(class_),
+            "volumeSnapshotRef": {
+                "apiVersion": f"{snapshots.GROUP}/v1",
+                "kind": "VolumeSnapshot",
+                **{key: meta.metadata(snapshot)[key] for key in ("name", "namespace", "resourceVersion", "uid")},
+            },
+        },
+    }
+
+
+def _secret_notes(parameters: dict[str, str], content_name: str, snapshot: JsonObject) -> dict[str, str]:
+    """Where the sidecar finds the driver's secret, also once the class is gone. Raises ValueError."""
+    name, space = parameters.get(f"{_SECRET}name"), parameters.get(f"{_SECRET}namespace")
+    if name is None and space is None:
+        return {}
+    if not name or not space:
+        raise ValueError(f"the parameters {_SECRET}name and {_SECRET}namespace must both be specified")
+    values = {"volumesnapshotcontent.name": content_name, "volumesnapshot.namespace": meta.namespace(snapshot)}
+    # Users choose a snapshot's name, so it must not choose the namespace.
+    found_space = _resolve(space, values)
+    found_name = _resolve(name, {**values, "volumesnapshot.name": meta.name(snapshot)})
+    if names.check_label(found_space):
+        raise ValueError(f'"{space}" resolved to "{found_space}" which is not a valid namespace name')
+    if names.check_subdomain(found_name):
+        raise ValueError(f'"{name}" resolved to "{found_name}" which is not a valid secret name')
+    return {f"{_NOTED}name": found_name, f"{_NOTED}namespace": found_space}
+
+
+def _resolve(template: str, values: dict[str, str]) -> str:
+    try:
+        return _VARIABLE.sub(lambda found: values[found[1] or found[2]], template)
+    except KeyError as error:
+        raise ValueError(f'error resolving value "{template}": invalid tokens: ["{error.args[0]}"]') from None
+
+
+def check_content(content: JsonObject, snapshot: JsonObject) -> None:
+    """Whether the snapshot may have it. Raises Problem."""
+    name, uid = meta.name(content), snapshots.reference(content).get("uid")
+    is_given = bool(snapshots.source(snapshot, "volumeSnapshotContentName"))
+    if is_given and not snapshots.source(content, "snapshotHandle"):
+        message = "VolumeSnapshotContent is dynamically provisioned while expecting a pre-provisioned one"
+        raise Problem("SnapshotContentMismatch", message)
+    if not is_given and not snapshots.source(content, "volumeHandle"):
+        message = f"VolumeSnapshotContent {name} is pre-provisioned while expecting a dynamically provisioned one"
+        raise Problem("SnapshotContentMismatch", message)
+    is_free = is_given and not uid and snapshots.snapshot_key(content) == meta.key(snapshot)
+    if not is_free and not snapshots.is_bound_to(content, snapshot):
+        raise Problem("SnapshotContentMisbound", f"VolumeSnapshotContent [{name}] is bound to a different snapshot")
+
+
+def status_of(snapshot: JsonObject, content: JsonObject) -> JsonObject:
+    """The snapshot's status, as its content has it."""
+    told = meta.status(content)
+    status = {key: value for key, value in meta.status(snapshot).items() if key != "error"}
+    status |= {"boundVolumeSnapshotContentName": meta.name(content), "readyToUse": snapshots.is_ready(content)}
+    if "creationTime" in told:
+        status.setdefault("creationTime", rfc3339(told["creationTime"] // 10**9))
+    if "restoreSize" in told and status.get("restoreSize") in (None, "0"):
+        status["restoreSize"] = quantity.of_bytes(told["restoreSize"])
+    if told.get("error"):
+        status["error"] = told["error"]
+    return status
+
+
+def needs_claim(snapshot: JsonObject) -> bool:
+    """Until it is ready; one whose data were lost afterwards has no use for its claim."""
+    is_lost = "creationTime" in meta.status(snapshot) and bool(snapshots.error_message(snapshot))
+    return not snapshots.is_ready(snapshot) and not is_lost

@@ -1,0 +1,36 @@
+"""Add-ons' CustomResourceDefinitions are made from here, so that their processes need no right to make any."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable
+
+from argosy.client import Client
+from argosy.control_plane.autoscaler.registration.crd_installer import disown
+from argosy.deploy.spec.addon_objects import is_own
+from argosy.objects import conditions, meta
+from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
+
+
+async def install(api: Client, wanted: Iterable[JsonObject]) -> bool | None:
+    """None while a kind is not served yet. Definitions that somebody else has applied stay. Raises ApiError."""
+    found = await asyncio.gather(*(_ensure(api, each) for each in wanted))
+    return all(conditions.is_true(each, "Established") for each in found) or None
+
+
+async def _ensure(api: Client, wanted: JsonObject) -> JsonObject:
+    resource = api.customresourcedefinitions
+    try:
+        found = await resource.get(meta.name(wanted))
+    except ApiError as error:
+        if error.code != 404:
+            raise
+        found = await resource.create(wanted)
+    if is_own(found):
+        if not meta.annotations(wanted).items() <= meta.annotations(found).items():
+            # Of an earlier release.
+            change = {"metadata": {"annotations": meta.annotations(wanted)}, "spec": wanted["spec"]}
+            found = await resource.patch(meta.name(wanted), change)
+        await disown(api, found)
+    return found

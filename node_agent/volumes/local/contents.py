@@ -1,0 +1,118 @@
+"""Takes and removes the snapshots of this node's volumes: for local-path what csi-snapshotter is for a CSI driver.
+
+A node sees the VolumeSnapshotContents that are labelled with it, and writes nothing but their status. That has a
+`snapshotHandle` for as long as anything may be on the disk, and the control plane keeps the content that long.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import Final
+
+from argosy import logs
+from argosy.client import Client
+from argosy.events import EventRecorder
+from argosy.host import Host
+from argosy.informer import Informer
+from argosy.node_agent.volumes.local.copier import Copier
+from argosy.objects import meta, snapshots, storage
+from argosy.objects.times import rfc3339
+from argosy.objects.types import JsonObject
+from argosy.work_queue import WorkQueue, run_workers
+
+log = logs.get("node_agent.volumes.local.contents")
+
+RETRY_S: Final = 1.0
+"""The first pause after a failure: each try may stop a database for a moment."""
+
+Original = Callable[[str], tuple[JsonObject, str]]
+"""A bound volume of this node and its folder, by the volume's name. Raises OSError."""
+
+
+class Contents:
+    """`run()` serves them until it is cancelled."""
+
+    def __init__(
+        self, node: str, copier: Copier, original: Original, host: Host, client: Client, events: EventRecorder
+    ) -> None:
+        self._node, self._copier, self._original, self._host, self._events = node, copier, original, host, events
+        self._contents = client.resource(snapshots.GROUP, "v1", snapshots.CONTENTS)
+        self._cache = Informer(self._contents, host, labels=f"{snapshots.MANAGED_BY}={node}")
+        self._queue = WorkQueue(base_s=RETRY_S)
+        self._cache.add_handler(added=lambda content: self._queue.add(meta.name(content)), updated=self._changed)
+
+    def _changed(self, old: JsonObject, new: JsonObject) -> None:
+        """Not for a new status: after an error that this node reports it would try again without a pause."""
+        if meta.status(old) == meta.status(new) or snapshots.is_released(new):
+            self._queue.add(meta.name(new))
+
+    async def run(self) -> None:
+        async with asyncio.TaskGroup() as group:
+            group.create_task(self._cache.run())
+            group.create_task(run_workers(self._queue, self._reconcile, count=1, name="local snapshots"))
+
+    def folder(self, name: str, snapshot_key: str) -> str:
+        """Of the content of that name, if it is that snapshot's and can be restored. Raises OSError."""
+        content = self._cache.get(name) or {}
+        if snapshots.snapshot_key(content) != snapshot_key or not snapshots.is_ready(content):
+            raise FileNotFoundError(f"snapshot {snapshot_key} is not on node {self._node}")
+        return self._copier.snapshot_path(self._folder_name(content))
+
+    def _folder_name(self, content: JsonObject) -> str:
+        return snapshots.handle(content).partition("/")[2] or f"snapshot-{meta.uid(content)}"
+
+    async def _reconcile(self, key: str) -> float | None:
+        """Raises ApiError and OSError, to be tried again."""
+        content = self._cache.get(key)
+        if content is None or not snapshots.is_local(content):
+            return None
+        is_released = snapshots.is_released(content)
+        try:
+            await (self._remove(content) if is_released else self._provide(content))
+        except OSError as error:
+            why = error.strerror if error.strerror and not error.filename else str(error)
+            if is_released:
+                await self._fail(content, "SnapshotDeleteError", f"Failed to delete snapshot: {why}")
+            else:
+                await self._fail(content, "SnapshotCreationFailed", f"Failed to create snapshot: {why}")
+            raise
+        return None
+
+    async def _provide(self, content: JsonObject) -> None:
+        name, status = self._folder_name(content), meta.status(content)
+        path, handle = self._copier.snapshot_path(name), f"{self._node}/{name}"
+        made_ns = self._copier.made_ns(path)
+        if made_ns is None:
+            if snapshots.source(content, "snapshotHandle") or "creationTime" in status:
+                # Taken anew it would be of another moment.
+                message = f"The snapshot's data are not on node {self._node}: there is no folder {path}"
+                await self._fail(content, "SnapshotContentCheckandUpdateFailed", message)
+                return
+            volume, source = self._original(snapshots.source(content, "volumeHandle"))
+            begun = {"snapshotHandle": handle, "readyToUse": False, "restoreSize": storage.volume_bytes(volume)}
+            # By its version: a content that is being deleted meanwhile would leave the copy behind.
+            await self._write(content, begun, resourceVersion=meta.resource_version(content))
+            await self._copier.copy(source, path, storage.volume_claim(volume))
+            log.info("snapshot taken", content=meta.name(content), path=path)
+        elif snapshots.is_ready(content):
+            return
+        taken_ns = status.get("creationTime") or made_ns or self._copier.made_ns(path)
+        done = {"snapshotHandle": handle, "readyToUse": True, "creationTime": taken_ns, "error": None}
+        await self._write(content, done)
+
+    async def _remove(self, content: JsonObject) -> None:
+        if meta.spec(content).get("deletionPolicy") == "Delete" and meta.status(content).get("snapshotHandle"):
+            await self._copier.remove_snapshot(self._folder_name(content))
+            log.info("snapshot removed", content=meta.name(content))
+            await self._write(content, {"snapshotHandle": None, "readyToUse": False})
+
+    async def _fail(self, content: JsonObject, reason: str, message: str) -> None:
+        if snapshots.error_message(content) != message:
+            self._events.event(content, "Warning", reason, message)
+            error = {"message": message, "time": rfc3339(self._host.clock.now())}
+            await self._write(content, {"readyToUse": False, "error": error})
+
+    async def _write(self, content: JsonObject, status: JsonObject, **precondition: str) -> None:
+        patch = {"metadata": {"uid": meta.uid(content), **precondition}, "status": status}
+        await self._contents.patch(meta.name(content), patch, subresource="status")

@@ -1,0 +1,117 @@
+"""Makes copies of this node's volumes and snapshots: whole or not at all, and beside the event loop.
+
+ROOT/pvc-UID_NAMESPACE_NAME     a volume
+ROOT/snapshots/snapshot-UID     a snapshot, which nobody but root can reach
+ROOT/unfinished                 what is being copied or removed; there is none between two jobs
+"""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+import os
+import re
+import shutil
+from collections.abc import Awaitable, Callable
+from typing import Final
+
+from argosy import logs
+from argosy.node_agent.volumes.local.freezer import Freezer
+from argosy.node_agent.volumes.local.tree_copy import TreeCopy
+
+log = logs.get("node_agent.volumes.local.copier")
+
+Aside = Callable[[Callable[[], None]], Awaitable[None]]
+"""Does what may take long, such as removing a million files, beside the event loop."""
+MAX_PAUSE_S: Final = 300.0
+_SNAPSHOT: Final = re.compile(r"snapshot-[\w-]+")
+
+
+class Copier:
+    """One job at a time. All methods raise OSError."""
+
+    def __init__(self, root: str, freezer: Freezer, aside: Aside = asyncio.to_thread) -> None:
+        self._root, self._freezer, self._aside = root, freezer, aside
+        self._work = f"{root}/unfinished"
+        self._turn = asyncio.Lock()
+        self.reading = ""
+        """The folder that is being copied."""
+
+    async def recover(self) -> None:
+        """Undo what an agent that died in a copy has left."""
+        async with self._turn:
+            if self.made_ns(self._work) is not None:
+                log.warning("a copy was interrupted, it is begun anew")
+                self._freezer.thaw_all()
+                await self._aside(self._clear)
+
+    def snapshot_path(self, name: str) -> str:
+        if not _SNAPSHOT.fullmatch(name):
+            raise PermissionError(f"{name!r} is no folder of a snapshot")
+        return f"{self._root}/snapshots/{name}"
+
+    def made_ns(self, path: str) -> int | None:
+        """When a copy got its name; None where there is none."""
+        try:
+            return os.lstat(path).st_ctime_ns
+        except FileNotFoundError:
+            return None
+
+    async def copy(self, source: str, target: str, claim_key: str = "") -> None:
+        """A target that is there is a whole copy, and stays. `claim_key`: whose pods may be writing to the source."""
+        async with self._turn:
+            if self.made_ns(target) is not None:
+                return
+            copy, self.reading = TreeCopy(source, self._work), source
+            try:
+                await self._aside(lambda: self._begin(target))
+                if claim_key:
+                    await self._aside(copy.read_ahead)
+                    await self._build_frozen(copy, claim_key)
+                else:
+                    await self._aside(copy.build)
+                await self._aside(lambda: copy.commit(target))
+            except OSError:
+                await self._aside(self._clear)
+                raise
+            finally:
+                copy.stop()
+                self.reading = ""
+            await self._aside(self._clear)
+
+    async def remove_snapshot(self, name: str) -> None:
+        """It loses its name first: half of it must not pass for a snapshot."""
+        path = self.snapshot_path(name)
+
+        def remove() -> None:
+            if os.path.lexists(path):
+                self._clear()
+                os.rename(path, self._work)
+                self._clear()
+
+        async with self._turn:
+            await self._aside(remove)
+
+    async def _build_frozen(self, copy: TreeCopy, claim_key: str) -> None:
+        loop = asyncio.get_running_loop()
+        async with self._freezer.users_frozen(claim_key):
+            begun_s, limit = loop.time(), loop.call_later(MAX_PAUSE_S, copy.stop)
+            try:
+                await self._aside(copy.build)
+            except OSError as error:
+                if error.errno != errno.ECANCELED:
+                    raise
+                why = f"the pods of {claim_key} would be paused for more than {MAX_PAUSE_S:.0f} s; stop them first"
+                raise OSError(errno.ETIME, why) from None
+            finally:
+                limit.cancel()
+        log.info("pods were paused for a copy", claim=claim_key, seconds=round(loop.time() - begun_s, 3))
+
+    def _begin(self, target: str) -> None:
+        self._clear()
+        os.mkdir(self._work, 0o700)
+        os.makedirs(os.path.dirname(target), mode=0o700, exist_ok=True)
+
+    def _clear(self) -> None:
+        if os.path.lexists(self._work):
+            shutil.rmtree(self._work)

@@ -1,0 +1,214 @@
+"""Copies a folder that is being written to, so that its writers need to stand still for a moment only.
+
+    copy = TreeCopy(source, work); copy.read_ahead(); <the writers stop>; copy.build(); <they go on>; copy.commit(to)
+
+Files are copied into a pool, where each is named after its inode. `build` makes the tree of hard links into the pool,
+and copies anew only what has changed since `read_ahead` began. A file with several names is one inode, so it stays
+one file. Everything is opened relative to its folder and without following links, which pods may swap in at any time.
+All of it blocks: it runs in a thread.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import errno
+import fcntl
+import os
+import stat
+from collections.abc import Iterator
+from typing import Final
+
+FICLONE: Final = 0x40049409
+CHUNK_BYTES: Final = 16 << 20
+MAX_DEPTH: Final = 200
+SETTLED_NS: Final = 2 * 10**9
+"""A file that changed this shortly before it was read may change again within one tick of the file system's clock."""
+SPARE_BYTES: Final = 1 << 30
+"""What a copy leaves of the disk, or a twentieth of a small one: on a full disk the original's writers would fail."""
+
+_PATH: Final = os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC
+_libc = ctypes.CDLL(None, use_errno=True)
+
+
+class TreeCopy:
+    """All methods raise OSError."""
+
+    def __init__(self, source: str, work: str) -> None:
+        """`work` is a folder to be made on the target's file system; whoever copies removes it afterwards."""
+        self._source, self._work = source, work
+        self._pool, self._tree = f"{work}/pool", f"{work}/tree"
+        self._good_before_ns = 0
+        """What is in the pool is still good if its original has not changed since."""
+        self._renewed: set[str] = set()
+        """Files of several names that `build` has copied."""
+        self._is_stopped = False
+
+    def stop(self) -> None:
+        """From another thread: what runs fails soon."""
+        self._is_stopped = True
+
+    def read_ahead(self) -> None:
+        """Fill the pool while the files are being written."""
+        os.makedirs(self._pool, mode=0o700)
+        self._good_before_ns = os.stat(self._pool).st_ctime_ns - SETTLED_NS
+        # A write through mmap changes a file's times only if the page was clean.
+        _sync_file_system(self._source)
+        with _opened(self._source, _PATH | os.O_DIRECTORY) as root:
+            self._fill(root, 0)
+
+    def build(self) -> None:
+        """Make the tree; nobody may write to the source meanwhile."""
+        os.makedirs(self._pool, mode=0o700, exist_ok=True)
+        with _opened(self._source, _PATH | os.O_DIRECTORY) as root, _opened(self._work, os.O_RDONLY) as work:
+            self._build(root, os.path.basename(self._tree), work, 0)
+
+    def commit(self, target: str) -> None:
+        """The tree gets its name once all of it is on disk, so what has that name is whole, also after a crash."""
+        _sync_file_system(self._work)
+        os.rename(self._tree, target)
+        with _opened(os.path.dirname(target), os.O_RDONLY) as folder:
+            os.fsync(folder)
+
+    def _entries(self, folder: int, depth: int) -> Iterator[tuple[str, int, os.stat_result]]:
+        """Name, descriptor and status of each; what vanishes meanwhile is passed over."""
+        if depth > MAX_DEPTH:
+            raise OSError(errno.ELOOP, f"folders are nested more than {MAX_DEPTH} deep")
+        for name in os.listdir(_path_of(folder)):
+            self._check_stop()
+            try:
+                descriptor = os.open(name, _PATH, dir_fd=folder)
+            except FileNotFoundError:
+                continue
+            try:
+                yield name, descriptor, os.fstat(descriptor)
+            finally:
+                os.close(descriptor)
+
+    def _fill(self, folder: int, depth: int) -> None:
+        for _, descriptor, status in self._entries(folder, depth):
+            if stat.S_ISDIR(status.st_mode):
+                with contextlib.suppress(FileNotFoundError):
+                    self._fill(descriptor, depth + 1)
+            elif status.st_ctime_ns < self._good_before_ns and not os.path.lexists(self._pooled(status)):
+                self._copy(descriptor, status)
+
+    def _build(self, folder: int, name: str, parent: int, depth: int) -> None:
+        os.mkdir(name, 0o700, dir_fd=parent)
+        with _opened(name, os.O_RDONLY | os.O_NOFOLLOW, parent) as made:
+            for entry, descriptor, status in self._entries(folder, depth):
+                if stat.S_ISDIR(status.st_mode):
+                    self._build(descriptor, entry, made, depth + 1)
+                else:
+                    os.link(self._current(descriptor, status), entry, dst_dir_fd=made, follow_symlinks=False)
+            # Last, or what is made in it would inherit its default ACL and change its times.
+            _copy_attributes(folder, os.fstat(folder), _path_of(made), follow=True)
+
+    def _current(self, descriptor: int, status: os.stat_result) -> str:
+        """Where the pool has a file as it is now."""
+        pooled = self._pooled(status)
+        if pooled in self._renewed:
+            return pooled
+        if os.path.lexists(pooled):
+            if status.st_ctime_ns < self._good_before_ns:
+                return pooled
+            os.unlink(pooled)
+        self._copy(descriptor, status)
+        if status.st_nlink > 1:
+            self._renewed.add(pooled)
+        return pooled
+
+    def _pooled(self, status: os.stat_result) -> str:
+        return f"{self._pool}/{status.st_dev}-{status.st_ino}"
+
+    def _copy(self, descriptor: int, status: os.stat_result) -> None:
+        """Anything but a folder, into the pool. Pipes, sockets and devices are made anew, never opened."""
+        target = self._pooled(status)
+        if stat.S_ISLNK(status.st_mode):
+            os.symlink(os.readlink("", dir_fd=descriptor), target)
+        elif stat.S_ISREG(status.st_mode):
+            with (
+                _opened(_path_of(descriptor), os.O_RDONLY | os.O_NONBLOCK) as original,
+                _opened(target, os.O_WRONLY | os.O_CREAT | os.O_EXCL) as copy,
+            ):
+                self._copy_data(original, status, copy)
+        else:
+            os.mknod(target, stat.S_IFMT(status.st_mode), status.st_rdev)
+        _copy_attributes(descriptor, status, target, follow=False)
+
+    def _copy_data(self, original: int, status: os.stat_result, copy: int) -> None:
+        with contextlib.suppress(OSError):  # most file systems cannot share blocks
+            fcntl.ioctl(copy, FICLONE, original)
+            return
+        disk = os.fstatvfs(copy)
+        spare_bytes = min(SPARE_BYTES, disk.f_blocks * disk.f_frsize // 20)
+        if status.st_blocks * 512 > disk.f_bavail * disk.f_frsize - spare_bytes:
+            raise OSError(errno.ENOSPC, "the node's disk has no room for the copy")
+        for start, end in _data_ranges(original, status.st_size):
+            at = os.lseek(copy, start, os.SEEK_SET)
+            while at < end and (sent := os.sendfile(copy, original, at, min(CHUNK_BYTES, end - at))):
+                self._check_stop()
+                at += sent
+        os.ftruncate(copy, status.st_size)
+
+    def _check_stop(self) -> None:
+        if self._is_stopped:
+            raise OSError(errno.ECANCELED, "the copy was stopped")
+
+
+@contextlib.contextmanager
+def _opened(path: str, flags: int, folder: int | None = None) -> Iterator[int]:
+    descriptor = os.open(path, flags | os.O_CLOEXEC, 0o600, dir_fd=folder)
+    try:
+        yield descriptor
+    finally:
+        os.close(descriptor)
+
+
+def _path_of(descriptor: int) -> str:
+    """Leads to the very file that was opened, also to a link itself."""
+    return f"/proc/self/fd/{descriptor}"
+
+
+def _data_ranges(descriptor: int, size_bytes: int) -> Iterator[tuple[int, int]]:
+    """Start and end of all that is no hole."""
+    end = 0
+    while end < size_bytes:
+        try:
+            start = os.lseek(descriptor, end, os.SEEK_DATA)
+            end = min(size_bytes, os.lseek(descriptor, start, os.SEEK_HOLE))
+        except OSError as error:
+            if error.errno == errno.ENXIO:
+                return
+            raise
+        yield start, end
+
+
+def _copy_attributes(original: int, status: os.stat_result, target: str, *, follow: bool) -> None:
+    """The owner comes first: changing it clears set-user-ID bits and capabilities."""
+    os.chown(target, status.st_uid, status.st_gid, follow_symlinks=follow)
+    for name in _attribute_names(original):
+        try:
+            os.setxattr(target, name, os.getxattr(_path_of(original), name), follow_symlinks=follow)
+        except OSError as error:
+            if error.errno != errno.ENODATA:  # removed meanwhile
+                raise
+    if not stat.S_ISLNK(status.st_mode):
+        os.chmod(target, stat.S_IMODE(status.st_mode))
+    os.utime(target, ns=(status.st_atime_ns, status.st_mtime_ns), follow_symlinks=follow)
+
+
+def _attribute_names(descriptor: int) -> list[str]:
+    try:
+        return os.listxattr(_path_of(descriptor))
+    except OSError as error:
+        if error.errno == errno.ENOTSUP:
+            return []
+        raise
+
+
+def _sync_file_system(path: str) -> None:
+    with _opened(path, os.O_RDONLY | os.O_DIRECTORY) as descriptor:
+        if _libc.syncfs(descriptor) != 0:
+            number = ctypes.get_errno()
+            raise OSError(number, os.strerror(number), path)

@@ -1,0 +1,200 @@
+"""The snapshot controller with a CSI driver, whose sidecar the tests play."""
+
+from __future__ import annotations
+
+import pytest
+
+from argosy.objects import meta, snapshots
+from argosy.objects.errors import ApiError
+from argosy.objects.times import rfc3339_micro
+from argosy.objects.types import JsonObject
+from tests.scene import scene
+from tests.unit.control_plane.controllers.cluster import Cluster, run
+from tests.unit.control_plane.controllers.snapshot.objects import (
+    CLASSES,
+    CONTENTS,
+    SNAPSHOTS,
+    content,
+    define,
+    found,
+    from_snapshot,
+    snapshot,
+    snapshot_class,
+)
+from tests.unit.control_plane.controllers.volume.test_binder import NAMES, PVCS, PVS, claim, volume
+
+DRIVER = "disk.example.com"
+SECRET = "csi.storage.k8s.io/snapshotter-secret-"
+TAKEN = {"snapshotHandle": "s-1", "creationTime": 1_700_000_000_500_000_000, "restoreSize": 1 << 30}
+
+
+async def begin(cluster: Cluster, *more: str) -> None:
+    """With the bound claim `data`."""
+    await define(cluster)
+    cluster.controllers(*NAMES, "volume-snapshot-controller", *more, volume_snapshots=True)
+    await cluster.create(PVS, volume("disk", hostPath=None, csi={"driver": DRIVER, "volumeHandle": "v-1"}))
+    await cluster.create(PVCS, claim("data"))
+    await cluster.settle()
+
+
+async def error_of(cluster: Cluster, name: str) -> str:
+    await cluster.settle()
+    return snapshots.error_message(await found(cluster, SNAPSHOTS, f"default/{name}"))
+
+
+async def taken(cluster: Cluster, name: str) -> JsonObject:
+    """Its content."""
+    made = await cluster.create(SNAPSHOTS, snapshot(name, "data"))
+    await cluster.settle()
+    status = {"status": {**TAKEN, "readyToUse": True}}
+    done = await cluster.patch(CONTENTS, snapshots.content_name(made), status, "status")
+    await cluster.settle()
+    return done
+
+
+@scene(run)
+async def test_a_snapshot_from_its_making_to_its_end(cluster: Cluster) -> None:
+    await begin(cluster)
+    parameters = {f"{SECRET}name": "${volumesnapshot.name}-key", f"{SECRET}namespace": "${volumesnapshot.namespace}"}
+    await cluster.create(CLASSES, snapshot_class("disks", DRIVER, default=True, parameters=parameters))
+    made = await cluster.create(SNAPSHOTS, snapshot("s", "data"))
+    await cluster.settle()
+    (mine,) = await cluster.list(CONTENTS)
+    name = f"snapcontent-{meta.uid(made)}"
+    assert meta.name(mine) == name and snapshots.is_bound_to(mine, made)
+    assert meta.spec(mine) | {"volumeSnapshotRef": None} == {
+        "deletionPolicy": "Delete", "driver": DRIVER, "source": {"volumeHandle": "v-1"},
+        "sourceVolumeMode": "Filesystem", "volumeSnapshotClassName": "disks", "volumeSnapshotRef": None,
+    }  # fmt: skip
+    assert sorted(meta.annotations(mine).values()) == ["default", "s-key"]
+    assert snapshots.CLAIM_PROTECTION in meta.finalizers(await found(cluster, PVCS, "default/data"))
+
+    error = {"message": "the array is busy", "time": "2030-01-01T00:00:00Z"}
+    await cluster.patch(CONTENTS, name, {"status": {"readyToUse": False, "error": error}}, "status")
+    assert await error_of(cluster, "s") == "the array is busy"
+    await cluster.patch(CONTENTS, name, {"status": {**TAKEN, "readyToUse": True, "error": None}}, "status")
+    await cluster.settle()
+    assert meta.status(await found(cluster, SNAPSHOTS, "default/s")) == {
+        "boundVolumeSnapshotContentName": name, "creationTime": "2023-11-14T22:13:20Z", "readyToUse": True,
+        "restoreSize": "1Gi",
+    }  # fmt: skip
+    assert await cluster.events("SnapshotReady") == ["Snapshot default/s is ready to use."]
+    assert snapshots.CLAIM_PROTECTION not in meta.finalizers(await found(cluster, PVCS, "default/data"))
+
+    await cluster.create(PVCS, claim("restored", dataSource=from_snapshot("s")))
+    await cluster.delete(CLASSES, "disks")
+    await cluster.delete(SNAPSHOTS, "default/s")
+    await cluster.settle()
+    assert await cluster.events("SnapshotDeletePending") == ["Snapshot is being used to restore a PVC"]
+    assert not meta.is_deleting(await found(cluster, CONTENTS, name))
+    await cluster.delete(PVCS, "default/restored")
+    await cluster.settle()
+    assert snapshots.is_released(await found(cluster, CONTENTS, name))
+    assert meta.finalizers(await found(cluster, SNAPSHOTS, "default/s")) == [snapshots.BOUND_PROTECTION]
+    await cluster.patch(CONTENTS, name, {"metadata": {"finalizers": None}})
+    await cluster.settle()
+    assert await cluster.list(SNAPSHOTS) == []
+
+
+@scene(run)
+async def test_what_a_snapshot_lacks_is_in_its_status_until_it_comes(cluster: Cluster) -> None:
+    await begin(cluster)
+    await cluster.create(SNAPSHOTS, snapshot("s", "data"))
+    await cluster.create(SNAPSHOTS, snapshot("typo", "dta"))
+    await cluster.create(SNAPSHOTS, snapshot("named", "data", volumeSnapshotClassName="later"))
+    await cluster.create(SNAPSHOTS, snapshot("foreign", "data", volumeSnapshotClassName="local-path"))
+    assert (await error_of(cluster, "s")).endswith("cannot find default snapshot class")
+    assert (await error_of(cluster, "typo")).endswith('persistentvolumeclaim "dta" not found')
+    assert (await error_of(cluster, "named")).endswith('"later" not found')
+    assert (await error_of(cluster, "foreign")).endswith(f"argosy.io/local-path, the volume of {DRIVER}")
+    parameters = {f"{SECRET}name": "key", f"{SECRET}namespace": "${volumesnapshot.name}"}
+    await cluster.create(CLASSES, snapshot_class("later", DRIVER, parameters=parameters))
+    assert (await error_of(cluster, "named")).endswith('invalid tokens: ["volumesnapshot.name"]')
+    await cluster.create(CLASSES, snapshot_class("one", DRIVER, default=True))
+    assert await error_of(cluster, "s") == ""
+    await cluster.create(CLASSES, snapshot_class("two", DRIVER, default=True))
+    await cluster.create(SNAPSHOTS, snapshot("which", "data"))
+    assert (await error_of(cluster, "which")).endswith("2 default snapshot classes were found")
+    for name in ("typo", "named", "foreign", "which"):
+        await cluster.delete(SNAPSHOTS, f"default/{name}")
+    await cluster.settle()
+    assert [meta.name(each) for each in await cluster.list(SNAPSHOTS)] == ["s"]
+
+
+@scene(run)
+async def test_a_content_made_by_hand_goes_to_the_snapshot_that_it_names(cluster: Cluster) -> None:
+    await begin(cluster)
+    made = await cluster.create(SNAPSHOTS, snapshot("s", content="old"))
+    await cluster.create(SNAPSHOTS, snapshot("other", content="old"))
+    assert await error_of(cluster, "s") == "VolumeSnapshotContent is missing"
+    await cluster.create(CONTENTS, content("old", DRIVER, "s-1", "s"))
+    assert await error_of(cluster, "s") == ""
+    assert await error_of(cluster, "other") == "VolumeSnapshotContent [old] is bound to a different snapshot"
+    await cluster.delete(SNAPSHOTS, "default/other")
+    await cluster.settle()
+    old = await found(cluster, CONTENTS, "old")
+    assert snapshots.is_bound_to(old, made) and not meta.annotations(old)
+    assert meta.finalizers(old) == [snapshots.CONTENT_PROTECTION]
+    await cluster.delete(SNAPSHOTS, "default/s")
+    await cluster.settle()
+    assert await cluster.list(SNAPSHOTS) == []
+    assert not meta.is_deleting(await found(cluster, CONTENTS, "old"))
+
+
+@scene(run)
+async def test_a_snapshot_whose_content_was_torn_away_is_not_taken_again(cluster: Cluster) -> None:
+    await begin(cluster)
+    await cluster.create(CLASSES, snapshot_class("disks", DRIVER, default=True))
+    name = meta.name(await taken(cluster, "s"))
+    await cluster.delete(CONTENTS, name)
+    await cluster.settle()
+    assert not snapshots.is_released(await found(cluster, CONTENTS, name))
+    await cluster.patch(CONTENTS, name, {"metadata": {"finalizers": None}})
+    assert await error_of(cluster, "s") == "VolumeSnapshotContent is missing"
+    assert await cluster.list(CONTENTS) == []
+
+
+@scene(run)
+async def test_it_gives_way_while_upstreams_controller_holds_its_lease(cluster: Cluster) -> None:
+    await begin(cluster)
+    await cluster.create(CLASSES, snapshot_class("disks", DRIVER, default=True))
+    spec = {"holderIdentity": "a", "leaseDurationSeconds": 15, "renewTime": rfc3339_micro(cluster.host.clock.now())}
+    metadata = {"name": "snapshot-controller-leader", "namespace": "kube-system"}
+    lease = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata, "spec": spec}
+    await cluster.create("leases.coordination.k8s.io", lease)
+    await cluster.settle(1)
+    made = await cluster.create(SNAPSHOTS, snapshot("s", "data"))
+    await cluster.settle(10)
+    assert await found(cluster, SNAPSHOTS, "default/s") == made
+    await cluster.settle(10)
+    assert len(await cluster.list(CONTENTS)) == 1
+
+
+@scene(run)
+async def test_it_goes_on_when_the_definitions_are_made_anew(cluster: Cluster) -> None:
+    await begin(cluster, "garbage-collector-controller")
+    for each in (SNAPSHOTS, CONTENTS, CLASSES):
+        await cluster.client.customresourcedefinitions.delete(each)
+    await cluster.settle(40)
+    await define(cluster)
+    await cluster.create(CLASSES, snapshot_class("disks", DRIVER, default=True))
+    await cluster.create(SNAPSHOTS, snapshot("s", "data"))
+    await cluster.settle(20)
+    assert len(await cluster.list(CONTENTS)) == 1
+
+
+@scene(run)
+async def test_the_definitions_refuse_what_upstreams_do(cluster: Cluster) -> None:
+    await define(cluster)
+    await cluster.create(SNAPSHOTS, snapshot("s", "data"))
+    for spec, message in (
+        ({"source": {"persistentVolumeClaimName": "other"}}, "persistentVolumeClaimName is immutable"),
+        ({"source": {"volumeSnapshotContentName": "c"}}, "exactly one of volumeSnapshotContentName and persistent"),
+        ({"volumeSnapshotClassName": ""}, "must not be the empty string"),
+    ):
+        with pytest.raises(ApiError, match=message):
+            await cluster.patch(SNAPSHOTS, "default/s", {"spec": spec})
+    nameless = content("c", DRIVER, "s-1", "s")
+    del nameless["spec"]["volumeSnapshotRef"]["namespace"]
+    with pytest.raises(ApiError, match="namespace must be set"):
+        await cluster.create(CONTENTS, nameless)

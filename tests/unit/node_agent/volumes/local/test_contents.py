@@ -1,0 +1,273 @@
+"""Claims of local-path grow, are cloned, and have snapshots: the controllers, and nodes with a node's rights."""
+
+from __future__ import annotations
+
+import contextlib
+import shutil
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from argosy.client import Client
+from argosy.control_plane.apiserver.state.request import User
+from argosy.informer import Informer
+from argosy.node_agent.volumes.local import tree_copy
+from argosy.node_agent.volumes.local.copier import Copier
+from argosy.node_agent.volumes.local.freezer import Freezer
+from argosy.node_agent.volumes.local_path import LocalFolder, LocalPath, one_node
+from argosy.objects import meta, snapshots, storage
+from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
+from tests.scene import scene
+from tests.unit.control_plane.controllers.cluster import Cluster, run
+from tests.unit.control_plane.controllers.snapshot.objects import (
+    CLASSES,
+    CONTENTS,
+    SNAPSHOTS,
+    content,
+    define,
+    found,
+    from_snapshot,
+    snapshot,
+    snapshot_class,
+)
+from tests.unit.control_plane.controllers.volume.test_binder import NAMES, PVCS, PVS, claim
+from tests.unit.node_agent.volumes.test_local_path import here, select
+
+ALWAYS = (*NAMES, "local-path-resizer", "local-path-clones", "local-path-restores")
+OF_ADDON = ("volume-snapshot-controller", "local-path-snapshots")
+DATA = {"kind": "PersistentVolumeClaim", "name": "data"}
+
+
+@pytest.fixture(autouse=True)
+def _no_syncing(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(tree_copy, "_sync_file_system", lambda _path: None)
+
+
+async def start_node(cluster: Cluster, name: str, root: Path) -> Client:
+    await cluster.create("nodes", {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}})
+    client = await cluster.serve(f"api:700{name[-1]}", User(f"system:node:{name}", ("system:nodes",)))
+    copier = Copier(str(root / name), Freezer(list, list, lambda _: [], lambda _: contextlib.nullcontext()), here)
+    local = LocalPath(one_node(name), LocalFolder(str(root / name)), cluster.host, client, here, copier)
+    own = Informer(client.nodes, cluster.host, fields=f"metadata.name={name}")
+    local.follow_node(own.add_handler)
+    cluster.start(own.run())
+    cluster.start(local.run())
+    return client
+
+
+async def begin(cluster: Cluster, root: Path, *, addon: bool = True) -> Path:
+    """Gives the file that the claim `data` has, on node-1."""
+    if addon:
+        await define(cluster)
+    cluster.controllers(*ALWAYS, *(OF_ADDON if addon else ()), volume_snapshots=addon)
+    await start_node(cluster, "node-1", root)
+    await make(cluster, "data", "node-1")
+    file = await folder_of(cluster, "data") / "file"
+    file.write_text("monday")
+    return file
+
+
+async def make(cluster: Cluster, name: str, node: str = "", size: str = "1Gi", **spec: Any) -> None:
+    """`node`: what the scheduler chose."""
+    wanted = claim(name, size, **{"storageClassName": "local-path", **spec})
+    wanted["metadata"] |= select(node)["metadata"] if node else {}
+    await cluster.create(PVCS, wanted)
+    await cluster.settle()
+
+
+async def folder_of(cluster: Cluster, name: str) -> Path:
+    volume = await found(cluster, PVS, meta.spec(await found(cluster, PVCS, f"default/{name}"))["volumeName"])
+    return Path(meta.spec(volume)["local"]["path"])
+
+
+async def take(cluster: Cluster, name: str, **spec: Any) -> JsonObject:
+    await cluster.create(SNAPSHOTS, snapshot(name, **({} if "content" in spec else {"claim": "data"}), **spec))
+    await cluster.settle()
+    return await found(cluster, SNAPSHOTS, f"default/{name}")
+
+
+async def failures(cluster: Cluster) -> str:
+    return "\n".join(await cluster.events("ProvisioningFailed"))
+
+
+@scene(run)
+async def test_a_claim_grows_by_upstreams_states(cluster: Cluster, *, tmp_path: Path) -> None:
+    await begin(cluster, tmp_path, addon=False)
+    seen: list[JsonObject] = []
+    claims = Informer(cluster.resource(PVCS), cluster.host)
+    claims.add_handler(updated=lambda _old, new: seen.append(meta.status(new)))
+    cluster.start(claims.run())
+    await claims.wait_synced()
+    await cluster.patch(PVCS, "default/data", {"spec": {"resources": {"requests": {"storage": "3Gi"}}}})
+    await cluster.settle()
+    _, during, after = seen
+    assert during["allocatedResourceStatuses"] == {"storage": "ControllerResizeInProgress"}
+    assert [(each["type"], each["status"]) for each in during["conditions"]] == [("Resizing", "True")]
+    assert after["capacity"] == after["allocatedResources"] == {"storage": "3Gi"}
+    assert not after.get("conditions") and not after.get("allocatedResourceStatuses")
+    assert [storage.volume_bytes(each) for each in await cluster.list(PVS)] == [3 << 30]
+    assert await cluster.events("VolumeResizeSuccessful") == ["Resize volume succeeded"]
+
+
+@pytest.mark.parametrize(("stored", "then"), [(None, True), (False, False)])
+@scene(run)
+async def test_the_class_of_an_earlier_release_lets_claims_grow(cluster: Cluster, *, stored: Any, then: bool) -> None:
+    classes = "storageclasses.storage.k8s.io"
+    await cluster.patch(classes, "local-path", {"allowVolumeExpansion": stored})
+    await cluster.serve("api:7000", User("admin", ("system:masters",)))
+    await cluster.settle(1)
+    assert (await found(cluster, classes, "local-path"))["allowVolumeExpansion"] is then
+
+
+@scene(run)
+async def test_a_clone_is_made_where_its_original_is(cluster: Cluster, *, tmp_path: Path) -> None:
+    file = await begin(cluster, tmp_path, addon=False)
+    await start_node(cluster, "node-2", tmp_path)
+    await make(cluster, "second", "node-2", dataSource={**DATA, "name": "first"})
+    await make(cluster, "small", "node-1", "1Mi", dataSource=DATA)
+    await make(cluster, "restored", "node-1", dataSource=from_snapshot("s"))
+    said = await failures(cluster)
+    assert 'persistentvolumeclaims "first" not found' in said
+    assert "requested 1048576 but source is 1073741824" in said
+    assert "`argosy addons add snapshots`" in said
+    await make(cluster, "first", dataSource=DATA)
+    file.write_text("tuesday")
+    for name in ("first", "second"):
+        assert (await folder_of(cluster, name) / "file").read_text() == "monday"
+    assert [storage.local_node(each) for each in await cluster.list(PVS)] == ["node-1"] * 3
+    assert all(meta.finalizers(each) == [storage.PVC_PROTECTION] for each in await cluster.list(PVCS))
+
+
+@scene(run)
+async def test_an_original_stays_until_it_is_copied(cluster: Cluster, *, tmp_path: Path) -> None:
+    file = await begin(cluster, tmp_path, addon=False)
+    obstacle = tmp_path / "node-1" / "unfinished"
+    obstacle.touch()
+    await make(cluster, "clone", dataSource=DATA)
+    await cluster.delete(PVCS, "default/data")
+    await cluster.settle()
+    assert file.exists() and "Not a directory" in await failures(cluster)
+    obstacle.unlink()
+    await cluster.settle(30)
+    assert (await folder_of(cluster, "clone") / "file").read_text() == "monday"
+    assert not file.exists()
+
+
+@scene(run)
+async def test_annotations_do_not_open_another_namespaces_data(cluster: Cluster, *, tmp_path: Path) -> None:
+    await begin(cluster, tmp_path)
+    taken = await take(cluster, "s")
+    (volume,) = await cluster.list(PVS)
+    for task in cluster.tasks[:1]:  # the controllers, which would correct the annotations
+        cluster.tasks.remove(task)
+        task.cancel()
+    for name, source, origin in (
+        ("a", DATA, meta.name(volume)),
+        ("b", from_snapshot("s"), snapshots.content_name(taken)),
+    ):
+        wanted = claim(name, storageClassName="local-path", dataSource=source)
+        notes = {storage.STORAGE_PROVISIONER: storage.LOCAL_PATH_PROVISIONER, storage.SELECTED_NODE: "node-1"}
+        wanted["metadata"] |= {"namespace": "kube-public", "annotations": {**notes, snapshots.ORIGIN: origin}}
+        await cluster.create(PVCS, wanted)
+    await cluster.settle()
+    assert len(await cluster.list(PVS)) == 1
+    said = await failures(cluster)
+    assert "is not that of the claim kube-public/data" in said and "snapshot kube-public/s is not on node" in said
+
+
+@scene(run)
+async def test_a_snapshot_outlives_its_claim_and_is_restored(cluster: Cluster, *, tmp_path: Path) -> None:
+    file = await begin(cluster, tmp_path)
+    other = await start_node(cluster, "node-2", tmp_path)
+    await make(cluster, "early", "node-2", dataSource=from_snapshot("s"))
+    taken = await take(cluster, "s")
+    assert snapshots.is_ready(taken) and meta.status(taken)["restoreSize"] == "1Gi"
+    marked = [meta.name(each) for each in await cluster.list("nodes") if meta.annotations(each)]
+    assert marked == ["node-1"]
+    contents = other.resource(snapshots.GROUP, "v1", snapshots.CONTENTS)
+    for asking in (
+        contents.list(),
+        contents.list(labels=f"{snapshots.MANAGED_BY}=node-1"),
+        contents.patch(snapshots.content_name(taken), {"status": {"readyToUse": False}}, subresource="status"),
+    ):
+        with pytest.raises(ApiError, match="forbidden"):
+            await asking
+    file.write_text("tuesday")
+    await cluster.delete(PVCS, "default/data")
+    await make(cluster, "small", size="1Mi", dataSource=from_snapshot("s"))
+    assert "1048576 is less than the size 1073741824" in await failures(cluster)
+    await cluster.delete(PVCS, "default/small")
+    await make(cluster, "late", size="2Gi", dataSource=from_snapshot("s"))
+    await cluster.delete(SNAPSHOTS, "default/s")
+    await cluster.settle()
+    assert await cluster.list(SNAPSHOTS) == await cluster.list(CONTENTS) == []
+    assert list((tmp_path / "node-1" / "snapshots").iterdir()) == []
+    assert not any(map(meta.annotations, await cluster.list("nodes")))
+    for name in ("early", "late"):
+        assert (await folder_of(cluster, name) / "file").read_text() == "monday"
+
+
+@scene(run)
+async def test_retained_data_are_found_again_by_their_handle(cluster: Cluster, *, tmp_path: Path) -> None:
+    await begin(cluster, tmp_path)
+    driver = storage.LOCAL_PATH_PROVISIONER
+    await cluster.create(CLASSES, snapshot_class("kept", driver, deletionPolicy="Retain"))
+    await take(cluster, "s", volumeSnapshotClassName="kept")
+    (kept,) = await cluster.list(CONTENTS)
+    await cluster.delete(SNAPSHOTS, "default/s")
+    await cluster.delete(CONTENTS, meta.name(kept))
+    await cluster.settle()
+    assert await cluster.list(CONTENTS) == []
+    for name, handle, error in (
+        ("again", snapshots.handle(kept), ""),
+        ("wrong", "node-1/snapshot-0", "there is no folder"),
+        ("outside", "node-1/../..", "is no folder of a snapshot"),
+        ("formless", "what", "has the form NODE/FOLDER"),
+    ):
+        await cluster.create(CONTENTS, content(name, driver, handle, name, "Delete"))
+        taken = await take(cluster, name, content=name)
+        assert snapshots.is_ready(taken) == (not error) and error in snapshots.error_message(taken)
+    await make(cluster, "restored", dataSource=from_snapshot("again"))
+    assert (await folder_of(cluster, "restored") / "file").read_text() == "monday"
+    for each in await cluster.list(SNAPSHOTS):
+        await cluster.delete(SNAPSHOTS, meta.key(each))
+    await cluster.settle()
+    assert await cluster.list(CONTENTS) == list((tmp_path / "node-1" / "snapshots").iterdir()) == []
+
+
+@scene(run)
+async def test_a_failure_is_told_and_tried_again_with_pauses(cluster: Cluster, *, tmp_path: Path) -> None:
+    await begin(cluster, tmp_path)
+    obstacle = tmp_path / "node-1" / "snapshots"
+    obstacle.touch()
+    taken = await take(cluster, "s")
+    assert not snapshots.is_ready(taken) and "Failed to create snapshot" in snapshots.error_message(taken)
+    obstacle.unlink()
+    await cluster.settle(30)
+    taken = await found(cluster, SNAPSHOTS, "default/s")
+    assert snapshots.is_ready(taken) and not snapshots.error_message(taken)
+
+
+@scene(run)
+async def test_a_snapshot_whose_node_or_data_are_gone_says_so(cluster: Cluster, *, tmp_path: Path) -> None:
+    await begin(cluster, tmp_path)
+    await take(cluster, "lost")
+    (folder,) = (tmp_path / "node-1" / "snapshots").iterdir()
+    await take(cluster, "whole")
+    await cluster.delete("nodes", "node-1")
+    await cluster.settle()
+    for each in await cluster.list(SNAPSHOTS):
+        assert not snapshots.is_ready(each) and "node-1, which is not in the cluster" in snapshots.error_message(each)
+    shutil.rmtree(folder)
+    await cluster.create("nodes", {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node-1"}})
+    await cluster.settle()
+    lost, whole = await cluster.list(SNAPSHOTS)
+    assert snapshots.is_ready(whole) and "there is no folder" in snapshots.error_message(lost)
+    assert not folder.exists()
+    await cluster.delete("nodes", "node-1")
+    for name in ("lost", "whole"):
+        await cluster.delete(SNAPSHOTS, f"default/{name}")
+    await cluster.settle()
+    assert await cluster.list(SNAPSHOTS) == await cluster.list(CONTENTS) == []

@@ -1,0 +1,109 @@
+"""Pods stand still for a copy, in real cgroups, and go on whatever becomes of it."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import subprocess
+import uuid
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from argosy.node_agent.machine.cgroups import MOUNTINFO, hierarchies
+from argosy.node_agent.volumes.local import tree_copy
+from argosy.node_agent.volumes.local.copier import Copier
+from argosy.node_agent.volumes.local.freezer import Freezer
+from argosy.objects.types import JsonObject
+from tests.scene import real_time, scene
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="cgroups need root")
+# Each number goes into `first`, then into `last`: at any one moment they differ by one line at most.
+WRITER = 'echo $$ > "$1/cgroup.procs"; i=0; while :; do i=$((i+1)); echo $i >> first; echo $i >> last; done'
+
+
+def user(uid: str, claim: str = "data") -> JsonObject:
+    volumes = [{"name": "v", "persistentVolumeClaim": {"claimName": claim}}]
+    return {"metadata": {"namespace": "default", "name": uid, "uid": uid}, "spec": {"volumes": volumes}}
+
+
+@dataclass
+class Writing:
+    volume: Path
+    group: Path
+    pods: list[JsonObject]
+    excused: list[str]
+
+    def freezer(self) -> Freezer:
+        def excuse(uid: str) -> contextlib.AbstractContextManager[None]:
+            self.excused.append(uid)
+            return contextlib.nullcontext()
+
+        return Freezer(lambda: self.pods, lambda: ["a"], lambda _uid: [str(self.group)], excuse)
+
+    async def goes_on(self) -> None:
+        last = self.volume / "last"
+        before = last.stat().st_size
+        while last.stat().st_size == before:  # another process writes it
+            await asyncio.sleep(0.01)
+
+
+@pytest.fixture(params=["unified", "freezer"])
+def writing(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Writing]:
+    mount = hierarchies(Path(MOUNTINFO).read_text())[0].get(request.param)
+    if mount is None:
+        pytest.skip(f"this machine has no hierarchy {request.param}")
+    monkeypatch.setattr(tree_copy, "_sync_file_system", lambda _path: None)
+    group, volume = Path(mount, f"argosy-test-{uuid.uuid4().hex}"), tmp_path / "pvc-1"
+    (group / "container").mkdir(parents=True)
+    volume.mkdir()
+    (volume / "last").touch()
+    process = subprocess.Popen(["sh", "-c", WRITER, "sh", str(group / "container")], cwd=volume)
+    found = Writing(volume, group, [user("a"), user("b", "other")], [])
+    try:
+        yield found
+    finally:
+        found.freezer().thaw_all()
+        process.kill()
+        process.wait()
+        (group / "container").rmdir()
+        group.rmdir()
+
+
+@scene(real_time, 60)
+async def test_a_copy_is_of_one_moment(*, writing: Writing) -> None:
+    root = writing.volume.parent
+    for number in range(200):
+        (writing.volume / f"between-{number}").touch()
+    copier = Copier(str(root), writing.freezer())
+    for number in range(3):
+        await writing.goes_on()
+        await copier.copy(str(writing.volume), str(root / f"pvc-copy{number}"), "default/data")
+        first, last = ((root / f"pvc-copy{number}" / name).read_text().count("\n") for name in ("first", "last"))
+        assert first - last in (0, 1) and last > 0
+    await writing.goes_on()
+    assert set(writing.excused) == {"a"}
+    assert not (root / "unfinished").exists()
+
+
+@scene(real_time, 60)
+async def test_a_pod_that_begins_meanwhile_spoils_the_copy(*, writing: Writing) -> None:
+    await writing.goes_on()
+    with pytest.raises(OSError, match="began to use default/data"):
+        async with writing.freezer().users_frozen("default/data"):
+            writing.pods.append(user("late"))
+    await writing.goes_on()
+
+
+@scene(real_time, 60)
+async def test_the_next_agent_thaws_what_a_dead_one_left_frozen(*, writing: Writing) -> None:
+    await writing.goes_on()
+    root = writing.volume.parent
+    (root / "unfinished" / "tree").mkdir(parents=True)
+    async with writing.freezer().users_frozen("default/data"):
+        await Copier(str(root), writing.freezer()).recover()
+        await writing.goes_on()
+    assert [path.name for path in root.iterdir()] == ["pvc-1"]
