@@ -10,7 +10,7 @@ from typing import Final
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Explanation, Finding, Reason
-from argosy.why.rules import claim, custom, deletion, ingress, node, pod, service, workload
+from argosy.why.rules import claim, custom, deletion, ingress, node, pod, service, volume_snapshot, workload
 from argosy.why.rules.phrases import Verdict, count, hint, listed, named, nearest, subject
 from argosy.why.snapshot import EVERY_KIND, Snapshot, event_time, kind_name, kind_of
 
@@ -21,6 +21,7 @@ MAX_DEPTH: Final = 5
 RULES: Final[Mapping[str, Callable[[Snapshot, JsonObject], Verdict]]] = {
     "Node": node.judge,
     "PersistentVolumeClaim": claim.judge,
+    "VolumeSnapshot": volume_snapshot.judge,
     "Deployment": workload.judge,
     "StatefulSet": workload.judge,
     "DaemonSet": workload.judge,

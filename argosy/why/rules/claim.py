@@ -8,7 +8,7 @@ from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
 from argosy.scheduling import volume_binding
 from argosy.why.explanation import Finding, Reason
-from argosy.why.rules import drivers
+from argosy.why.rules import drivers, volume_snapshot
 from argosy.why.rules.phrases import Verdict, about, anew, hint, listed, nearest, subject
 from argosy.why.snapshot import Snapshot
 
@@ -51,6 +51,8 @@ def judge(snapshot: Snapshot, claim: JsonObject) -> Verdict:
         next_step = "create that volume, or make the claim anew without it", snapshot.kubectl("", "get", "pv")
         cause = f"its volume {volume} {'is gone' if phase == 'Lost' else 'does not exist'}"
         return Verdict(phase, [Finding(Reason.STORAGE, subject(claim), cause, (), *next_step)])
+    if not volume and (of_source := volume_snapshot.of_claim(snapshot, claim)):
+        return Verdict(phase, of_source)
     name = storage.claim_class(claim)
     class_ = snapshot.get("StorageClass", "", name)
     if not volume and snapshot.lacks("StorageClass", "", name):

@@ -7,6 +7,7 @@ from typing import Final
 from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, Reason
+from argosy.why.rules import volume_snapshot
 from argosy.why.rules.phrases import about, listed, merge_patch, subject
 from argosy.why.snapshot import EVERY_KIND, Snapshot, kind_of, seconds
 
@@ -64,6 +65,8 @@ def findings(snapshot: Snapshot, obj: JsonObject) -> list[Finding]:
             next_step = "give their claims another class", snapshot.kubectl("", "get", "pvc", "--all-namespaces")
             cause = f"it is still used by {listed(map(subject, users))}"
             return [Finding(Reason.FINALIZER, subject(obj), cause, (), *next_step)]
+    if (copying := volume_snapshot.held(snapshot, obj)) is not None:
+        return [copying]
     is_stopping = kind_of(obj) == "Pod" and meta.status(obj).get("phase") == "Running"
     if is_stopping and is_in_time(snapshot, obj):
         grace_s = meta.metadata(obj).get("deletionGracePeriodSeconds")

@@ -1,0 +1,94 @@
+"""Why a VolumeSnapshot is not ready or does not go, and why a claim waits for what it is to be a copy of."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from argosy.objects import conditions, meta, snapshots
+from argosy.objects.types import JsonObject
+from argosy.why.explanation import Finding, Reason
+from argosy.why.rules.phrases import Verdict, about, hint, listed, subject
+from argosy.why.snapshot import Snapshot, kind_of
+
+KIND: Final = "VolumeSnapshot"
+CONTENT: Final = "VolumeSnapshotContent"
+CLAIM: Final = "PersistentVolumeClaim"
+
+
+def judge(snapshot: Snapshot, obj: JsonObject) -> Verdict:
+    if snapshots.is_ready(obj):
+        return Verdict("ready to use")
+    return Verdict("not ready", [_unready(snapshot, obj)])
+
+
+def _unready(snapshot: Snapshot, obj: JsonObject) -> Finding:
+    claim, space = snapshots.source(obj, "persistentVolumeClaimName"), meta.namespace(obj)
+    content = snapshot.get(CONTENT, "", snapshots.content_name(obj))
+    if content is None and "creationTime" not in meta.status(obj) and snapshot.lacks(CLAIM, space, claim):
+        evidence = (hint(claim, snapshot.names(CLAIM, space)),)
+        next_step = "make the snapshot anew with a claim that exists", snapshot.kubectl(space, "get", "pvc")
+        return Finding(Reason.MISSING, subject(obj), f"its claim {claim} does not exist", evidence, *next_step)
+    if message := snapshots.error_message(obj):
+        cause = "it cannot be used" if "creationTime" in meta.status(obj) else "it cannot be taken"
+        next_step = "correct what the message names; it is tried again", about(snapshot, "describe", obj)
+        return Finding(Reason.STORAGE, subject(obj), cause, (message,), *next_step)
+    age = (f"it was created {snapshot.age(meta.metadata(obj).get('creationTimestamp'))} ago",)
+    if not meta.status(obj):
+        advice = "if no snapshot-controller runs, the add-on snapshots brings one"
+        cause = "no snapshot controller has seen it"
+        return Finding(Reason.STORAGE, subject(obj), cause, age, advice, about(snapshot, "describe", obj))
+    if away := _node_away(snapshot, obj, content):
+        return away
+    cause = f"{meta.spec(content or {}).get('driver') or 'its driver'} has not taken it yet"
+    next_step = "wait for it", about(snapshot, "wait", obj, "--for=jsonpath={.status.readyToUse}=true")
+    return Finding(Reason.IN_PROGRESS, subject(obj), cause, age, *next_step)
+
+
+def _node_away(snapshot: Snapshot, obj: JsonObject, content: JsonObject | None) -> Finding | None:
+    name = snapshots.local_node(content or {})
+    node = snapshot.get("Node", "", name)
+    if node is None or conditions.is_true(node, "Ready"):
+        return None
+    next_step = "bring that node back", snapshot.why("", subject(node))
+    return Finding(Reason.STORAGE, subject(obj), f"its data are on {name}, which is not Ready", (), *next_step)
+
+
+def of_claim(snapshot: Snapshot, claim: JsonObject) -> list[Finding]:
+    """What is wrong with the data source of a claim that has no volume."""
+    source = snapshots.data_source(claim)
+    if source is None or source[0] not in (snapshots.FROM_CLAIM, snapshots.FROM_SNAPSHOT):
+        return []
+    kind, (space, name) = source[0][1], meta.split_key(source[1])
+    if snapshot.lacks(kind, space, name):
+        evidence = (hint(name, snapshot.names(kind, space)),)
+        next_step = "create it, or make the claim anew with another", snapshot.kubectl(space, "get", kind.lower())
+        cause = f"its data source, the {kind} {name}, does not exist"
+        return [Finding(Reason.MISSING, subject(claim), cause, evidence, *next_step)]
+    found = snapshot.get(kind, space, name) if kind == KIND else None
+    if found is None:
+        return []
+    away = _node_away(snapshot, found, snapshot.get(CONTENT, "", snapshots.content_name(found)))
+    return [away] if away else list(judge(snapshot, found).findings)
+
+
+def held(snapshot: Snapshot, obj: JsonObject) -> Finding | None:
+    """What keeps a snapshot or a claim that is being deleted: copies that are still to be made of it, or its data."""
+    space, is_snapshot = meta.namespace(obj), kind_of(obj) == KIND
+    waiting: list[JsonObject] = []
+    if is_snapshot or snapshots.CLONING_PROTECTION in meta.finalizers(obj):
+        kind = snapshots.FROM_SNAPSHOT if is_snapshot else snapshots.FROM_CLAIM
+        waiting += [each for each in snapshot.all(CLAIM, space) if meta.key(obj) in snapshots.source_keys(each, kind)]
+    if snapshots.CLAIM_PROTECTION in meta.finalizers(obj):
+        taken = (each for each in snapshot.all(KIND, space) if not snapshots.is_ready(each))
+        waiting += [each for each in taken if snapshots.source(each, "persistentVolumeClaimName") == meta.name(obj)]
+    if waiting:
+        next_step = "it goes once that is made or deleted", snapshot.why(space, subject(waiting[0]))
+        cause = f"{listed(map(subject, waiting))} is still to be made of it"
+        return Finding(Reason.FINALIZER, subject(obj), cause, (), *next_step)
+    content = snapshot.get(CONTENT, "", snapshots.content_name(obj)) if is_snapshot else None
+    if content is None or not meta.is_deleting(content):
+        return None
+    cause = f"{meta.spec(content).get('driver')} has not removed its data yet"
+    evidence = (snapshots.error_message(content),)
+    next_step = "see what its content says", about(snapshot, "describe", content)
+    return _node_away(snapshot, obj, content) or Finding(Reason.FINALIZER, subject(obj), cause, evidence, *next_step)
