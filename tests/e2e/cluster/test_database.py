@@ -1,0 +1,113 @@
+"""A PostgreSQL StatefulSet on local-path survives its node's crash, grows, is snapshotted and cloned, by kubectl.
+
+`life_of_a_database` takes any cluster that has the add-on `snapshots`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+import yaml
+
+from argosy.objects import snapshots
+from argosy.testing import Cluster
+from tests.e2e import clients
+from tests.root import ROOT
+
+pytestmark = pytest.mark.soak
+
+EXAMPLE = ROOT / "deploy" / "examples" / "postgres.yaml"
+IMAGE = ("debian-postgres:1", "postgresql", "--user", "postgres", "--writable", "/var/run/postgresql", "--load")
+FLAGS = {"plain": ()}
+"""Of `argosy up`, by the name of the case."""
+PATIENCE_S = 240
+BOOKS = (
+    "select (select sum(abalance) from pgbench_accounts) = (select sum(delta) from pgbench_history), "
+    "(select count(*) from pgbench_history)"
+)
+"""Each of pgbench's transactions changes both tables: whether they agree, and how many there were."""
+
+
+@pytest.fixture(params=FLAGS)
+def own_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
+    flags = ("--snapshots", *FLAGS[request.param])
+    cluster = Cluster.start(nodes=2, stores=1, flags=flags, kubectl=clients.newest())
+    try:
+        yield cluster
+    finally:
+        cluster.stop()
+
+
+def test_a_database_survives_grows_and_is_copied(own_cluster: Cluster) -> None:
+    life_of_a_database(own_cluster)
+
+
+def life_of_a_database(cluster: Cluster) -> None:
+    cluster.argosy("image from-packages", *IMAGE, timeout_s=600.0)
+    begin(cluster, "postgres")
+    in_database(cluster, "postgres", "pgbench -i -q && pgbench -n -t 20")
+    assert transactions(cluster, "postgres") == 20
+
+    node = cluster.get("pod", "postgres-0")["spec"]["nodeName"]
+    cluster.argosy("node crash", node)
+    cluster.argosy("node start", node)
+    assert transactions(cluster, "postgres") == 20
+    restarts = restarts_of(cluster, at_least=1)
+
+    in_database(cluster, "postgres", "pgbench -n -c 2 -T 3600 > /dev/null 2>&1 &")
+    cluster.kubectl("patch", "pvc", "data-postgres-0", "-p", '{"spec":{"resources":{"requests":{"storage":"2Gi"}}}}')
+    cluster.wait("pvc/data-postgres-0", "jsonpath={.status.capacity.storage}=2Gi", timeout_s=PATIENCE_S)
+
+    before = cluster.eventually(lambda: (count := transactions(cluster, "postgres")) > 20 and count)
+    spec = {"source": {"persistentVolumeClaimName": "data-postgres-0"}}
+    kind = {"apiVersion": f"{snapshots.GROUP}/v1", "kind": "VolumeSnapshot"}
+    cluster.apply({**kind, "metadata": {"name": "monday"}, "spec": spec})
+    cluster.wait("volumesnapshot/monday", "jsonpath={.status.readyToUse}=true", timeout_s=PATIENCE_S)
+    after = transactions(cluster, "postgres")
+    begin(cluster, "restored", {"apiGroup": snapshots.GROUP, "kind": "VolumeSnapshot", "name": "monday"})
+    assert before <= transactions(cluster, "restored") <= after
+
+    begin(cluster, "clone", {"kind": "PersistentVolumeClaim", "name": "data-postgres-0"})
+    cloned = transactions(cluster, "clone")
+    assert cloned >= after
+    cluster.eventually(lambda: transactions(cluster, "postgres") > cloned)
+    assert restarts_of(cluster) == restarts
+
+    cluster.delete("volumesnapshot", "monday")
+    assert cluster.get("volumesnapshotcontents")["items"] == []
+    assert before <= transactions(cluster, "restored") <= after
+
+
+def begin(cluster: Cluster, name: str, source: dict | None = None) -> None:
+    """The example, under this name."""
+    text = EXAMPLE.read_text(encoding="utf-8").replace("{app: postgres}", f"{{app: {name}}}")
+    secret, service, database = yaml.safe_load_all(text)
+    service["metadata"]["name"] = database["metadata"]["name"] = database["spec"]["serviceName"] = name
+    if source:
+        claim = database["spec"]["volumeClaimTemplates"][0]["spec"]
+        claim |= {"dataSource": source, "resources": {"requests": {"storage": "2Gi"}}}
+    cluster.apply(secret, service, database)
+    cluster.wait(f"statefulset/{name}", "jsonpath={.status.readyReplicas}=1", timeout_s=PATIENCE_S)
+
+
+def in_database(cluster: Cluster, name: str, script: str) -> str:
+    path = "PATH=$(echo /usr/lib/postgresql/*/bin):$PATH"
+    return cluster.exec(f"{name}-0", "sh", "-ec", f"{path}; {script}")
+
+
+def transactions(cluster: Cluster, name: str) -> int:
+    """How many it has, asked by way of its Service; none is there in part."""
+    asking = ("exec", f"{name}-0", "--", "psql", "-h", name, "-Atc", BOOKS)
+    answer = cluster.eventually(lambda: cluster.kubectl_result(*asking).stdout, timeout_s=PATIENCE_S)
+    agree, count = answer.strip().split("|")
+    assert agree == "t"
+    return int(count)
+
+
+def restarts_of(cluster: Cluster, at_least: int = 0) -> int:
+    def count() -> int:
+        return cluster.get("pod", "postgres-0")["status"]["containerStatuses"][0]["restartCount"]
+
+    cluster.eventually(lambda: count() >= at_least, timeout_s=PATIENCE_S)
+    return count()
