@@ -38,6 +38,8 @@ RUN_ROOT: Final = "/run/argosy" if _IS_ROOT else _own_root("run")
 LOGS_ROOT: Final = "/var/log/argosy" if _IS_ROOT else _own_root("logs")
 POD_BRIDGE: Final = "cni0"
 """The link of a node that its pods are plugged into."""
+TUNNEL: Final = "argosy.vxlan"
+"""The link that leads to pods of other segments. It has the machine's addresses a second time."""
 NODE_STATUS_FILE: Final = "/run/argosy/init.json"
 """Inside a node: what its PID 1 keeps running."""
 

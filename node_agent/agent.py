@@ -187,6 +187,8 @@ class NodeAgent:
         self.pods.wake(pod_uid)
 
     def _network_problem(self) -> str:
+        if self.config.other_cni:
+            return self.registration.runtime_network_problem
         if not self._pod_cidrs:
             return "container runtime network not ready: no pod CIDR was assigned to this node yet"
         return self._network_error
@@ -264,7 +266,7 @@ class NodeAgent:
     def _node_changed(self, node: JsonObject) -> None:
         if meta.name(node) == self.config.node_name:
             cidrs = pod_cidrs(node)
-            if cidrs and cidrs != self._pod_cidrs:
+            if cidrs and cidrs != self._pod_cidrs and not self.config.other_cni:
                 self._configure(cidrs)
             if not self.registration.ready or self.registration.held_for_lost(node):
                 self.registration.look_now()
@@ -303,6 +305,7 @@ class NodeAgent:
             self.objects.keep_only([uid for uid, worker in self.pods.workers.items() if not worker.ended])
             try:
                 self.machine.files.sweep()
+                self.machine.network.follow_tunnel()
                 self.machine.cgroups.weigh(self._burstable_milli())
                 await self._keep_logs()
             except (RuntimeFailure, OSError) as error:

@@ -1,8 +1,8 @@
 """`python -m argosy.node_agent.cleanup`: takes away what a node put into the network that it shares with its machine.
 
-The pod bridge and its links, routes to other nodes' pods, the proxy's rules of every mode, and the port mappings of
-our pod network. Run when nothing of the node runs any more; the launcher does it for a node without a network
-namespace of its own. Nothing else in the network is touched. Idempotent.
+The pod bridge and its links, the routes and the tunnel to other nodes' pods, the proxy's rules of every mode, and the
+port mappings of our pod network. Run when nothing of the node runs any more; the launcher does it for a node without
+a network namespace of its own. Nothing else in the network is touched. Idempotent.
 """
 
 from __future__ import annotations
@@ -14,11 +14,12 @@ from typing import Final
 
 from argosy.node_agent.network.cni import NETWORK_NAME
 from argosy.node_agent.network.command import CommandError, run
-from argosy.node_agent.network.routes import PROTOCOL
 from argosy.node_agent.network_policy.policy_table import PolicyTable
 from argosy.node_agent.proxy.iptables import Iptables
 from argosy.node_agent.proxy.nftables import Nftables
 from argosy.places import POD_BRIDGE
+from argosy.pod_network import tunnel
+from argosy.pod_network.kernel import PROTOCOL, KernelError
 
 FAMILIES: Final = (("IPv4", "-4", "iptables"), ("IPv6", "-6", "ip6tables"))
 _MAPPINGS: Final = "CNI-HOSTPORT-DNAT"
@@ -28,10 +29,10 @@ _HOST_PORT_CHAINS: Final = (_MAPPINGS, "CNI-HOSTPORT-SETMARK", "CNI-HOSTPORT-MAS
 async def clean() -> list[str]:
     """Gives the problems there were; what could be removed is."""
     problems: list[str] = []
-    for step in (links(), routes(), rules(), mappings()):
+    for step in (links(), asyncio.to_thread(tunnel.remove), routes(), rules(), mappings()):
         try:
             await step
-        except CommandError as error:
+        except (CommandError, KernelError) as error:
             problems.append(str(error))
     return problems
 

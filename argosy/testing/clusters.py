@@ -106,10 +106,12 @@ class Cluster:
         kubectl: str = "kubectl",
         api_only: bool = False,
         ip_family: str = "",
+        segments: int = 1,
     ) -> Cluster:
         """`argosy up`; returns once every node is Ready. With `api_only` nodes pretend, and nothing is on disk.
 
         `ip_family` is `ipv4`, as without it, `ipv6` or `dual`.
+        With several `segments` nodes are put into them in turn, and pods' packets between them are tunnelled.
         """
         cluster = cls._called(name or leftovers.new_name(), kubectl, api_only=api_only)
         kind = ["--nodes", str(nodes), "--stores", str(stores), "--no-uplink"]
@@ -117,6 +119,8 @@ class Cluster:
             kind = ["--api-only", "--in-memory", "--hollow-nodes", str(nodes)]
         if ip_family:
             kind += ["--ip-family", ip_family]
+        if segments != 1:
+            kind += ["--segments", str(segments)]
         try:
             cluster.argosy("up", *kind, *flags, timeout_s=180.0)
             cluster._record()

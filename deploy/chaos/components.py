@@ -146,7 +146,7 @@ def _components(layout: Layout, config: ClusterConfig) -> list[Component]:
     for node in config.nodes:
         member = node.name if config.is_on_lan else ""
         result.append(Component(node.name, NODE, NODE, member))
-        for service in SERVICES:
+        for service in (item for item in SERVICES if item != "proxy" or config.has_proxy):
             result.append(Component(f"{node.name}/{service}", service, SERVICE, member, service != "containerd"))
     result.append(Component(SUPERVISOR, SUPERVISOR, PROCESS))
     return result

@@ -11,8 +11,8 @@ from argosy.deploy.config import checks, kubelet
 from argosy.deploy.config.file_settings import FileSettings, NodeSettings
 from argosy.deploy.config.registries import REGISTRIES
 from argosy.deploy.spec import port_mapping
-from argosy.deploy.spec.cluster import Mount, check_node_name
-from argosy.deploy.spec.layout import MAX_HOLLOW_NODES, MAX_MEMBERS, check_cluster_name, check_name
+from argosy.deploy.spec.cluster import CNIS, PROXY_MODES, Mount, check_node_name
+from argosy.deploy.spec.layout import MAX_HOLLOW_NODES, MAX_MEMBERS, MAX_SEGMENTS, check_cluster_name, check_name
 
 VERSION: Final = "argosy.dev/v1"
 LEAST_CPUS: Final = 0.1
@@ -98,7 +98,9 @@ CLUSTER: Final = Record(
         Field("address", Text(check=checks.address, example="address"), "where the API listens", "127.0.0.1"),
         Field("apiNames", Many(Text(example="name or address")), "further ones in the API server's certificate"),
         Field("uplink", Boolean(), "a way out for nodes and pods", "if there is one", "--uplink"),
-        Field("proxyMode", Text(("iptables", "nftables")), "how Services are routed", "iptables", "--proxy-mode"),
+        Field("proxyMode", Text(PROXY_MODES), "how Services are routed", "iptables", "--proxy-mode"),
+        Field("cni", Text(CNIS), "pods' network; `none`: you install one", "auto", "--cni"),
+        Field("segments", Number(1, MAX_SEGMENTS), "of the network, with a router between them", "1", "--segments"),
         Field("ipFamily", Text(("ipv4", "ipv6", "dual")), "of nodes, pods and Services", "ipv4", "--ip-family"),
         Field("podSubnet", _SUBNET, "addresses of pods", "10.244.0.0/16"),
         Field("serviceSubnet", _SUBNET, "addresses of Services", "10.96.0.0/16"),
@@ -149,6 +151,8 @@ def read(document: Document, name: str = "", *, skip: bool = False) -> FileSetti
         "uplink": data.get("uplink"),
         "proxy_mode": data.get("proxyMode"),
         "ip_family": data.get("ipFamily"),
+        "cni": data.get("cni"),
+        "segments": data.get("segments"),
         "gateway": data.get("gateway"),
         "snapshots": data.get("snapshots"),
         "ingress": data.get("ingress"),

@@ -15,7 +15,7 @@ from argosy.deploy.config import checks, containerd_patches, features, kind_scal
 from argosy.deploy.config.file_settings import FileSettings, NodeSettings
 from argosy.deploy.config.kubeadm import Patches
 from argosy.deploy.config.kubelet import NodePatch
-from argosy.deploy.spec.cluster import Mount, check_node_name
+from argosy.deploy.spec.cluster import PROXY_MODES, Mount, check_node_name
 from argosy.deploy.spec.layout import DEFAULT_NAME, check_cluster_name
 from argosy.ip_families import url_host
 from argosy.places import RELEASE
@@ -88,19 +88,13 @@ NETWORKING: Final = Record(
         Field("apiServerAddress", Text(check=checks.address), "of this machine", "127.0.0.1"),
         Field("podSubnet", Text(check=checks.subnets), "", "10.244.0.0/16"),
         Field("serviceSubnet", Text(check=checks.subnets), "", "10.96.0.0/16"),
-        Field(
-            "disableDefaultCNI",
-            Boolean(),
-            "",
-            "false",
-            refuse=_only("pods' network is Argosy's own, with NetworkPolicy; others' cannot be installed", False),
-        ),
+        Field("disableDefaultCNI", Boolean(), "as `--cni none`: you install a network plug-in", "false"),
         Field(
             "kubeProxyMode",
             Text(("iptables", "nftables", "ipvs", "none")),
             "",
             "iptables",
-            refuse=_only("Services are routed by iptables or nftables", "iptables", "nftables"),
+            refuse=_only("Services are routed by iptables or nftables", *PROXY_MODES),
         ),
         Field("dnsSearch", Many(Text()), "domains in which nodes look names up"),
     )
@@ -208,6 +202,8 @@ class _Reader:
         flags["ip_family"] = networking.get("ipFamily")
         if "kubeProxyMode" in networking:
             flags["proxy_mode"] = networking["kubeProxyMode"]
+        if networking.get("disableDefaultCNI"):
+            flags["cni"] = "none"
         cluster = {
             "cluster_cidr": networking.get("podSubnet"),
             "service_cidr": networking.get("serviceSubnet"),

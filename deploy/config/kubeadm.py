@@ -186,7 +186,7 @@ class Patches:
 
     def _proxy(self, path: Path, body: Mapping[str, Any]) -> None:
         for key, value in body.items():
-            if key == "mode" and value in ("iptables", "nftables"):
+            if key == "mode" and value in ("iptables", "nftables", "none"):
                 self.cluster.networking["kubeProxyMode"] = value
             elif key in ("conntrack", "metricsBindAddress", "bindAddress", "healthzBindAddress", "iptables"):
                 self._found.note((*path, key), NO_EFFECT)

@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from argosy.deploy.join.tokens import GROUP
+from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.errors import UserError
 from argosy.objects.types import JsonObject
 
@@ -43,6 +44,7 @@ class ClusterInfo:
     cluster_cidr: str
     cluster_dns: str
     cluster_domain: str
+    cni: str = "auto"
 
 
 def config_map(info: ClusterInfo) -> JsonObject:
@@ -67,6 +69,7 @@ def config_map(info: ClusterInfo) -> JsonObject:
             "cluster-cidr": info.cluster_cidr,
             "cluster-dns": info.cluster_dns,
             "cluster-domain": info.cluster_domain,
+            "cni": info.cni,
         },
     }
 
@@ -83,9 +86,23 @@ def read(obj: JsonObject) -> ClusterInfo:
             data["cluster-cidr"],
             data["cluster-dns"],
             data["cluster-domain"],
+            cni=data.get("cni", "auto"),
         )
     except (KeyError, IndexError, TypeError, ValueError, binascii.Error) as error:
         raise InfoError(f"{NAMESPACE}/{NAME} is not of an Argosy cluster that machines can join: {error}") from None
+
+
+def kubeadm_config(config: ClusterConfig) -> Resource:
+    """Calico and its operator take the pods' range from there, by patterns that match its lines."""
+    text = (
+        "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nnetworking:\n"
+        f"  dnsDomain: {config.cluster_domain}\n"
+        f"  podSubnet: {config.cluster_cidr}\n"
+        f"  serviceSubnet: {config.service_cidr}\n"
+    )
+    metadata = {"name": "kubeadm-config", "namespace": "kube-system"}
+    obj = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"ClusterConfiguration": text}}
+    return "", "v1", "configmaps", obj
 
 
 def rules() -> list[Resource]:

@@ -34,6 +34,7 @@ from argosy.objects.endpoint_slice import BUILT_IN, DNS_SLICE, MANAGED_BY_LABEL,
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.places import OLDER_AGENTS
+from argosy.pod_network import other_cni
 from argosy.scheduling import taints
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Tls
@@ -93,8 +94,10 @@ async def wait_api(api: Client, sockets: Sequence[str], timeout_s: float) -> Non
     await until(attempt, "the API server does not answer", timeout_s)
 
 
-async def wait_nodes(api: Client, names: Sequence[str], timeout_s: float, over: Collection[str] = ()) -> None:
-    """Until every node of `names` is Ready, and pods may go there.
+async def wait_nodes(
+    api: Client, names: Sequence[str], timeout_s: float, over: Collection[str] = (), *, own_cni: bool = True
+) -> None:
+    """Until every node of `names` is Ready, and pods may go there; without `own_cni`, or lacks only its network.
 
     Of a node that is started again, `over` has what `boot_id` gave before: the API says it was Ready until it speaks.
     """
@@ -102,6 +105,7 @@ async def wait_nodes(api: Client, names: Sequence[str], timeout_s: float, over: 
     async def attempt() -> bool | None:
         found = [item for item in (await api.nodes.list()).items if boot_id(item) not in over]
         open_ = {item["metadata"]["name"] for item in found if is_ready(item) and not _is_lost(item)}
+        open_ |= set() if own_cni else {meta.name(item) for item in found if other_cni.is_awaited(item)}
         return True if set(names) <= open_ else None
 
     await until(attempt, f"not all of {', '.join(names)} are Ready", timeout_s)
@@ -184,6 +188,8 @@ async def ensure_objects(api: Client, layout: Layout, config: ClusterConfig, tim
         clients = [ip for item in topology.control for ip in item.ingress_client_ips]
         for at in range(len(config.families)):
             wanted.append(addon_objects.ingress_addresses([item.ips[at] for item in topology.control], clients, at))
+    if not config.has_own_cni:
+        wanted.append(cluster_info.kubeadm_config(config))
     if not config.is_on_lan:
         wanted += cluster_info.rules()
     making = []
@@ -206,6 +212,7 @@ async def ensure_objects(api: Client, layout: Layout, config: ClusterConfig, tim
             config.cluster_cidr,
             config.cluster_dns,
             config.cluster_domain,
+            cni=config.cni,
         )
         await until(partial(_publish, api, info), "what machines that join must know cannot be told", timeout_s)
 

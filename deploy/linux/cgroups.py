@@ -92,6 +92,19 @@ def make(group: str, *, cpus: float, memory_bytes: int) -> list[str]:
     return folders
 
 
+def make_for_bpf(group: str) -> list[str]:
+    """On a hybrid machine, the group in the hierarchy of version 2 as well; gives its folder. Raises OSError.
+
+    Network agents mount that hierarchy themselves, and attach programs to its root. For a node that is in no group
+    there, that would be the machine's: all its sockets would be theirs.
+    """
+    found = hierarchies()
+    folders = [] if is_unified(found) else [f"{item.path}/{group}" for item in found if item.version == 2]
+    for folder in folders:
+        os.makedirs(folder, exist_ok=True)
+    return folders
+
+
 def pids(group: str) -> list[int]:
     """Every process in a group or below it, in any hierarchy."""
     result: set[int] = set()

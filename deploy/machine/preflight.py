@@ -11,7 +11,7 @@ from typing import Final
 from argosy import extra
 from argosy.deploy.linux import netns
 from argosy.deploy.machine import packages
-from argosy.deploy.network import pod_bridge
+from argosy.deploy.network import pod_bridge, segments
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import AGENT_PORT
 from argosy.deploy.spec.topology import MACHINE_DNS_PORT, Surroundings, on_machine
@@ -38,6 +38,15 @@ def check(*, uplink: bool) -> None:
         pod_bridge.check()
     except netns.CommandError as error:
         raise NotReady(str(error)) from None
+
+
+def check_tunnel(config: ClusterConfig) -> None:
+    """Where it is known from the start that there will be one. Raises NotReady."""
+    if config.cni == "vxlan" or (config.has_own_cni and config.segments > 1):
+        try:
+            segments.check_tunnel()
+        except netns.CommandError as error:
+            raise NotReady(str(error)) from None
 
 
 def check_server() -> None:

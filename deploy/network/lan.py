@@ -15,7 +15,7 @@ from collections.abc import Sequence
 
 from argosy import logs
 from argosy.deploy.linux import netns
-from argosy.deploy.network import machine_link, pod_bridge, ranges
+from argosy.deploy.network import machine_link, pod_bridge, ranges, segments
 from argosy.deploy.spec.layout import (
     CLUSTER_CIDR,
     GATEWAY,
@@ -84,6 +84,8 @@ class Lan:
         lan: str = LAN_CIDR,
         pods: Sequence[str] = (CLUSTER_CIDR,),
         services: Sequence[str] = (SERVICE_CIDR,),
+        is_segmented: bool = False,
+        pod_bridges: bool = True,
     ) -> None:
         """`lan` is its range. With `uplink`, nodes and pods may leave by the link `UPLINK`.
 
@@ -95,6 +97,8 @@ class Lan:
         self._uplink = uplink
         self._pods, self._services = pods, services
         self._has_ipv6 = bool(of_family(pods, IPV6))
+        self._is_segmented = is_segmented
+        self._pod_bridges = pod_bridges
         self._marks = f"{layout.run}/{_READY_DIRECTORY}"
         self._further: dict[str, tuple[str, ...]] = {}
         """Addresses that members were given beside their own."""
@@ -202,6 +206,8 @@ class Lan:
         )
         if self._uplink:
             self._prepare_uplink()
+        if self._is_segmented:
+            segments.part(self._layout.namespace_path("lan"), self._lan, BRIDGE, ipv6=self._has_ipv6)
         self._mark("lan")
 
     def _prepare_uplink(self) -> None:
@@ -257,7 +263,9 @@ class Lan:
                 ],
                 layout.namespace(member.name),
             )
-            if member.is_node:
+            if self._is_segmented:
+                segments.confine(layout.namespace(member.name), member.ip, self._lan, ipv6=self._has_ipv6)
+            if member.is_node and self._pod_bridges:
                 pod_bridge.make(path, self._pods)
             self._mark(member.name)
 

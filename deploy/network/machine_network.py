@@ -24,6 +24,8 @@ from argosy.deploy.spec.topology import LOOPBACK, NetworkMember, Surroundings
 from argosy.errors import UserError
 from argosy.ip_families import IPV6, family_of, of_family
 from argosy.places import POD_BRIDGE
+from argosy.pod_network import tunnel
+from argosy.pod_network.kernel import Kernel
 
 SETTINGS: Final = {
     "ipv4/ip_forward": "1",
@@ -75,12 +77,15 @@ class MachineNetwork:
         addresses: Sequence[str] = (),
         pods: Sequence[str] = (CLUSTER_CIDR,),
         services: Sequence[str] = (SERVICE_CIDR,),
+        *,
+        own_cni: bool = True,
     ) -> None:
         """`addresses` are this machine's own; removing needs none. Of each there is one for each IP family."""
         self._marks = f"{layout.run}/machine"
         self._addresses = addresses
         self._pods = pods
         self._services = services
+        self._own_cni = own_cni
 
     def ensure(self, members: Sequence[NetworkMember]) -> None:
         """Make the machine fit for its nodes. Raises OSError."""
@@ -90,8 +95,9 @@ class MachineNetwork:
                 with open(f"{self._marks}/nodes/{member.name}", "w", encoding="ascii"):
                     pass
                 self._set()
-                pod_bridge.make("", self._pods)
-                self._open_way_out()
+                if self._own_cni:
+                    pod_bridge.make("", self._pods)
+                    self._open_way_out()
 
     def _open_way_out(self) -> None:
         """Let pods reach what is not of the cluster. Raises CommandError."""
@@ -121,6 +127,8 @@ class MachineNetwork:
                 self.remove_member(name)
         if os.path.exists(f"{self._marks}/routes"):
             self._delete_routes()
+            if tunnel.is_there() and not tunnel.has_link(POD_BRIDGE):
+                tunnel.remove()
         for name, value in reversed(self._read_notes().items()):
             _write(name, value)
         shutil.rmtree(self._marks, ignore_errors=True)
@@ -130,13 +138,15 @@ class MachineNetwork:
         return []
 
     def set_pod_routes(self, routes: dict[str, str]) -> None:
-        """Pod CIDR → node address, for the API server; pods of a node on this machine are at hand."""
+        """Pod CIDR → node address, for the API server. Pods of a node on this machine are at hand, and those of
+        other segments are behind the tunnel."""
         with open(f"{self._marks}/routes", "w", encoding="ascii"):
             pass
+        kernel = Kernel()
         netns.batch(
             f"route replace {cidr} via {gateway} proto {ROUTE_PROTOCOL} metric {ROUTE_METRIC}"
             for cidr, gateway in sorted(routes.items())
-            if gateway not in self._addresses
+            if gateway not in self._addresses and kernel.is_on_link(ipaddress.ip_address(gateway))
         )
 
     def remove_pod_routes(self, cidrs: Sequence[str]) -> None:

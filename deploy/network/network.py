@@ -41,9 +41,17 @@ class Network(Protocol):
 def network_of(layout: Layout, config: ClusterConfig) -> Network:
     if config.is_on_lan:
         return Lan(
-            layout, uplink=config.uplink, lan=config.lan, pods=config.pod_ranges, services=config.service_ranges
+            layout,
+            uplink=config.uplink,
+            lan=config.lan,
+            pods=config.pod_ranges,
+            services=config.service_ranges,
+            is_segmented=config.segments > 1,
+            pod_bridges=config.has_own_cni,
         )
-    return MachineNetwork(layout, config.addresses, config.pod_ranges, config.service_ranges)
+    return MachineNetwork(
+        layout, config.addresses, config.pod_ranges, config.service_ranges, own_cni=config.has_own_cni
+    )
 
 
 def every_network(layout: Layout) -> tuple[Network, ...]:

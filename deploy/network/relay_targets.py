@@ -89,7 +89,11 @@ class Addresses:
             return []
         nodes = [item for item in config.nodes if item.is_wanted and name in ("", item.name)]
         # A Service or a pod's host port may be of either family alone.
-        return [twin(node_ip(item.number, config.lan), family) for item in nodes for family in config.families]
+        return [
+            twin(node_ip(item.number, config.lan, config.segments), family)
+            for item in nodes
+            for family in config.families
+        ]
 
     def _current(self) -> ClusterConfig | None:
         """The cluster's configuration, read anew when it has changed. Raises ConfigError."""

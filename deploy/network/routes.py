@@ -2,24 +2,32 @@
 address.
 
 Runs in the supervisor. Nodes set routes to each other by themselves; these are for the control plane and the uplink:
-on a LAN in its namespace, which is their default route, otherwise in the machine's own network.
+on a LAN in its namespace, which is their default route, otherwise in the machine's own network, where those to other
+segments lead through the tunnel. Other network plug-ins give pods what addresses they like, so there each pod has a
+route of its own.
 """
 
 from __future__ import annotations
 
 import asyncio
+import ipaddress
 import os
+from collections.abc import Callable, Coroutine
 from typing import TYPE_CHECKING, Final
 
 from argosy import logs
-from argosy.deploy.linux.netns import CommandError
 from argosy.deploy.network.network import Network
-from argosy.deploy.spec.layout import HOLLOW_LABEL, Layout
+from argosy.deploy.spec.cluster import ClusterConfig
+from argosy.deploy.spec.layout import HOLLOW_LABEL, Layout, lan_ipv6
+from argosy.errors import UserError
 from argosy.ip_families import family_of, of_family
+from argosy.objects import meta
 from argosy.objects.types import JsonObject
+from argosy.pod_network.plan import peer_at, peer_of
+from argosy.pod_network.pod_routes import ControlPlaneRoutes
 
 if TYPE_CHECKING:
-    from argosy.client import Client
+    from argosy.client import Client, Resource
 
 RETRY_S: Final = 1.0
 SOCKET_POLL_S: Final = 0.1
@@ -27,6 +35,9 @@ REAL_NODES: Final = HOLLOW_LABEL.replace("=", "!=")
 """Nobody answers at the addresses of the others."""
 
 log = logs.get("deploy.routes")
+
+Objects = dict[str, JsonObject | None]
+"""By key; None: it is gone."""
 
 
 def routes_of(node: JsonObject) -> dict[str, str]:
@@ -37,22 +48,78 @@ def routes_of(node: JsonObject) -> dict[str, str]:
     return {cidr: ip for cidr in cidrs if (ip := of_family(ips, family_of(cidr)))}
 
 
+def routes_to_pod(pod: JsonObject, config: ClusterConfig) -> dict[str, str]:
+    """Each address of a pod that runs → its node's. A node says both, so it gets no route to what is not a pod's: on
+    a LAN nothing of the LAN, on a machine nothing outside of the pods' range."""
+    status = meta.status(pod)
+    if meta.spec(pod).get("hostNetwork") or status.get("phase") in ("Succeeded", "Failed"):
+        return {}
+    node, own = (peer_at(item["ip"] for item in status.get(key) or ()) for key in ("hostIPs", "podIPs"))
+    bounds = peer_at((), (config.lan, lan_ipv6(config.lan)) if config.is_on_lan else config.pod_ranges).pod_ranges
+    return {
+        str(ipaddress.ip_network(address)): str(gateway)
+        for address in own.addresses
+        if (gateway := node.address(address.version)) and any(address in item for item in bounds) != config.is_on_lan
+    }
+
+
+class RouteTable:
+    """The routes that objects ask for. One may ask for what another had, before that is gone."""
+
+    def __init__(self, network: Network, routes_of: Callable[[JsonObject], dict[str, str]]) -> None:
+        self._network = network
+        self._routes_of = routes_of
+        self._asked: dict[str, dict[str, str]] = {}
+        self._owners: dict[str, str] = {}
+        """Of each route that is set."""
+
+    async def apply(self, objects: Objects) -> None:
+        """Objects that are as before cost nothing."""
+        asked = {key: self._routes_of(obj) if obj else {} for key, obj in objects.items()}
+        changed = {key: routes for key, routes in asked.items() if routes != self._asked.get(key, {})}
+        if not changed:
+            return
+        wanted = {cidr: ip for routes in changed.values() for cidr, ip in routes.items()}
+        had = (cidr for key in changed for cidr in self._asked.get(key, ()) if self._owners.get(cidr) == key)
+        gone = [cidr for cidr in had if cidr not in wanted]
+        await asyncio.to_thread(self._network.remove_pod_routes, gone)
+        await asyncio.to_thread(self._network.set_pod_routes, wanted)
+        for cidr in gone:
+            del self._owners[cidr]
+        for key, routes in changed.items():
+            self._owners |= dict.fromkeys(routes, key)
+            if routes:
+                self._asked[key] = routes
+            else:
+                del self._asked[key]
+        log.info("routes to pods", of=",".join(sorted(changed)))
+
+    def keys(self) -> list[str]:
+        return list(self._asked)
+
+
 class Routes:
     """Keeps a network's routes as long as it runs."""
 
-    def __init__(self, layout: Layout, network: Network, apiservers: int) -> None:
+    def __init__(self, layout: Layout, network: Network, config: ClusterConfig) -> None:
         self._layout = layout
-        self._sockets = layout.api_sockets(apiservers)
-        self._network = network
-        self._nodes: dict[str, dict[str, str]] = {}
-        """What is set for each."""
+        self._config = config
+        self._sockets = layout.api_sockets(config.apiservers)
+        self._to_nodes = RouteTable(network, routes_of)
+        self._to_pods = RouteTable(network, lambda pod: {} if self._own_nodes else routes_to_pod(pod, config))
+        self._tunnel = None
+        if config.has_own_cni and not config.is_on_lan:
+            self._tunnel = ControlPlaneRoutes(config.addresses, always_tunnel=config.cni == "vxlan")
+        self._names: set[str] = set()
+        self._own_nodes: set[str] = set()
+        """On this machine: then their plug-in has ways to all pods."""
+        self._listed = asyncio.Event()
 
     async def run(self) -> None:
         """Until cancelled."""
         while not self._has_api():  # noqa: ASYNC110  # another process makes the file
             await asyncio.sleep(SOCKET_POLL_S)
         from argosy.client import Client
-        from argosy.objects.errors import ApiError
         from argosy.wire.http2.network import Http2Network
         from argosy.wire.rpc import Tls
 
@@ -60,12 +127,13 @@ class Routes:
         tls = Tls.load(f"{pki}/ca.crt", f"{pki}/admin.crt", f"{pki}/admin.key", "localhost")
         client = Client(Http2Network(), [f"unix:{path}" for path in self._sockets], tls)
         try:
-            while True:
-                try:
-                    await self.follow(client)
-                except (ApiError, CommandError, OSError) as error:
-                    log.debug("nodes are not to be seen", error=error)
-                await asyncio.sleep(RETRY_S)
+            async with asyncio.TaskGroup() as group:
+                group.create_task(_again(self.follow, client))
+                if not self._config.has_own_cni:
+                    group.create_task(_again(self.follow_pods, client))
+                if self._tunnel is not None:
+                    await self._listed.wait()
+                    group.create_task(self._tunnel.run())
         finally:
             await client.close()
 
@@ -74,27 +142,45 @@ class Routes:
         return any(os.path.exists(path) for path in self._sockets)
 
     async def follow(self, client: Client) -> None:
-        """List, then watch until the watch ends."""
-        resource = client.nodes
-        listed = await resource.list(labels=REAL_NODES)
-        nodes = {item["metadata"]["name"]: routes_of(item) for item in listed.items}
-        await self._apply({name: {} for name in self._nodes} | nodes)
-        async for event in resource.watch(labels=REAL_NODES, resource_version=listed.resource_version):
-            name = event.object["metadata"]["name"]
-            await self._apply({name: {} if event.type.name == "DELETED" else routes_of(event.object)})
+        """The nodes, until the watch ends."""
+        await _follow(client.nodes, REAL_NODES, {*self._names}, self._on_nodes)
 
-    async def _apply(self, nodes: dict[str, dict[str, str]]) -> None:
-        """Nodes that are as before cost nothing."""
-        changed = {name: routes for name, routes in nodes.items() if routes != self._nodes.get(name, {})}
-        if not changed:
-            return
-        wanted = {cidr: ip for routes in changed.values() for cidr, ip in routes.items()}
-        gone = [cidr for name in changed for cidr in self._nodes.get(name, ()) if cidr not in wanted]
-        await asyncio.to_thread(self._network.remove_pod_routes, gone)
-        await asyncio.to_thread(self._network.set_pod_routes, wanted)
-        for name, routes in changed.items():
-            if routes:
-                self._nodes[name] = routes
-            else:
-                self._nodes.pop(name, None)
-        log.info("routes to pods", nodes=",".join(sorted(changed)))
+    async def follow_pods(self, client: Client) -> None:
+        await _follow(client.pods, "", {*self._to_pods.keys()}, self._to_pods.apply)
+
+    async def _on_nodes(self, nodes: Objects) -> None:
+        for name, node in nodes.items():
+            self._names.discard(name)
+            self._own_nodes.discard(name)
+            peer = peer_of(node) if node else None
+            if peer is not None:
+                self._names.add(name)
+                if self._config.address in map(str, peer.addresses):
+                    self._own_nodes.add(name)
+            if self._tunnel is not None:
+                self._tunnel.set_peer(name, peer)
+        self._listed.set()
+        await self._to_nodes.apply(nodes)
+
+
+async def _follow(
+    resource: Resource, labels: str, known: set[str], apply: Callable[[Objects], Coroutine[None, None, None]]
+) -> None:
+    """List, then watch until the watch ends. `known` are the keys of before."""
+    listed = await resource.list(labels=labels)
+    await apply({**dict.fromkeys(known), **{meta.key(item): item for item in listed.items}})
+    version = listed.resource_version
+    del listed
+    async for event in resource.watch(labels=labels, resource_version=version):
+        await apply({meta.key(event.object): None if event.type.name == "DELETED" else event.object})
+
+
+async def _again(follow: Callable[[Client], Coroutine[None, None, None]], client: Client) -> None:
+    from argosy.objects.errors import ApiError
+
+    while True:
+        try:
+            await follow(client)
+        except (ApiError, UserError, OSError) as error:
+            log.debug("routes to pods are not up to date", error=error)
+        await asyncio.sleep(RETRY_S)

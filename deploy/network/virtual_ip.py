@@ -12,6 +12,7 @@ from typing import Final
 
 from argosy.deploy.linux import netns
 from argosy.deploy.network.machine_network import NoAddress
+from argosy.places import TUNNEL
 from argosy.wire import floating
 
 LEASE: Final = "argosy-virtual-ip"
@@ -51,5 +52,6 @@ def _interfaces() -> dict[str, tuple[str, ipaddress.IPv4Network]]:
     return {
         item["local"]: (link["ifname"], ipaddress.IPv4Network((item["local"], item["prefixlen"]), strict=False))
         for link in json.loads(netns.tool(["ip", "-json", "-4", "addr", "show"]))
+        if link["ifname"] != TUNNEL
         for item in link["addr_info"]
     }

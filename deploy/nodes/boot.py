@@ -50,6 +50,7 @@ Spec = dict[str, Any]
 `folder`: what is the node's on the host; `var` in it outlives a boot, and so does what it wrote elsewhere.
 `is_machine`: the machine has joined and is the node.
 `disks`: mount points of the host's other disks; `binds`: (on the host, in the node, may be written).
+`covers`: folders that are the node's alone: (in the node, the host's whose files it has at first, or nothing).
 `files`: texts by path, written at each boot; `private`: those of them that only root reads.
 `hostname`, `init`, `environment`: of PID 1, whose program starts everything else.
 """
@@ -131,6 +132,17 @@ def mount_disk(path: str, own: str, target: str) -> None:
         bind(path, target, read_only=True)
 
 
+def cover(spec: Spec, kept: str, root: str) -> None:
+    """Mount the folders of `covers`, whose places are there, below `root`. `kept` has what is written."""
+    for path, first in spec.get("covers", ()):
+        own = f"{kept}/covers/{path.strip('/').replace('/', '-')}"
+        os.makedirs(own, exist_ok=True)
+        if first:
+            mount_over(first, own, root + path)
+        else:
+            bind(own, root + path)
+
+
 def forget_files(upper: str, note: str, files: Iterable[str], below: str = "") -> None:
     """Remove what the last boot wrote and this one will not. `upper` keeps what is `below` that folder."""
     with contextlib.suppress(FileNotFoundError), open(note, encoding="utf-8") as file:
@@ -166,6 +178,9 @@ def lay_root(spec: Spec) -> str:
     for link, target in (("/var/run", "/run"), ("/var/lock", "/run/lock")):
         if not os.path.lexists(root + link):
             os.symlink(target, root + link)
+    for path, _ in spec.get("covers", ()):
+        os.makedirs(root + path, exist_ok=True)
+    cover(spec, kept, root)
     for source, target, writable in spec["binds"]:
         bind(source, root + target, read_only=not writable)
     return root
@@ -189,6 +204,12 @@ def lay_on_machine(spec: Spec) -> None:
     for path in OWN_RUNS:
         made.make(path)
         mount("tmpfs", path, "tmpfs", MS_NOSUID | MS_NODEV, LARGE_TMPFS)
+    for path, _ in spec.get("covers", ()):
+        if path.startswith("/etc/"):  # the node's own by now
+            os.makedirs(path, exist_ok=True)
+        else:
+            made.make(path)
+    cover(spec, kept, "")
     for fd, target, writable in binds:
         source = f"/proc/self/fd/{fd}"
         made.make(target if os.path.isdir(source) else os.path.dirname(target))

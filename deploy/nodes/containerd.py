@@ -28,7 +28,9 @@ SOCKET: Final = "/run/containerd/containerd.sock"
 CRI: Final = "io.containerd.grpc.v1.cri"
 CONFIG: Final = "/etc/containerd/config.toml"
 CNI_CONF: Final = "/etc/cni/net.d"
-CNI_BIN: Final = ("/usr/lib/cni", "/opt/cni/bin", "/usr/libexec/cni")
+OTHERS_CNI_BIN: Final = "/opt/cni/bin"
+"""Where the DaemonSets of network plug-ins put their programs."""
+CNI_BIN: Final = ("/usr/lib/cni", OTHERS_CNI_BIN, "/usr/libexec/cni")
 
 _UNUSED = (
     "io.containerd.snapshotter.v1.aufs",
@@ -67,6 +69,11 @@ def release() -> tuple[int, ...]:
 def cni_bin_folder() -> str:
     """The folder with the CNI plugins: Debian's, else upstream's usual one."""
     return next((folder for folder in CNI_BIN if os.path.exists(f"{folder}/bridge")), CNI_BIN[0])
+
+
+def cni_folders() -> list[tuple[str, str]]:
+    """Those that a node has for itself where its plug-in is another's, each with what it holds at first."""
+    return [(CNI_CONF, ""), (OTHERS_CNI_BIN, cni_bin_folder())]
 
 
 def config(*, default_runtime: str, cni_bin: str) -> str:
@@ -175,7 +182,7 @@ def registry_files(kept: Mapping[str, Any], config: ClusterConfig) -> dict[str, 
 
 
 def _config(config_: ClusterConfig) -> str:
-    text = config(default_runtime=runtime(), cni_bin=cni_bin_folder())
+    text = config(default_runtime=runtime(), cni_bin=cni_bin_folder() if config_.has_own_cni else OTHERS_CNI_BIN)
     for patch in config_.containerd:
         text = _patched(text, tomllib.loads(patch))
     return text

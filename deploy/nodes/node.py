@@ -31,6 +31,7 @@ from argosy.deploy.spec.topology import NodePlace, Topology
 from argosy.errors import UserError
 from argosy.ip_families import IPV6, host_port
 from argosy.places import PACKAGES
+from argosy.pod_network import other_cni
 
 BOOT: Final = str(Path(__file__).with_name("boot.py"))
 PKI_IN_NODE: Final = "/etc/kubernetes/pki"
@@ -149,6 +150,8 @@ def _agent_flags(config: ClusterConfig, node: NodeConfig, place: NodePlace, secr
         *(SHARED_DISK if config.is_on_lan and not node.disk_bytes else ()),
         *(("--loopback-registry-hosts", loopback_registries.ANY) if config.is_on_lan else ()),
         *config.kubelet,
+        *(() if config.has_own_cni else ("--other-cni", f"--kernel-lacks={','.join(other_cni.kernel_lacks())}")),
+        *(("--tunnel-expected",) if config.cni == "vxlan" or config.segments > 1 else ()),
         *node.flags,
     ]
 
@@ -174,6 +177,8 @@ def services(config: ClusterConfig, topology: Topology, node: NodeConfig, cni_bi
         *("--node-name", node.name, "--node-ip", ",".join(place.ips), "--cluster-cidr", config.cluster_cidr),
         *("--proxy-mode", config.proxy_mode),
         *(("--healthz-bind-address", "[::]:10256") if IPV6 in config.families else ()),
+        *(() if config.cni == "auto" else ("--cni", config.cni)),
+        *(() if config.is_on_lan else ("--own-machine",)),
     )
 
     def service(name: str, arguments: list[str], log: str, stop_order: int) -> dict[str, Any]:
@@ -193,7 +198,7 @@ def services(config: ClusterConfig, topology: Topology, node: NodeConfig, cni_bi
                 **service("agent", agent, "agent.err", 0),
                 "node_stop_s": node_stop.pods_s(config, node),
             },
-            service("proxy", proxy, "proxy.err", 1),
+            *([service("proxy", proxy, "proxy.err", 1)] if config.has_proxy else []),
         ],
         "environment": {
             **children.inherit_environment(("PYTHONPATH",)),
@@ -246,6 +251,7 @@ def boot_spec(
         "is_machine": not config.is_on_lan,
         "disks": disks,
         "binds": binds,
+        "covers": [] if config.has_own_cni else containerd.cni_folders(),
         "files": {**files(config, topology, node), **private},
         "private": [*private, SERVICES_FILE],  # a proxy's address may hold a password
         "init": [sys.executable, "-s", "-S", "-P", "-m", "argosy.node_agent.init", SERVICES_FILE],
@@ -297,6 +303,8 @@ def start(
             fault_controls.ensure(layout.controls_file(f"{node.name}/{service}"))
         cgroups.empty(group)
         folders = cgroups.make(group, cpus=node.cpus, memory_bytes=node.memory_bytes)
+        if not config.has_own_cni and config.is_on_lan:
+            folders += cgroups.make_for_bpf(group)
     except (OSError, netns.CommandError) as error:
         raise BootError(f"{node.name}: disk, control group or fault controls: {error}") from None
     spec_file = f"{folder}/boot.json"

@@ -37,6 +37,8 @@ _TAKEN_NAME: Final = re.compile(
     r"|local-registry|failover-1"
 )
 """Of other parts of a cluster, which `argosy status` shows beside its nodes."""
+CNIS: Final = ("auto", "vxlan", "none")
+PROXY_MODES: Final = ("iptables", "nftables", "none")
 GATEWAY_FLAG: Final = "--gateway-api"
 SNAPSHOTS_FLAG: Final = "--volume-snapshots"
 
@@ -165,6 +167,10 @@ class ClusterConfig:
     port: int = 6443
     """REST on 127.0.0.1 of the host."""
     proxy_mode: str = "iptables"
+    cni: str = "auto"
+    """Pods' network. `auto`: routes, and a tunnel between segments; `vxlan`: a tunnel always; `none`: another's."""
+    segments: int = 1
+    """Of the LAN; nodes are put into them in turn."""
     uplink: bool = False
     ingress: bool = False
     """An ingress controller with its nginx beside each API server."""
@@ -264,6 +270,16 @@ class ClusterConfig:
         return self.ingress or self.gateway
 
     @property
+    def has_own_cni(self) -> bool:
+        """Whether pods' addresses, routes and network policies are Argosy's."""
+        return self.cni != "none"
+
+    @property
+    def has_proxy(self) -> bool:
+        """Whether nodes run that process, for Services or for pods' network."""
+        return self.has_own_cni or self.proxy_mode != "none"
+
+    @property
     def is_on_lan(self) -> bool:
         """Whether everything is in namespaces of its own, rather than in this machine's network."""
         return not self.address
@@ -323,6 +339,8 @@ def save(config: ClusterConfig, layout: Layout) -> None:
     for name, usual in (
         *later,
         ("second_address", ""),
+        ("cni", "auto"),
+        ("segments", 1),
         ("load_balancer", True),
         ("endpoint", None),
         ("store_peers", ()),

@@ -63,6 +63,8 @@ REGISTRY_KEY_HEADER: Final = "Argosy-Registry-Key"
 
 MAX_MEMBERS: Final = 250
 """Stores, API servers or nodes of one cluster: the last byte of an address counts them."""
+MAX_SEGMENTS: Final = 9
+"""The nodes of the second have 10.77.8.0/24, those of the last 10.77.15.0/24."""
 FIRST_HOLLOW_IP: Final = "10.77.16.1"
 HOLLOW_RANGE: Final = "10.77.16.0/20"
 HOLLOW_LABEL: Final = "argosy.dev/hollow=true"
@@ -137,8 +139,10 @@ def gateway_range(number: int, lan: str = LAN_CIDR) -> str:
     return on(lan, f"10.77.{100 + number}.0/24")
 
 
-def node_ip(number: int, lan: str = LAN_CIDR) -> str:
-    return on(lan, f"10.77.3.{number}")
+def node_ip(number: int, lan: str = LAN_CIDR, segments: int = 1) -> str:
+    """Nodes are put into the segments in turn."""
+    further = (number - 1) % segments
+    return on(lan, f"10.77.{7 + further if further else 3}.{number}")
 
 
 def store_name(number: int) -> str:

@@ -216,7 +216,7 @@ def on_lan(layout: Layout, config: ClusterConfig, around: Surroundings = Surroun
     resolvers = (*upstream, UPLINK_DNS_IPV6) if upstream and IPV4 not in config.families else upstream
     nodes = {
         item.name: NodePlace(
-            ips=(ips := lan_addresses(config, node_ip(item.number, config.lan))),
+            ips=(ips := lan_addresses(config, node_ip(item.number, config.lan, config.segments))),
             namespace=layout.namespace_path(item.name),
             # Without an uplink a look-up must fail at once, not wait for a server that is not there.
             nameservers=resolvers or (LOOPBACK,),
@@ -252,7 +252,7 @@ def first_hollow_ips(config: ClusterConfig) -> tuple[str, ...]:
 
 
 def node_member(config: ClusterConfig, node: NodeConfig) -> NetworkMember:
-    return NetworkMember(node.name, config.address or node_ip(node.number, config.lan), is_node=True)
+    return NetworkMember(node.name, config.address or node_ip(node.number, config.lan, config.segments), is_node=True)
 
 
 def _control_member(config: ClusterConfig, control: ControlPlace, number: int) -> NetworkMember:

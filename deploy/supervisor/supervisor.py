@@ -151,7 +151,7 @@ class Supervisor:
             if self.config.has_control_plane:
                 from argosy.deploy.network.routes import Routes
 
-                tasks.append(asyncio.create_task(Routes(self.layout, self.network, self.config.apiservers).run()))
+                tasks.append(asyncio.create_task(Routes(self.layout, self.network, self.config).run()))
             await self._stopping.wait()
         finally:
             for task in tasks:

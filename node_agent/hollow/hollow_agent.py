@@ -189,6 +189,9 @@ class HollowNetwork:
     def configure(self, pod_cidrs: Sequence[str]) -> None:
         self._runtime.set_pod_cidr(*pod_cidrs)
 
+    def follow_tunnel(self) -> None:
+        """It has none."""
+
     def held(self) -> Mapping[str, str]:
         return self._runtime.held
 

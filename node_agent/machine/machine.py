@@ -27,6 +27,9 @@ class NodeNetwork(AddressLeases, Protocol):
     def configure(self, pod_cidrs: Sequence[str]) -> None:
         """Hand the node's pod ranges to the runtime; idempotent. Raises OSError."""
 
+    def follow_tunnel(self) -> None:
+        """Give new pods another MTU when the tunnel to other segments has come or gone. Raises OSError."""
+
 
 class Logs(Protocol):
     """Keeps containers' logs small."""

@@ -7,6 +7,7 @@ import subprocess
 from typing import Final
 
 from argosy import logs
+from argosy.places import TUNNEL
 
 log = logs.get("node_agent.network.link")
 
@@ -21,4 +22,5 @@ def link_mtu(address: str) -> int:
     except (OSError, ValueError, subprocess.SubprocessError) as error:
         log.warning("the MTU of the node's link is not known", address=address, error=error)
         return 0
-    return next((int(link["mtu"]) for link in links if "mtu" in link and "LOOPBACK" not in link["flags"]), 0)
+    real = [link for link in links if "mtu" in link and "LOOPBACK" not in link["flags"] and link["ifname"] != TUNNEL]
+    return int(real[0]["mtu"]) if real else 0

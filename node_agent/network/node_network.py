@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ipaddress
 import os
 from collections.abc import Iterable, Sequence
 
@@ -9,6 +10,9 @@ from argosy import logs
 from argosy.node_agent.config import Config
 from argosy.node_agent.network import cni
 from argosy.node_agent.network.link import link_mtu
+from argosy.pod_network import tunnel
+from argosy.pod_network.kernel import USUAL_MTU
+from argosy.pod_network.plan import tunnel_mtu
 
 log = logs.get("node_agent.network.node_network")
 
@@ -16,9 +20,12 @@ log = logs.get("node_agent.network.node_network")
 class CniNetwork:
     def __init__(self, config: Config) -> None:
         self._config = config
+        self._pod_cidrs: Sequence[str] = ()
+        self._had_tunnel = False
 
     def configure(self, pod_cidrs: Sequence[str]) -> None:
-        mtu = self._config.pod_mtu or link_mtu(self._config.node_ips[0])
+        has_tunnel = self._has_tunnel()
+        mtu = self._config.pod_mtu or self._mtu(pod_cidrs, has_tunnel=has_tunnel)
         try:
             content = cni.conflist(pod_cidrs, self._config.cni_data_dir, mtu)
         except ValueError as error:
@@ -26,6 +33,23 @@ class CniNetwork:
         os.makedirs(self._config.cni_data_dir, exist_ok=True)
         os.chmod(self._config.cni_data_dir, 0o700)  # any user who can open host-local's lock can hold it
         cni.write(self._config.cni_conf_dir, content)
+        self._pod_cidrs, self._had_tunnel = pod_cidrs, has_tunnel
+
+    def follow_tunnel(self) -> None:
+        """Pods that run keep their MTU: their TCP is clamped at the tunnel, and of the rest they hear by ICMP."""
+        if self._pod_cidrs and self._has_tunnel() != self._had_tunnel:
+            self.configure(self._pod_cidrs)
+
+    def _has_tunnel(self) -> bool:
+        return self._config.tunnel_expected or tunnel.is_there()
+
+    def _mtu(self, pod_cidrs: Sequence[str], *, has_tunnel: bool) -> int:
+        address = self._config.node_ips[0]
+        mtu = link_mtu(address)
+        if not has_tunnel:
+            return mtu
+        version = ipaddress.ip_address(address).version
+        return tunnel_mtu(mtu or USUAL_MTU, version, carries_ipv6=any(":" in cidr for cidr in pod_cidrs))
 
     def held(self) -> dict[str, str]:
         return cni.leases(self._config.cni_data_dir)

@@ -1,105 +1,75 @@
-"""Routes to the pods of other nodes: one per pod range, by way of its node (host-gw), kept by iproute2.
+"""Tells `argosy.pod_network` who this node's peers are: the other nodes, and control planes that are machines.
 
-The proxy's process keeps them, for a node's own identity may read no other Node.
+The proxy's process does it, for a node's own identity may read no other Node.
 """
 
 from __future__ import annotations
 
 import asyncio
-import ipaddress
-import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable
 
-from argosy import logs
 from argosy.client import Client
 from argosy.host import Host
 from argosy.informer import Informer
-from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.node.node_status import pod_cidrs
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
-
-log = logs.get("node_agent.network.routes")
-
-RETRY_S = 1.0
-PROTOCOL = 184
-"""Marks the routes that are ours among others' (rtm_protocol; unassigned in iproute2's table)."""
-
-
-def wanted_routes(nodes: Sequence[JsonObject], own_name: str) -> dict[str, str]:
-    """Pod range to the address of its node, for every other node; pure."""
-    result: dict[str, str] = {}
-    for node in nodes:
-        if meta.name(node) == own_name:
-            continue
-        addresses = [str(item.get("address", "")) for item in _addresses(node) if item.get("type") == "InternalIP"]
-        for cidr in pod_cidrs(node):
-            try:
-                network = ipaddress.ip_network(cidr)
-                gateway = next(a for a in addresses if ipaddress.ip_address(a).version == network.version)
-            except (ValueError, StopIteration):
-                log.warning("node gives no route to its pods", node=meta.name(node), cidr=cidr)
-                continue
-            result[str(network)] = gateway
-    return result
-
-
-async def apply_routes(wanted: Mapping[str, str]) -> None:
-    """Make our routes in the present network namespace be exactly these. Raises CommandError."""
-    present: dict[str, str] = {}
-    for family in ("-4", "-6"):
-        text = await run(["ip", "-json", family, "route", "show", "proto", str(PROTOCOL)])
-        for route in json.loads(text or "[]"):
-            present[str(ipaddress.ip_network(route["dst"]))] = str(route.get("gateway"))
-    changes = [f"route replace {cidr} via {via}" for cidr, via in wanted.items() if present.get(cidr) != via]
-    changes += [f"route del {cidr}" for cidr in present if cidr not in wanted]
-    if changes:
-        told = "; ".join(changes)
-        try:  # one that fails holds up no other
-            await run(["ip", "-force", "-batch", "-"], "".join(f"{change} proto {PROTOCOL}\n" for change in changes))
-        except CommandError as error:
-            raise CommandError(f"{told}: {error}") from None
-        log.info("routes changed", changes=told)
+from argosy.pod_network.plan import peer_at, peer_of
+from argosy.pod_network.pod_routes import PodRoutes
 
 
 def _essence(node: JsonObject) -> JsonObject:
     """What routes are made of."""
     metadata = {"name": meta.name(node), "uid": meta.uid(node), "resourceVersion": meta.resource_version(node)}
-    return {"metadata": metadata, "spec": {"podCIDRs": pod_cidrs(node)}, "status": {"addresses": _addresses(node)}}
-
-
-def _addresses(node: JsonObject) -> list[JsonObject]:
-    return list(meta.status(node).get("addresses") or ())
+    status = {"addresses": meta.status(node).get("addresses")}
+    return {"metadata": metadata, "spec": {"podCIDRs": pod_cidrs(node)}, "status": status}
 
 
 class NodeRoutes:
-    """Follows the Nodes; `run` lasts until cancelled."""
+    """`run` lasts until cancelled."""
 
-    def __init__(self, own_name: str, host: Host, client: Client) -> None:
-        self._nodes = Informer(client.nodes, host, transform=_essence)
+    def __init__(
+        self,
+        own_name: str,
+        host: Host,
+        client: Client,
+        routes: PodRoutes,
+        *,
+        is_machine: bool = False,
+        failed: Callable[[str], None] = lambda _: None,
+    ) -> None:
+        """Of a cluster on one machine the LAN's router leads the control plane to pods; on several, each control
+        plane is an end of the tunnel. `failed` hears why routes are not complete."""
         self._own_name = own_name
-        self._due = asyncio.Event()
+        self._routes = routes
+        self._is_machine = is_machine
+        self._failed = failed
+        self._planes: set[str] = set()
+        self._informers = [Informer(client.nodes, host, transform=_essence)]
+        self._informers[0].add_handler(
+            added=self._on_node,
+            updated=lambda _, new: self._on_node(new),
+            deleted=lambda node: routes.set_peer(meta.name(node), None),
+        )
+        if is_machine:
+            api = Informer(client.endpointslices, host, namespace="default", fields="metadata.name=kubernetes")
+            api.add_handler(added=self._on_api, updated=lambda _, new: self._on_api(new))
+            self._informers.append(api)
 
     async def run(self) -> None:
-        self._nodes.add_handler(
-            added=lambda _: self._due.set(), updated=lambda *_: self._due.set(), deleted=lambda _: self._due.set()
-        )
         async with asyncio.TaskGroup() as group:
-            group.create_task(self._nodes.run())
-            await self._nodes.wait_synced()
-            await self._keep()
+            for informer in self._informers:
+                group.create_task(informer.run())
+            for informer in self._informers:
+                await informer.wait_synced()
+            await self._routes.run(self._failed, looks_after=self._is_machine)
 
-    async def _keep(self) -> None:
-        applied: dict[str, str] | None = None
-        while True:
-            self._due.clear()
-            wanted = wanted_routes(self._nodes.list(), self._own_name)
-            try:
-                if wanted != applied:
-                    await apply_routes(wanted)
-                    applied = wanted
-            except CommandError as error:
-                log.warning("routes to other nodes are not complete", error=error)
-                await asyncio.sleep(RETRY_S)
-                continue
-            await self._due.wait()
+    def _on_node(self, node: JsonObject) -> None:
+        if meta.name(node) != self._own_name:
+            self._routes.set_peer(meta.name(node), peer_of(node))
+
+    def _on_api(self, endpoint_slice: JsonObject) -> None:
+        planes = {address for item in endpoint_slice.get("endpoints") or () for address in item["addresses"]}
+        for address in planes ^ self._planes:
+            self._routes.set_peer(f"control-plane/{address}", peer_at([address]) if address in planes else None)
+        self._planes = planes

@@ -15,6 +15,7 @@ from argosy.objects import conditions, meta, quantity
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 from argosy.places import RELEASE
+from argosy.pod_network.other_cni import KERNEL_LACKS
 from argosy.scheduling.taints import parse_taint
 
 KUBELET_VERSION = f"v{RELEASE[0]}.{RELEASE[1]}.0"
@@ -142,7 +143,10 @@ def new_node(config: Config, arch: str) -> JsonObject:
         "metadata": {
             "name": config.node_name,
             "labels": node_labels(config, arch),
-            "annotations": {"volumes.kubernetes.io/controller-managed-attach-detach": "true"},
+            "annotations": {
+                "volumes.kubernetes.io/controller-managed-attach-detach": "true",
+                **({KERNEL_LACKS: ",".join(config.kernel_lacks)} if config.kernel_lacks else {}),
+            },
         },
         "spec": {key: value for key, value in (("providerID", config.provider_id), ("taints", taints)) if value},
     }

@@ -30,6 +30,7 @@ from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339_micro
 from argosy.objects.types import JsonObject
+from argosy.pod_network.other_cni import KERNEL_LACKS
 
 log = logs.get("node_agent.node.registration")
 
@@ -37,6 +38,8 @@ LEASE_NAMESPACE = "kube-node-lease"
 RUNTIME_GRACE_S = 30.0
 """A runtime that has not answered for so long makes the node NotReady."""
 NOT_READY_POLL_S = 0.2
+CNI_POLL_S = 1.0
+"""A network plug-in that others install may never come."""
 RETRY_MIN_S = 0.1
 RETRY_MAX_S = 7.0
 REGISTER_RETRY_MAX_S = 1.0
@@ -90,6 +93,8 @@ class Registration:
         self._recorder = recorder
         self.capacity = capacity_list(config, sources.facts.capacity())
         self.ready = False
+        self.runtime_network_problem = "container runtime status check may not have completed yet"
+        """What the runtime last had against its CNI configuration, or nothing."""
         self.shutting_down = False
         self._begun_s = host.clock.monotonic()
         self.registered = asyncio.Event()
@@ -177,6 +182,9 @@ class Registration:
         labels = node_labels(self._config, self._facts.system().architecture)
         changed = {key: value for key, value in labels.items() if meta.labels(node).get(key) != value}
         patch: JsonObject = {"metadata": {"labels": changed}} if changed else {}
+        lacks = ",".join(self._config.kernel_lacks)
+        if meta.annotations(node).get(KERNEL_LACKS, "") != lacks:
+            patch.setdefault("metadata", {})["annotations"] = {KERNEL_LACKS: lacks or None}
         if self._config.provider_id and not meta.spec(node).get("providerID"):
             patch["spec"] = {"providerID": self._config.provider_id}
         return await self._nodes.patch(self._config.node_name, patch) if patch else node
@@ -191,7 +199,8 @@ class Registration:
                 await self._update()
                 pause_s = RETRY_MIN_S
                 if not self.ready:
-                    wait_s = min(wait_s, NOT_READY_POLL_S)
+                    is_late = self._config.other_cni and self._host.clock.monotonic() - self._begun_s > LOADING_S
+                    wait_s = min(wait_s, CNI_POLL_S if is_late else NOT_READY_POLL_S)
             except ApiError as error:
                 log.warning("node status was not written", code=error.code, error=error.message)
                 if error.code == 404:
@@ -264,9 +273,12 @@ class Registration:
             return False, f"container runtime is down: {failure.message}"
         if not health.runtime_ready:
             return False, f"container runtime status check may not have completed yet: {health.message}"
-        if not health.network_ready:
-            return False, f"container runtime network not ready: {health.message}"
-        problem = self._network_problem() or self._missing_parts()
+        unready = "" if health.network_ready else f"container runtime network not ready: {health.message}"
+        self.runtime_network_problem = unready
+        if self._config.other_cni:  # told last, as whoever starts the node waits for all else
+            problem = self._missing_parts() or unready
+        else:
+            problem = unready or self._network_problem() or self._missing_parts()
         return not problem, problem
 
     def _missing_parts(self) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import sys
 from pathlib import Path
 from typing import Final
@@ -10,7 +11,7 @@ import uvloop
 
 from argosy import logs
 from argosy.daemon.api_calls import ApiCalls
-from argosy.daemon.entry import client_of, together, until_signalled
+from argosy.daemon.entry import Runs, client_of, together, until_signalled
 from argosy.daemon.flags import parse
 from argosy.events import EventRecorder
 from argosy.host import real_host
@@ -24,6 +25,7 @@ from argosy.node_agent.proxy.nftables import Nftables
 from argosy.node_agent.proxy.proxy import Config, Proxy
 from argosy.node_agent.proxy.proxy_status import ProxyStatus
 from argosy.objects.load_balancer import FENCE_S
+from argosy.pod_network.pod_routes import PodRoutes
 
 SYSCTLS: Final = {
     "net/ipv4/ip_forward": "1",
@@ -44,7 +46,9 @@ def modes(config: Config) -> tuple[list[Mode], list[Mode]]:
         return iptables, nftables
     if config.proxy_mode == "nftables":
         return nftables, iptables
-    sys.exit(f"--proxy-mode={config.proxy_mode} is not supported: iptables or nftables")
+    if config.proxy_mode == "none":
+        return [], []
+    sys.exit(f"--proxy-mode={config.proxy_mode} is not supported: iptables, nftables or none")
 
 
 async def clear(others: list[Mode]) -> None:
@@ -80,20 +84,29 @@ async def main(config: Config) -> None:
     await clear(others)
     if config.load_balancer_lease_s <= FENCE_S:
         sys.exit(f"--load-balancer-lease-s={config.load_balancer_lease_s} must be more than {FENCE_S}")
+    if config.cni not in ("auto", "vxlan", "none"):
+        sys.exit(f"--cni={config.cni} is not supported: auto, vxlan or none")
     host, calls = real_host(), ApiCalls(real_host().clock)
     async with client_of(config, "kube-proxy", calls) as client:
-        addresses = LanAddresses(config.node_ips[0])
-        proxy = Proxy(config, host, client, BothFamilies(used), addresses=addresses, liberal=is_liberal())
-        proxy.metrics.rule_counts = [mode.rule_counts for mode in used if isinstance(mode, Iptables)]
-        enforcer = Enforcer(config.node_name, host, client, PolicyTable())
-        routes = NodeRoutes(config.node_name, host, client)
-        status = ProxyStatus(config.proxy_mode, config.patience_s, host.clock, proxy.metrics, proxy.node, calls)
-        servers = status.servers(config.healthz_bind_address, config.metrics_bind_address)
         events = EventRecorder(client, host, "kube-proxy", node=config.node_name)
         node = {"apiVersion": "v1", "kind": "Node", "name": config.node_name, "uid": config.node_name}
-        events.event(node, "Normal", "Starting", "Starting kube-proxy.")
+        jobs: list[Runs] = [events]
+        if used:
+            addresses = LanAddresses(config.node_ips[0])
+            proxy = Proxy(config, host, client, BothFamilies(used), addresses=addresses, liberal=is_liberal())
+            proxy.metrics.rule_counts = [mode.rule_counts for mode in used if isinstance(mode, Iptables)]
+            status = ProxyStatus(config.proxy_mode, config.patience_s, host.clock, proxy.metrics, proxy.node, calls)
+            jobs += [proxy, *status.servers(config.healthz_bind_address, config.metrics_bind_address)]
+            events.event(node, "Normal", "Starting", "Starting kube-proxy.")
+        if config.cni != "none":
+            routes = PodRoutes(config.node_ips, always_tunnel=config.cni == "vxlan")
+            warn = functools.partial(events.event, node, "Warning", "FailedToCreateRoute")
+            jobs += [
+                Enforcer(config.node_name, host, client, PolicyTable()),
+                NodeRoutes(config.node_name, host, client, routes, is_machine=config.own_machine, failed=warn),
+            ]
         # In one process: they share the node's network namespace, the API client, and the right to read other Nodes.
-        await until_signalled(together(proxy, enforcer, routes, events, *servers))
+        await until_signalled(together(*jobs))
 
 
 if __name__ == "__main__":

@@ -25,6 +25,7 @@ from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339_micro
 from argosy.objects.types import JsonObject
+from argosy.places import TUNNEL
 from argosy.wire import floating
 
 log = logs.get("node_agent.proxy.lb_announcer")
@@ -113,7 +114,7 @@ class LanAddresses:
         if not self._device:
             found = json.loads(await self._run(["ip", "-json", "addr", "show"], "") or "[]")
             for link in found:
-                if any(item.get("local") == self._node_ip for item in link["addr_info"]):
+                if link["ifname"] != TUNNEL and any(item.get("local") == self._node_ip for item in link["addr_info"]):
                     name = str(link["ifname"])
                     if len(name) + 1 + len(LABEL) > LABEL_CHARS:
                         raise command.CommandError(f"device {name}: its name is too long for a label of addresses")

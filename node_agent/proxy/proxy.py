@@ -55,7 +55,11 @@ class Config:
     certificate: str = option("", help="PEM file of this client's certificate", needs=("ca", "key"))
     key: str = option("", help="PEM file of its key", needs=("ca", "certificate"))
     cluster_cidr: tuple[str, ...] = option((), help="pod ranges, one a family; other traffic to VIPs is masqueraded")
-    proxy_mode: str = option("iptables", help="iptables or nftables")
+    proxy_mode: str = option("iptables", help="iptables or nftables; none: Services are left to another program")
+    cni: str = option(
+        "auto", help="auto: a tunnel to other segments; vxlan: to all nodes; none: neither routes nor policies"
+    )
+    own_machine: bool = option(False, help="the node is a machine, and so are the control planes")
     min_sync_period_s: float = option(0.1, help="least time between two syncs, seconds")
     sync_period_s: float = option(30.0, help="how often the rules are looked after, seconds")
     full_sync_period_s: float = option(

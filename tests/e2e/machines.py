@@ -11,7 +11,7 @@ import re
 import signal
 import subprocess
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -28,6 +28,7 @@ from tests.e2e.commands import Done
 
 GATEWAY = "10.9.0.254"
 """Where the machines' networks end: it knows the machines, but no pods."""
+FAR_GATEWAY = "10.9.1.254"
 ARGOSY = [sys.executable, "-m", "argosy.cli"]
 SETTINGS = ("ip_forward", "conf/all/route_localnet")
 
@@ -41,10 +42,12 @@ class Machine:
     name: str
     """What it calls the cluster."""
     kubeconfig: Path
+    is_far: bool = False
+    """In a second segment, for which the switch is a router."""
 
     @property
     def ip(self) -> str:
-        return f"10.9.0.{self.number}"
+        return f"10.9.{int(self.is_far)}.{self.number}"
 
     @property
     def layout(self) -> Layout:
@@ -98,29 +101,43 @@ class Machine:
             line for line in saved.splitlines() if re.search(r"^-A|^:(KUBE|CNI)|table.* (kube-proxy|argosy)", line)
         ]
         links = sorted(re.findall(r"^\d+: ([^:@]+)", self.run("ip", "-o", "link").stdout, re.MULTILINE))
-        return {"links": " ".join(links), "routes": self.run("ip", "route").stdout, "rules": "\n".join(lines)}
+        return {
+            "links": " ".join(links),
+            "routes": self.run("sh", "-c", "ip route; ip rule").stdout,
+            "rules": "\n".join(lines),
+        }
 
 
 @contextlib.contextmanager
-def segment(prefix: str, count: int, folder: Path) -> Iterator[dict[int, Machine]]:
-    """So many, numbered from 1. Their clusters go with them."""
+def segment(prefix: str, count: int, folder: Path, far: Collection[int] = ()) -> Iterator[dict[int, Machine]]:
+    """So many, numbered from 1; those of `far` are in a segment beside it. Their clusters go with them."""
     if os.geteuid() != 0:
         pytest.skip("needs root")
     prefix += RealRng().token(3).hex()
     machines = {
-        number: Machine(number, f"{prefix}-{number}", f"{prefix}-{number}", folder / f"kubeconfig-{number}")
+        number: Machine(
+            number, f"{prefix}-{number}", f"{prefix}-{number}", folder / f"kubeconfig-{number}", number in far
+        )
         for number in range(1, count + 1)
     }
     switch = f"{prefix}-0"
     namespaces = [switch, *(item.namespace for item in machines.values())]
     try:
         netns.batch([f"netns add {name}" for name in namespaces])
-        netns.batch(["link add br0 type bridge", f"addr add {GATEWAY}/24 dev br0", "link set br0 up"], switch)
+        gateways = (GATEWAY, FAR_GATEWAY) if far else (GATEWAY,)
+        for at, gateway in enumerate(gateways):
+            commands = [f"link add br{at} type bridge", f"addr add {gateway}/24 dev br{at}", f"link set br{at} up"]
+            netns.batch(commands, switch)
+        netns.set_sysctls(f"{netns.FOLDER}/{switch}", {"ipv4/ip_forward": "1"} if far else {})
         for item in machines.values():
             cable = f"v{item.number}"
             netns.batch([f"link add {cable} type veth peer name eth0 netns {item.namespace}"], switch)
-            netns.batch([f"link set {cable} master br0 up"], switch)
-            own = [f"addr add {item.ip}/24 dev eth0", "link set eth0 up", f"route add default via {GATEWAY}"]
+            netns.batch([f"link set {cable} master br{int(item.is_far)} up"], switch)
+            own = [
+                f"addr add {item.ip}/24 dev eth0",
+                "link set eth0 up",
+                f"route add default via {gateways[item.is_far]}",
+            ]
             netns.batch(["link set lo up", *own], item.namespace)
         yield machines
     finally:

@@ -114,6 +114,8 @@ def _check_ways(existing: ClusterConfig, options: Options) -> None:
         existing,
         ("--proxy-mode", bool(options.proxy_mode), options.proxy_mode == existing.proxy_mode),
         address_ranges.asked_of(existing, options.ip_family),
+        ("--cni", bool(options.cni), options.cni == existing.cni),
+        ("--segments", options.segments is not None, options.segments == existing.segments),
         ("--uplink", options.uplink is not None, options.uplink == existing.uplink),
         ("--flag", bool(options.flag), has_flags(existing, process_flags.read(options.flag or []))),
         (

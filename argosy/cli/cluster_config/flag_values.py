@@ -14,6 +14,10 @@ from argosy.places import anew
 if TYPE_CHECKING:
     from argosy.deploy.spec.cluster import ClusterConfig
 
+CNI_HELP = (
+    "Pods' network. auto: routes, and VXLAN between segments; vxlan: always; none: you install one. [default: auto]"
+)
+PROXY_MODE_HELP = "How services are routed: iptables, nftables, or none."
 LEAST_CPUS = 0.1
 """With less its agent is not done within its own deadlines."""
 MOST_CPUS = 4096.0
@@ -47,8 +51,21 @@ def manifest_paths(paths: list[str]) -> tuple[str, ...]:
 
 def check_proxy_mode(proxy_mode: str) -> None:
     """Raises ValueError."""
-    if proxy_mode not in ("iptables", "nftables"):
-        raise ValueError(f"--proxy-mode {proxy_mode}: iptables or nftables")
+    from argosy.deploy.spec.cluster import PROXY_MODES
+
+    if proxy_mode not in PROXY_MODES:
+        raise ValueError(f"--proxy-mode {proxy_mode}: iptables or nftables, or none where another program does that")
+
+
+def check_pod_network(cni: str, segments: int = 1) -> None:
+    """Raises ValueError."""
+    from argosy.deploy.spec.cluster import CNIS
+    from argosy.deploy.spec.layout import MAX_SEGMENTS
+
+    if cni not in CNIS:
+        raise ValueError(f"--cni {cni}: auto, vxlan or none; another plug-in is installed by its manifest, on none")
+    if not 1 <= segments <= MAX_SEGMENTS:
+        raise ValueError(f"--segments {segments}: between 1 and {MAX_SEGMENTS}")
 
 
 def check_ingress(ingress: bool, port: int) -> None:

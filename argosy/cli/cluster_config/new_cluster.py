@@ -38,6 +38,8 @@ def config(options: Options, wanted: FileSettings, *, uplink: bool) -> ClusterCo
     if not 0 <= hollow_nodes <= MAX_HOLLOW_NODES:
         raise ValueError(f"--hollow-nodes {hollow_nodes}: between 0 and {MAX_HOLLOW_NODES}")
     flag_values.check_proxy_mode(proxy_mode)
+    cni, segments = options.cni or "auto", 1 if options.segments is None else options.segments
+    flag_values.check_pod_network(cni, segments)
     flag_values.check_ingress(ingress, options.ingress_port)
     flag_values.check_registries(registries)
     result = ClusterConfig(
@@ -47,6 +49,8 @@ def config(options: Options, wanted: FileSettings, *, uplink: bool) -> ClusterCo
         apiservers=apiservers,
         hollow_nodes=hollow_nodes,
         proxy_mode=proxy_mode,
+        cni=cni,
+        segments=segments,
         ingress=ingress,
         ingress_port=options.ingress_port,
         local_registry_port=flag_values.local_registry_port(options.local_registry, options.local_registry_port),

@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from argosy.cli.cluster_config import node_groups
+from argosy.cli.cluster_config import flag_values, node_groups
 from argosy.cli.cluster_config.address_ranges import IpFamilyOption
 from argosy.cli.cluster_config.kubelet_file import KubeletConfigOption
 from argosy.cli.cluster_config.scheduler_file import SchedulerConfigOption
@@ -53,7 +53,11 @@ class Options:
     store_disk: Annotated[str, typer.Option(help="One for each store member, such as 1Gi; empty: the machine's.")] = (
         ""
     )
-    proxy_mode: Annotated[str, typer.Option(help="How services are routed: iptables or nftables.")] = ""
+    proxy_mode: Annotated[str, typer.Option(help=flag_values.PROXY_MODE_HELP)] = ""
+    cni: Annotated[str, typer.Option(help=flag_values.CNI_HELP)] = ""
+    segments: Annotated[
+        int | None, typer.Option(help="Network segments with a router between them; nodes go in turn. [default: 1]")
+    ] = None
     ip_family: IpFamilyOption = ""
     node_group: Annotated[list[str] | None, typer.Option(help=node_groups.HELP)] = None
     hollow_nodes: Annotated[

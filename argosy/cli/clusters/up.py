@@ -37,7 +37,7 @@ def register(app: typer.Typer) -> None:
 def up(options: Options) -> None:
     """Start a cluster of real nodes on this machine and write a kubeconfig context for it."""
     from argosy.cli.cluster_config import changes
-    from argosy.cli.startup import manifests, processes
+    from argosy.cli.startup import manifests, other_cni, processes
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.machine import preflight
     from argosy.deploy.spec import cluster, external_store
@@ -82,6 +82,7 @@ def up(options: Options) -> None:
         from argosy.deploy.chaos import configured_faults
 
         configured_faults.begin(layout, wanted.faults)
+    other_cni.say_what_is_left(config)
     if options.demo:
         from argosy.cli.startup import demo
 
@@ -208,9 +209,13 @@ def _new_cluster(
     """Writes down what the cluster is to be. Raises ValueError naming the flag that cannot be, NotReady."""
     from argosy.cli.cluster_config import new_cluster, scheduler_file
     from argosy.deploy.lifecycle import audit, cleanup, launch
+    from argosy.deploy.machine import preflight
     from argosy.deploy.spec import external_store
 
     config = new_cluster.config(options, wanted, uplink=uplink)
+    if options.demo and not config.has_own_cni and not config.manifests:
+        raise ValueError("--demo: with --cni none its pods have no network; name a plug-in's file with --manifests")
+    preflight.check_tunnel(config)
     external_store.check(config.etcd_servers, files, uplink=uplink)
     if cleanup.exists(layout):
         # Of a cluster whose removal, or whose first start, was cut off: nothing says what it was to be.

@@ -175,9 +175,10 @@ def _boot_id(layout: Layout, node: str) -> str:
 
 def _wait_ready(layout: Layout, node: str, before: str = "") -> None:
     """`before` is the id of a boot that is over."""
-    from argosy.deploy.lifecycle import bring_up
+    from argosy.deploy.lifecycle import bring_up, launch
 
-    _with_api(layout, lambda api: bring_up.wait_nodes(api, [node], READY_TIMEOUT_S, [before] if before else ()))
+    over, own_cni = [before] if before else (), launch.current(layout).has_own_cni
+    _with_api(layout, lambda api: bring_up.wait_nodes(api, [node], READY_TIMEOUT_S, over, own_cni=own_cni))
 
 
 def _with_api(layout: Layout, ask: Callable[[Client], Coroutine[Any, Any, T]]) -> T:

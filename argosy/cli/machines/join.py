@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from argosy import places
-from argosy.cli.cluster_config import kubelet_file
+from argosy.cli.cluster_config import flag_values, kubelet_file
 from argosy.cli.machines import node_options
 from argosy.cli.options import DEFAULT_NAME, NAME_VARIABLE, own_name
 from argosy.cli.progress import Progress
@@ -42,14 +42,14 @@ def join(
     node_taint: node_options.Taints = None,
     cloud: node_options.Cloud = "",
     metadata_url: node_options.MetadataUrl = "",
-    proxy_mode: Annotated[str, typer.Option(help="How services are routed: iptables or nftables.")] = "iptables",
+    proxy_mode: Annotated[str, typer.Option(help=flag_values.PROXY_MODE_HELP)] = "iptables",
     registry: Annotated[list[str] | None, typer.Option(help="HOST=URL: where images of HOST come from.")] = None,
     flag: Annotated[list[str] | None, typer.Option(help="PROCESS:--flag=value, passed on; more than once.")] = None,
     kubelet_config: kubelet_file.KubeletConfigOption = "",
 ) -> None:
     """Make this machine a node of the cluster whose control plane is at HOST:PORT."""
-    from argosy.cli.cluster_config import flag_values, process_flags
-    from argosy.cli.startup import processes
+    from argosy.cli.cluster_config import process_flags
+    from argosy.cli.startup import other_cni, processes
     from argosy.deploy.join import bootstrap, tokens
     from argosy.deploy.lifecycle import cleanup, launch
     from argosy.deploy.machine import preflight
@@ -84,12 +84,14 @@ def join(
             identity = _request_identity(address, parsed, own.name, ip)
         config = _member_config(alone, ip, identity.info)
         try:
+            preflight.check_tunnel(config)
             bootstrap.write(layout, own.name, identity)
             processes.start(layout, config, progress)
         except BaseException:
             cleanup.remove(layout)
             raise
         processes.wait(layout, config, progress)
+    other_cni.say_what_is_left(config)
     _say_joined(name, own.name, progress)
 
 
@@ -206,4 +208,5 @@ def _member_config(alone: ClusterConfig, ip: str, cluster: ClusterInfo) -> Clust
         cluster_cidr=cluster.cluster_cidr,
         cluster_dns=cluster.cluster_dns,
         cluster_domain=cluster.cluster_domain,
+        cni=cluster.cni,
     )

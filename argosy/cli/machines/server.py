@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from argosy.cli.cluster_config import scheduler_file
+from argosy.cli.cluster_config import flag_values, scheduler_file
 from argosy.cli.cluster_config.scheduler_file import SchedulerConfigOption
 from argosy.cli.options import DEFAULT_NAME, NameOption, command_of
 from argosy.cli.progress import Progress
@@ -47,6 +47,7 @@ class Options:
         str, typer.Option(help="HOST:PORT of a cluster that gets this one as a further control plane.")
     ] = ""
     token: Annotated[str, typer.Option(help="For --join, as `argosy token create --server` printed it.")] = ""
+    cni: Annotated[str, typer.Option(help=flag_values.CNI_HELP)] = ""
     flag: Annotated[list[str] | None, typer.Option(help="PROCESS:--flag=value, passed on; more than once.")] = None
     scheduler_config: SchedulerConfigOption = ""
 
@@ -103,8 +104,10 @@ def _start(layout: Layout, options: Options, progress: Progress) -> ClusterConfi
             flags=process_flags.read(options.flag or []),
         )
         external_store.check(config.etcd_servers, files, uplink=True)
-        config = replace(config, etcd_identity=bool(options.etcd_certificate))
+        config = replace(config, etcd_identity=bool(options.etcd_certificate), cni=options.cni or "auto")
+        flag_values.check_pod_network(config.cni)
     else:
+        flag_values.refuse_others(existing, ("--cni", bool(options.cni), options.cni == existing.cni))
         _check_same(existing, options)
         config = replace(existing, flags=process_flags.merged(existing.flags, process_flags.read(options.flag or [])))
     config = endpoint_flags.with_names(config, options.tls_san or ())
@@ -157,7 +160,6 @@ def _new_config(
     name: str, address: str, *, stores: int, etcd_servers: str, port: int, flags: dict[str, list[str]]
 ) -> ClusterConfig:
     """Raises ValueError, NoAddress."""
-    from argosy.cli.cluster_config import flag_values
     from argosy.deploy.network import machine_network
     from argosy.deploy.spec.cluster import ClusterConfig
 

@@ -165,9 +165,9 @@ async def _wait_ready(layout: Layout, config: ClusterConfig, progress: Progress,
                 await bring_up.wait_api(api, layout.api_sockets(config.apiservers), ready_s)
             await bring_up.ensure_objects(api, layout, config)
         if names:
-            what = f"{len(names)} nodes are Ready" if len(names) > 1 else f"node {names[0]} is Ready"
-            with progress.step(what):
-                await bring_up.wait_nodes(api, names, ready_s)
+            what = f"{len(names)} nodes are" if len(names) > 1 else f"node {names[0]} is"
+            with progress.step(f"{what} {'Ready' if config.has_own_cni else 'there for a network plug-in'}"):
+                await bring_up.wait_nodes(api, names, ready_s, own_cni=config.has_own_cni)
             if config.has_control_plane:
                 await bring_up.ensure_labels(api, config)
         if config.hollow_nodes:

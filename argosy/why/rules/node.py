@@ -6,7 +6,9 @@ from typing import Final
 
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
+from argosy.pod_network import other_cni
 from argosy.why.explanation import Finding, Reason
+from argosy.why.rules import pod_network
 from argosy.why.rules.phrases import Verdict, count, last_message, named, subject
 from argosy.why.snapshot import Snapshot, event_time
 
@@ -23,6 +25,14 @@ def is_lost(snapshot: Snapshot, name: str) -> bool:
     return snapshot.lacks("Node", "", name) if node is None else not conditions.is_true(node, "Ready")
 
 
+def can_run(snapshot: Snapshot, pod: JsonObject) -> bool:
+    """Whether its node, if it has one, is fit for it: a pod in the node's own network needs no network plug-in."""
+    name = meta.spec(pod).get("nodeName", "")
+    if not name or not is_lost(snapshot, name):
+        return True
+    return bool(meta.spec(pod).get("hostNetwork")) and other_cni.is_awaited(snapshot.get("Node", "", name) or {})
+
+
 def lost(snapshot: Snapshot, name: str) -> Finding | None:
     """What keeps the node of that name from running pods at all."""
     if not is_lost(snapshot, name):
@@ -34,6 +44,8 @@ def lost(snapshot: Snapshot, name: str) -> Finding | None:
     ready = conditions.get(node, "Ready") or {}
     since = snapshot.age(ready.get("lastTransitionTime"))
     evidence = (f"Ready has been {ready.get('status')} for {since}: {ready.get('message', '')}" if ready else "",)
+    if other_cni.is_awaited(node):
+        return pod_network.awaited(snapshot, node, evidence)
     if ready.get("status") == "False":
         next_step = "read its agent's log", snapshot.argosy("logs", f"{name}/agent", "--tail", "20")
         return Finding(Reason.NODE, subject(node), "its agent says that it is not ready", evidence, *next_step)

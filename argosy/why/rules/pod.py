@@ -9,7 +9,7 @@ from typing import Final
 from argosy.objects import conditions, meta, storage
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, Reason
-from argosy.why.rules import claim, deletion, drivers, image, node, placement, policies, references
+from argosy.why.rules import claim, deletion, drivers, image, node, placement, pod_network, policies, references
 from argosy.why.rules.container import Container, bad_end, containers_of, exit_text, state_of
 from argosy.why.rules.phrases import Verdict, about, change, count, subject
 from argosy.why.snapshot import Snapshot
@@ -62,7 +62,7 @@ def judge(snapshot: Snapshot, pod: JsonObject) -> Verdict:
 
 def _findings(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
     status, where = meta.status(pod), meta.spec(pod).get("nodeName", "")
-    if where and not is_over(pod) and (lost := node.lost(snapshot, where)):
+    if not is_over(pod) and not node.can_run(snapshot, pod) and (lost := node.lost(snapshot, where)):
         return [lost]
     if meta.is_deleting(pod):
         return deletion.findings(snapshot, pod)
@@ -71,6 +71,8 @@ def _findings(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
     if not where:
         blocking = claim.of_pod(snapshot, pod)
         return [*(blocking or [placement.finding(snapshot, pod)]), *references.missing(snapshot, pod)]
+    if beyond := pod_network.beyond_kernel(snapshot, pod):
+        return beyond
     containers = containers_of(snapshot, pod)
     found = [finding for each in containers if (finding := _of_container(each))]
     is_held = any(each.waiting.get("reason") == "CreateContainerConfigError" for each in containers)
@@ -81,7 +83,7 @@ def _findings(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
     if may_lack and not has_begun and (awaited := drivers.of_pod(snapshot, pod)):
         return awaited
     if suspects := [each for each in found if each.reason in (Reason.CRASH, Reason.PROBE, Reason.IN_PROGRESS)]:
-        limit = policies.outward_limit(snapshot, pod)
+        limit = policies.outward_limit(snapshot, pod) or pod_network.kernel_limit(snapshot, pod)
         found = [replace(each, evidence=(*each.evidence, limit)) if each is suspects[0] else each for each in found]
     return found or [_otherwise(snapshot, pod)]
 
@@ -153,7 +155,7 @@ def _likeness(snapshot: Snapshot, pod: JsonObject) -> Hashable:
     where = spec.get("nodeName", "")
     return (
         (meta.namespace(pod), origin, meta.is_deleting(pod), tuple(meta.finalizers(pod)), status.get("reason")),
-        (where if where and node.is_lost(snapshot, where) else bool(where), tuple(states)),
+        (bool(where) if node.can_run(snapshot, pod) else where, tuple(states)),
         () if where else (conditions.get(pod, "PodScheduled") or {}).get("message"),
         () if where else tuple(claim.likeness(snapshot, pod, name) for name in storage.pod_claim_names(pod)),
     )

@@ -1,4 +1,7 @@
-"""Several machines: a control plane on one, two others that join it by address and token, and one that leaves."""
+"""Several machines: a control plane on one, two others that join it by address and token, and one that leaves.
+
+The second of them is in another segment, behind a router that knows no pods.
+"""
 
 from __future__ import annotations
 
@@ -17,6 +20,7 @@ from argosy import pki
 from argosy.deploy.lifecycle import cleanup
 from argosy.deploy.linux.polling import wait_until
 from argosy.host import RealClock
+from argosy.places import TUNNEL
 from argosy.testing import Cluster, CommandFailed
 from tests.e2e import clients
 from tests.e2e.machines import GATEWAY, Machine, deployment, segment
@@ -52,7 +56,7 @@ class Site:
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
-    with segment("jn", 3, tmp_path_factory.mktemp("join")) as machines:
+    with segment("jn", 3, tmp_path_factory.mktemp("join"), far=[SECOND]) as machines:
         yield Site(machines, untouched={item.number: (item.network(), item.settings()) for item in machines.values()})
 
 
@@ -152,6 +156,13 @@ def test_the_usual_policy_for_dns_holds_where_dns_has_another_port(joined: Site,
         joined.cluster.apply(egress(*rules))
         joined.cluster.eventually(look_up, equals=[wanted, wanted], what=f"look-ups with {rules}")
         joined.cluster.delete("networkpolicy", "dns")
+
+
+def test_the_api_server_reaches_pods_near_and_far(joined: Site, web: list[dict]) -> None:
+    for pod in web:
+        name, is_far = pod["metadata"]["name"], pod["spec"]["nodeName"] == "second"
+        assert joined.kubectl("get", "--raw", f"/api/v1/namespaces/default/pods/{name}:8080/proxy/") == f"{name}\n"
+        assert (TUNNEL in joined.server.run("ip", "route", "get", pod["status"]["podIP"]).stdout) == is_far
 
 
 def test_logs_and_exec_go_through_the_api_server(joined: Site, web: list[dict]) -> None:

@@ -205,11 +205,7 @@ def test_another_version_is_said_once() -> None:
         ("nodes: [{extraPortMappings: [{containerPort: 80}]}]", "hostPort is missing"),
         ("nodes: [{extraPortMappings: [{containerPort: 80, hostPort: 0}]}]", "left to chance"),
         ("nodes: [{extraMounts: [{hostPath: /x}]}]", r"extraMounts\[0\]: containerPath is missing"),
-        (
-            "networking: {disableDefaultCNI: true}",
-            "others' cannot be installed; --skip-unsupported starts without it",
-        ),
-        ("networking: {kubeProxyMode: ipvs}", "iptables or nftables"),
+        ("networking: {kubeProxyMode: ipvs}", "iptables or nftables; --skip-unsupported starts without it"),
         ("networking: {podSubnet: here}", "'here': a range such as"),
         ("featureGates: {DRAConsumableCapacity: true}", "there is no feature DRAConsumableCapacity in Argosy"),
         ("runtimeConfig: {nope.io/v1: 'true'}", "nope.io/v1 is not served by Argosy"),
@@ -227,14 +223,19 @@ def test_what_cannot_be_is_refused_by_its_place(text: str, complaint: str) -> No
         read(text)
 
 
+def test_network_and_proxy_can_be_left_to_others() -> None:
+    wanted = read("networking: {disableDefaultCNI: true, kubeProxyMode: none}")
+    assert (wanted.flags["cni"], wanted.flags["proxy_mode"], wanted.notes) == ("none", "none", ())
+
+
 def test_everything_wrong_is_said_at_once() -> None:
     with pytest.raises(Mistake) as caught:
-        read("nodez: []\nnetworking: {ipFamily: both, kubeProxyMode: none}")
+        read("nodez: []\nnetworking: {ipFamily: both, kubeProxyMode: ipvs}")
     assert len(str(caught.value).splitlines()) == 4
 
 
 def test_what_argosy_lacks_can_be_left_out() -> None:
-    wanted = read("networking: {disableDefaultCNI: true}\nfeatureGates: {GangScheduling: true}", skip=True)
+    wanted = read("networking: {kubeProxyMode: ipvs}\nfeatureGates: {GangScheduling: true}", skip=True)
     assert [note.rpartition("; ")[2] for note in wanted.notes] == ["left out"] * 2
     with pytest.raises(Mistake, match="no such field"):
         read("nodez: []", skip=True)

@@ -6,6 +6,7 @@ from typing import cast
 
 from argosy.deploy.network.network import Network
 from argosy.deploy.network.routes import Routes
+from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.host import SeededRng, real_host
 from argosy.objects.types import JsonObject
@@ -46,7 +47,7 @@ async def test_routes_follow_the_nodes() -> None:
     api = MemoryApi(real_host())
     client = await api.client(MemoryNetwork(SeededRng(1)).host("supervisor"))
     table = Table()
-    routes = Routes(Layout("demo"), cast(Network, table), 1)
+    routes = Routes(Layout("demo"), cast(Network, table), ClusterConfig("demo"))
 
     async def becomes(wanted: dict[str, str]) -> None:
         async with asyncio.timeout(10):

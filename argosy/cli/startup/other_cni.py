@@ -1,0 +1,30 @@
+"""What `up` and `join` tell somebody who brings a network plug-in or a service proxy of their own."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from argosy.cli.options import own_name
+from argosy.places import which
+
+if TYPE_CHECKING:
+    from argosy.deploy.spec.cluster import ClusterConfig
+
+
+def say_what_is_left(config: ClusterConfig) -> None:
+    if config.has_own_cni and config.proxy_mode != "none":
+        return
+    from argosy.deploy.network.network import topology_of
+    from argosy.deploy.spec.layout import Layout
+    from argosy.pod_network import other_cni
+
+    if not config.has_own_cni:
+        print(f"Nodes are Ready once a network plug-in runs on them. Pods' range is {config.cluster_cidr}.")
+        print("    kubectl apply -f MANIFEST    # flannel's, Calico's, Cilium's, or your own")
+        print(f"    {own_name()} why{which(config.name)}    # what is still missing")
+        for name in other_cni.kernel_lacks():
+            print(f"Note: this kernel lacks {other_cni.described(name)}.")
+    if config.proxy_mode == "none":
+        places = topology_of(Layout(config.name), config).control
+        where = f": give yours the API server's own address, {places[0].ip}, port {places[0].port}" if places else ""
+        print(f"Note: no Service answers before a proxy runs, not even `kubernetes`{where}.")

@@ -1,0 +1,109 @@
+"""Which way leads to the pods of each peer: straight to a peer on the same link, else through the tunnel. Pure.
+
+Both ends decide by themselves and exchange nothing: all that the tunnel needs of a peer follows from its address.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import ipaddress
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, field
+from typing import Final
+
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+
+Address = ipaddress.IPv4Address | ipaddress.IPv6Address
+Range = ipaddress.IPv4Network | ipaddress.IPv6Network
+
+OVERHEAD_BYTES: Final = {4: 50, 6: 70}
+"""Of the headers around a pod's packet, by the IP version that the tunnel runs over."""
+LEAST_IPV6_MTU: Final = 1280
+
+
+@dataclass(frozen=True)
+class Peer:
+    """A node, or a control plane, which has no pods."""
+
+    addresses: tuple[Address, ...]
+    pod_ranges: tuple[Range, ...] = ()
+
+    def address(self, version: int) -> Address | None:
+        return next((item for item in self.addresses if item.version == version), None)
+
+
+@dataclass(frozen=True)
+class Plan:
+    direct: dict[Range, Address] = field(default_factory=dict)
+    """Pod range to the neighbour that has it."""
+    tunnelled: dict[Range, Address] = field(default_factory=dict)
+    """Pod range to the tunnel's far end."""
+    far: dict[Address, Address] = field(default_factory=dict)
+    """Each address of a peer behind the tunnel, to that peer's end of it. Empty: no tunnel is needed."""
+    members: frozenset[Address] = frozenset()
+    """Who may send into the tunnel."""
+
+
+def peer_at(addresses: Iterable[str], pod_ranges: Iterable[str] = ()) -> Peer:
+    """What is no address or range is left out."""
+    found: list[Address] = []
+    ranges: list[Range] = []
+    for text in addresses:
+        with contextlib.suppress(ValueError):
+            found.append(ipaddress.ip_address(text))
+    for text in pod_ranges:
+        with contextlib.suppress(ValueError):
+            ranges.append(ipaddress.ip_network(text))
+    return Peer(tuple(item for item in found if not getattr(item, "scope_id", None)), tuple(ranges))
+
+
+def peer_of(node: JsonObject) -> Peer:
+    spec, addresses = meta.spec(node), meta.status(node).get("addresses") or ()
+    return peer_at(
+        (str(item.get("address")) for item in addresses if item.get("type") == "InternalIP"),
+        map(str, spec.get("podCIDRs") or [spec.get("podCIDR")]),
+    )
+
+
+def plan(own: Sequence[Address], peers: Iterable[Peer], is_on_link: Callable[[Address], bool]) -> Plan:
+    """The tunnel runs over the family of the first of `own`, and carries both."""
+    direct: dict[Range, Address] = {}
+    tunnelled: dict[Range, Address] = {}
+    far: dict[Address, Address] = {}
+    members: set[Address] = set()
+    for peer in peers:
+        if not set(own).isdisjoint(peer.addresses):
+            continue
+        end = peer.address(own[0].version)
+        is_far = end is not None and not is_on_link(end)
+        for pods in peer.pod_ranges:
+            gateway = peer.address(pods.version)
+            if gateway is not None and not is_far and is_on_link(gateway):
+                direct[pods] = gateway
+            elif end is not None:
+                tunnelled[pods] = end
+        if end is not None:
+            members.add(end)
+            if is_far or any(pods in tunnelled for pods in peer.pod_ranges):
+                far |= dict.fromkeys(peer.addresses, end)
+    return Plan(direct, tunnelled, far, frozenset(members))
+
+
+def mac_of(end: Address) -> str:
+    """Of the tunnel's device at that end."""
+    tail = b"\xb8" + end.packed if end.version == 4 else hashlib.sha256(end.packed).digest()[:5]
+    return (b"\x02" + tail).hex(":")
+
+
+def next_hop(end: Address, version: int) -> Address:
+    """What routes of that IP version name as their gateway. Nobody has to answer for it: its MAC is known."""
+    if version == 4 == end.version:
+        return end
+    return ipaddress.IPv6Address(bytes.fromhex("fe80" + "00" * 8 + mac_of(end).replace(":", "")))
+
+
+def tunnel_mtu(link_mtu: int, version: int, *, carries_ipv6: bool) -> int:
+    """On a link that is too small for IPv6 in a tunnel, IPv4 sends the packets around it in fragments."""
+    return max(link_mtu - OVERHEAD_BYTES[version], LEAST_IPV6_MTU if carries_ipv6 else 0)

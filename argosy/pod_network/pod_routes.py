@@ -1,0 +1,120 @@
+"""Keeps the routes of this network namespace to its peers' pods, and the tunnel while one of them needs it."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import ipaddress
+from collections.abc import Callable, Collection, Iterable, Sequence
+from dataclasses import replace
+from typing import Final
+
+from argosy import logs
+from argosy.places import POD_BRIDGE, TUNNEL
+from argosy.pod_network import tunnel
+from argosy.pod_network.kernel import PROTOCOL, Kernel, KernelError, Shown, change
+from argosy.pod_network.plan import Peer, Plan, Range, next_hop, peer_at, plan
+
+log = logs.get("pod_network.pod_routes")
+
+RETRY_MIN_S: Final = 1.0
+LOOK_AFTER_S: Final = 30.0
+"""Routes go when their link is down for a moment, a firewall's reload takes rules away, and an MTU may change."""
+
+Place = tuple[str, Range]
+"""Of a route: table and destination."""
+
+
+class PodRoutes:
+    """Of a node. `run` lasts until cancelled; what it made stays."""
+
+    def __init__(self, own: Sequence[str], *, always_tunnel: bool = False) -> None:
+        """`own` are this machine's addresses, the primary one first."""
+        self._own = peer_at(own).addresses
+        self._always_tunnel = always_tunnel
+        self._tunnel = tunnel.Tunnel(self._own)
+        self._peers: dict[str, Peer] = {}
+        self._due = asyncio.Event()
+
+    def set_peer(self, name: str, peer: Peer | None) -> None:
+        """None: it is gone. One that is as before costs nothing."""
+        if peer == self._peers.get(name):
+            return
+        if peer is None:
+            del self._peers[name]
+        else:
+            self._peers[name] = peer
+        self._due.set()
+
+    async def run(self, failed: Callable[[str], None] = lambda _: None, *, looks_after: bool = True) -> None:
+        """Call it when all peers are known. Without `looks_after` only a tunnel is looked at from time to time."""
+        retry_s = RETRY_MIN_S
+        while True:
+            self._due.clear()
+            try:
+                await asyncio.to_thread(self.apply, list(self._peers.values()))
+                wait_s = LOOK_AFTER_S if looks_after or tunnel.is_there() else None
+                retry_s = RETRY_MIN_S
+            except KernelError as error:
+                log.warning("routes to other nodes are not complete", error=error)
+                failed(str(error))
+                wait_s, retry_s = retry_s, min(2 * retry_s, LOOK_AFTER_S)
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(wait_s):
+                    await self._due.wait()
+
+    def apply(self, peers: Collection[Peer]) -> None:
+        """Make the kernel follow. Direct routes do not wait for a tunnel that fails. Raises KernelError."""
+        kernel = Kernel()
+        wanted, present = self._plan(peers, kernel), kernel.own_routes
+        try:
+            if wanted.far and self._tunnel.keep(wanted, kernel):
+                present = [route for route in present if route.get("dev") != TUNNEL]
+        except KernelError:
+            _keep_routes(Plan(wanted.direct), [route for route in Kernel().own_routes if route.get("dev") != TUNNEL])
+            raise
+        _keep_routes(wanted, present)
+        if not wanted.far and TUNNEL in kernel.links:
+            tunnel.remove()
+
+    def _plan(self, peers: Iterable[Peer], kernel: Kernel) -> Plan:
+        return plan(self._own, peers, lambda address: not self._always_tunnel and kernel.is_on_link(address))
+
+
+class ControlPlaneRoutes(PodRoutes):
+    """Only those through the tunnel, and only while the machine is no node, whose routes serve it as well."""
+
+    def apply(self, peers: Collection[Peer]) -> None:
+        if not tunnel.has_link(POD_BRIDGE):
+            super().apply(peers)
+
+    def _plan(self, peers: Iterable[Peer], kernel: Kernel) -> Plan:
+        return replace(super()._plan(peers, kernel), direct={})
+
+
+def _keep_routes(wanted: Plan, routes: Iterable[Shown]) -> None:
+    """`routes` are those of ours that the kernel has. Raises KernelError."""
+    present = {(route["table"], ipaddress.ip_network(route["dst"])): _way(route) for route in routes}
+    ways: dict[Place, tuple[tuple[str, bool], str]] = {
+        ("main", pods): ((str(gateway), False), f"via {gateway} proto {PROTOCOL}")
+        for pods, gateway in wanted.direct.items()
+    }
+    through = {("main", pods): end for pods, end in wanted.tunnelled.items()}
+    through |= {(str(tunnel.ANSWERS), ipaddress.ip_network(address)): end for address, end in wanted.far.items()}
+    for place, end in through.items():
+        version = place[1].version
+        ways[place] = (str(next_hop(end, version)), True), tunnel.route_through(end, version)
+    lines = [
+        f"route replace {to} table {table} {words}"
+        for (table, to), (way, words) in ways.items()
+        if present.get((table, to)) != way
+    ]
+    lines += [f"route del {to} table {table} proto {PROTOCOL}" for table, to in present if (table, to) not in ways]
+    change("ip", lines)
+    if lines:
+        log.info("routes changed", changes="; ".join(lines))
+
+
+def _way(route: Shown) -> tuple[str, bool]:
+    """Its gateway, and whether that is in the tunnel."""
+    return str(route.get("gateway") or route.get("via", {}).get("host")), route.get("dev") == TUNNEL

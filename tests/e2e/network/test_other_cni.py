@@ -1,0 +1,133 @@
+"""`argosy up --cni none`: nodes wait for a network plug-in, and a DaemonSet brings one, as flannel's does."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Iterator
+
+import pytest
+
+from argosy.testing import Cluster, run
+from tests.e2e import clients, lan, web
+from tests.e2e.machines import ARGOSY
+from tests.e2e.network.test_segments import asked, pod
+
+CONFIGURATION = {
+    "cniVersion": "0.4.0",
+    "name": "own",
+    "plugins": [
+        {
+            "type": "stand-in",
+            "ipMasq": False,
+            # Not of the nodes' ranges, as with Calico and Cilium.
+            "ipam": {"type": "host-local", "subnet": "172.30.NUMBER.0/24", "routes": [{"dst": "0.0.0.0/0"}]},
+        },
+        {"type": "portmap", "capabilities": {"portMappings": True}},
+        {"type": "bandwidth", "capabilities": {"bandwidth": True}},
+    ],
+}
+INSTALL = """
+ip route replace 172.30.1.0/24 via ${HOST%.*}.1; ip route replace 172.30.2.0/24 via ${HOST%.*}.2
+ip route del 172.30.${HOST##*.}.0/24
+cp /opt/cni/bin/ptp /opt/cni/bin/new && mv /opt/cni/bin/new /opt/cni/bin/stand-in
+echo "$CONFIGURATION" | sed "s/NUMBER/${HOST##*.}/" >/etc/cni/net.d/new
+mv /etc/cni/net.d/new /etc/cni/net.d/10-own.conflist
+exec sleep 1000000
+"""
+
+
+def stand_in() -> dict:
+    paths = {"programs": "/opt/cni/bin", "configuration": "/etc/cni/net.d"}
+    container = {
+        "name": "install",
+        "image": "busybox:1.35",
+        "command": ["sh", "-c", INSTALL],
+        "env": [
+            {"name": "HOST", "valueFrom": {"fieldRef": {"fieldPath": "status.hostIP"}}},
+            {"name": "CONFIGURATION", "value": json.dumps(CONFIGURATION)},
+        ],
+        "securityContext": {"privileged": True},
+        "volumeMounts": [{"name": name, "mountPath": path} for name, path in paths.items()],
+    }
+    spec = {
+        "hostNetwork": True,
+        "tolerations": [{"operator": "Exists"}],
+        "terminationGracePeriodSeconds": 0,
+        "containers": [container],
+        "volumes": [{"name": name, "hostPath": {"path": path}} for name, path in paths.items()],
+    }
+    labels = {"app": "stand-in"}
+    return {
+        "apiVersion": "apps/v1",
+        "kind": "DaemonSet",
+        "metadata": {"name": "stand-in"},
+        "spec": {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": spec}},
+    }
+
+
+@pytest.fixture(scope="module")
+def bare() -> Iterator[Cluster]:
+    started = Cluster.start(nodes=2, stores=1, flags=["--cni", "none"], kubectl=clients.newest())
+    try:
+        yield started
+    finally:
+        started.stop()
+
+
+@pytest.fixture(scope="module")
+def plugged(bare: Cluster) -> Cluster:
+    limited = pod("web", "node-2")
+    limited["metadata"]["annotations"] = {"kubernetes.io/ingress-bandwidth": "10M"}
+    limited["spec"]["containers"][0]["ports"][0]["hostPort"] = 8099
+    bare.apply(pod("near", "node-1"), limited, web.service("default"), stand_in())
+    for name in ("node/node-1", "node/node-2", "pod/near", "pod/web"):
+        bare.wait(name, "condition=Ready", timeout_s=90)
+    return bare
+
+
+def test_nodes_and_pods_wait_for_a_plug_in_and_say_so(bare: Cluster) -> None:
+    (ready,) = (item for item in bare.get("node", "node-1")["status"]["conditions"] if item["type"] == "Ready")
+    assert (ready["status"], ready["message"]) == (
+        "False",
+        "container runtime network not ready: NetworkReady=false reason:NetworkPluginNotReady "
+        "message:Network plugin returns error: cni plugin not initialized",
+    )
+    bare.apply(pod("near", "node-1"))
+    bare.eventually(lambda: "NetworkNotReady" in {item["reason"] for item in bare.get("events")["items"]})
+    said = run([*ARGOSY, "why", "pod/near", "--name", bare.name], check=False).stdout
+    assert "no network plug-in has put a configuration into its /etc/cni/net.d" in said
+
+
+def test_pods_of_the_plug_in_are_reached_and_reach_the_control_plane(plugged: Cluster) -> None:
+    near = plugged.get("pod", "near")["status"]["podIP"]
+    assert near.startswith("172.30.1.")
+    plugged.eventually(lambda: asked(plugged, "near", "http://web"), equals="web")  # by DNS
+    assert plugged.kubectl("get", "--raw", "/api/v1/namespaces/default/pods/near:8080/proxy/") == "near\n"
+
+
+def test_chained_plug_ins_get_ports_and_bandwidth(plugged: Cluster) -> None:
+    url = f"http://{lan.address(plugged, '10.77.3.2')}:8099"
+    plugged.eventually(lambda: run(["curl", "-s", "-m", "3", url], check=False).stdout, equals="web\n")
+    assert "rate 10Mbit" in web.on_lan(plugged, "tc", "qdisc", member="node-2")
+
+
+def test_argosy_stands_back(plugged: Cluster) -> None:
+    shown = web.on_lan(plugged, "sh", "-c", "ip link; ip route; nft list tables", member="node-1")
+    assert not [word for word in ("cni0", "proto 184", "table bridge argosy", "argosy-policy") if word in shown]
+
+
+def test_the_machine_is_left_alone(plugged: Cluster) -> None:
+    assert not os.path.exists("/opt/cni/bin/stand-in") and not os.path.exists("/usr/lib/cni/stand-in")
+    assert not os.path.exists("/etc/cni/net.d/10-own.conflist")
+    with open(f"/proc/{plugged.processes()['node-1'].pid}/cgroup", encoding="ascii") as file:
+        (unified,) = (line for line in file if line.startswith("0::"))
+    with open("/proc/mounts", encoding="utf-8") as file:
+        assert plugged.name in unified or " cgroup2 " not in file.read(), "programs would be attached to the machine"
+
+
+@pytest.mark.soak
+def test_the_plug_in_outlives_a_crash(plugged: Cluster) -> None:
+    plugged.argosy("node crash", "node-2")
+    plugged.argosy("node start", "node-2")
+    plugged.eventually(lambda: asked(plugged, "near", "http://web"), equals="web", timeout_s=90)

@@ -1,0 +1,123 @@
+"""Nodes in two segments of one machine: all that reaches pods does so across the router, too."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+
+from argosy.deploy.spec.layout import twin
+from argosy.ip_families import family_of, url_host
+from argosy.places import TUNNEL
+from argosy.testing import Cluster, run
+from tests.e2e import clients, lan, web
+
+SERVE = (
+    "mkdir -p /w/cgi-bin; hostname >/w/index.html; head -c 1000000 /dev/zero >/w/large;"
+    """printf '#!/bin/sh\\necho; echo $REMOTE_ADDR | tr -d [] | sed s/^::ffff://' >/w/cgi-bin/who;"""
+    "chmod +x /w/cgi-bin/who; exec httpd -f -p 8080 -h /w"
+)
+
+
+def pod(name: str, node: str) -> dict:
+    container = {"name": "web", "image": "busybox:1.35", "command": ["sh", "-c", SERVE]}
+    container["ports"] = [{"name": "http", "containerPort": 8080}]
+    spec = {"nodeName": node, "terminationGracePeriodSeconds": 0, "containers": [container]}
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "labels": {"app": name}}, "spec": spec}
+
+
+@pytest.fixture(scope="module", params=["ipv4", pytest.param("ipv6", marks=pytest.mark.soak)])
+def parted(request: pytest.FixtureRequest) -> Iterator[Cluster]:
+    """The pod `near` in the control plane's segment, and `web`, with its Service, in the other."""
+    started = Cluster.start(
+        nodes=2, stores=1, segments=2, ip_family=request.param, flags=["--ingress"], kubectl=clients.newest()
+    )
+    try:
+        started.apply(pod("near", "node-1"), pod("web", "node-2"), web.service("default", type="LoadBalancer"))
+        for name in ("near", "web"):
+            started.wait(f"pod/{name}", "condition=Ready", timeout_s=90)
+        yield started
+    finally:
+        started.stop()
+
+
+def address(cluster: Cluster, name: str) -> str:
+    return cluster.get("pod", name)["status"]["podIP"]
+
+
+def on_lan(cluster: Cluster, ipv4: str) -> str:
+    """That address of the LAN, in the cluster's family."""
+    return twin(lan.address(cluster, ipv4), family_of(address(cluster, "web")))
+
+
+def asked(cluster: Cluster, name: str, url: str) -> str:
+    return cluster.exec(name, "sh", "-c", f"timeout 3 wget -qO- {url} || true").strip()
+
+
+def curl(*arguments: str) -> str:
+    return run(["curl", "-sf", "-m", "3", *arguments], check=False).stdout.strip()
+
+
+def test_pods_reach_each_other_through_the_tunnel_and_only_so(parted: Cluster) -> None:
+    parted.eventually(lambda: asked(parted, "near", "http://web/cgi-bin/who"), equals=address(parted, "near"))
+    assert (
+        parted.exec("web", "sh", "-c", f"wget -qO- http://{url_host(address(parted, 'near'))}:8080/large | wc -c")
+        == "1000000\n"
+    )
+    assert parted.exec("web", "cat", "/sys/class/net/eth0/mtu") == (
+        "1430\n" if ":" in address(parted, "web") else "1450\n"
+    )
+    far = address(parted, "web")
+    assert TUNNEL in web.on_lan(parted, "ip", "route", "get", far, member="node-1")
+    by_router = f"ip route add {far} via {on_lan(parted, '10.77.0.1')}"
+    ping = f"{by_router}; busybox ping -c1 -W1 {far}; ip route del {far}"
+    assert "100% packet loss" in web.on_lan(parted, "sh", "-c", ping, member="node-1")
+
+
+def test_dns_and_the_api_server_are_reached_from_afar_and_reach_there(parted: Cluster) -> None:
+    parted.eventually(lambda: asked(parted, "web", "http://web.default.svc.cluster.local"), equals="web")
+    assert parted.kubectl("get", "--raw", "/api/v1/namespaces/default/pods/web:8080/proxy/") == "web\n"
+
+
+def test_node_ports_and_load_balancers_lead_across(parted: Cluster) -> None:
+    near, far, machine = (on_lan(parted, ip) for ip in ("10.77.3.1", "10.77.8.2", "10.77.0.2"))
+    port = parted.get("service", "web")["spec"]["ports"][0]["nodePort"]
+    parted.eventually(lambda: curl(f"http://{url_host(near)}:{port}/cgi-bin/who"), equals=near)
+    parted.kubectl("patch", "service", "web", "-p", '{"spec": {"externalTrafficPolicy": "Local"}}')
+    parted.eventually(lambda: curl(f"http://{url_host(far)}:{port}/cgi-bin/who"), equals=machine)
+    (url,) = parted.argosy("service url", "web").split()
+    parted.eventually(lambda: curl(f"{url}/cgi-bin/who"), equals=machine, timeout_s=60)
+
+
+def test_an_ingress_leads_across(parted: Cluster) -> None:
+    parted.kubectl("create", "ingress", "web", "--rule=web.test/*=web:80")
+    edge = on_lan(parted, "10.77.2.1")
+    parted.eventually(lambda: curl("-H", "Host: web.test", f"http://{url_host(edge)}"), equals="web")
+
+
+@pytest.mark.soak
+def test_policies_know_pods_of_another_segment(parted: Cluster) -> None:
+    rule = {"from": [{"podSelector": {"matchLabels": {"trusted": "yes"}}}]}
+    spec = {"podSelector": {"matchLabels": {"app": "web"}}, "ingress": [rule]}
+    parted.apply(
+        {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "w"}, "spec": spec}
+    )
+    try:
+        parted.eventually(lambda: asked(parted, "near", "http://web"), equals="")
+        parted.kubectl("label", "pod", "near", "trusted=yes")
+        parted.eventually(lambda: asked(parted, "near", "http://web"), equals="web")
+    finally:
+        parted.kubectl("delete", "networkpolicy", "w")
+
+
+@pytest.mark.soak
+def test_faults_hit_the_tunnel(parted: Cluster) -> None:
+    with parted.chaos.partition("node-1", from_=["node-2"]):
+        assert asked(parted, "near", "http://web") == ""
+    parted.eventually(lambda: asked(parted, "near", "http://web"), equals="web")
+    with parted.chaos.delay("node-2", delay_ms=100):
+        said = parted.exec("near", "ping", "-c", "1", "-W", "20", address(parted, "web"))
+        assert float(said.split("time=")[1].split()[0]) >= 200
+    parted.argosy("node crash", "node-2")
+    parted.argosy("node start", "node-2")
+    parted.eventually(lambda: asked(parted, "near", "http://web"), equals="web", timeout_s=90)

@@ -1,0 +1,27 @@
+"""Which way leads to whose pods."""
+
+from ipaddress import ip_address, ip_network
+
+from argosy.objects.types import JsonObject
+from argosy.pod_network.plan import peer_of, plan
+
+
+def node(ip: str, *cidrs: str) -> JsonObject:
+    addresses = [{"type": "ExternalIP", "address": "192.0.2.1"}, {"type": "InternalIP", "address": ip}]
+    return {"spec": {"podCIDRs": list(cidrs)}, "status": {"addresses": addresses}}
+
+
+def test_what_a_node_lacks_or_garbles_costs_the_others_nothing() -> None:
+    nodes = [
+        node("10.77.3.1", "10.244.0.0/24"),
+        node("10.77.3.2", "10.244.1.0/24"),
+        node("10.77.8.3", "10.244.3.0/24"),
+        node("10.77.3.4"),
+        node("10.77.3.5", "nonsense"),
+        node("fe80::1%x\nlink del eth0", "fd00::/64"),
+        {"spec": {"podCIDR": "10.244.9.0/24"}},
+    ]
+    found = plan([ip_address("10.77.3.1")], map(peer_of, nodes), ip_network("10.77.3.0/24").__contains__)
+    assert found.direct == {ip_network("10.244.1.0/24"): ip_address("10.77.3.2")}
+    assert found.tunnelled == {ip_network("10.244.3.0/24"): ip_address("10.77.8.3")}
+    assert found.far == {ip_address("10.77.8.3"): ip_address("10.77.8.3")}

@@ -1,0 +1,41 @@
+"""A LAN of several segments: who is whose neighbour, and what its router passes."""
+
+import pytest
+
+from argosy.deploy.linux import netns
+from argosy.deploy.network.lan import Lan
+from argosy.deploy.spec.layout import Layout, control_ip, node_ip, twin
+from argosy.deploy.spec.topology import NetworkMember
+
+PODS = {"IPv4": "10.244.{}.1", "IPv6": "fd00:10:244:{}::1"}
+
+
+def test_nodes_go_into_the_segments_in_turn() -> None:
+    assert [node_ip(number, segments=3) for number in (1, 2, 3, 4)] == [
+        *("10.77.3.1", "10.77.8.2", "10.77.9.3", "10.77.3.4")
+    ]
+
+
+@pytest.mark.root
+@pytest.mark.parametrize("family", ["IPv4", "IPv6"])
+def test_the_router_leads_only_the_control_plane_to_pods(layout: Layout, family: str) -> None:
+    nodes = {number: NetworkMember(f"node-{number}", node_ip(number, segments=2), True) for number in (1, 2, 3, 4)}
+    lan = Lan(layout, pods=("10.244.0.0/16", "fd00:10:244::/56"), is_segmented=True, pod_bridges=False)
+    lan.ensure([NetworkMember("cp-1", control_ip(1)), *nodes.values()])
+    for number, node in nodes.items():
+        netns.batch([f"addr add {PODS[family].format(number)} dev lo"], layout.namespace(node.name))
+        lan.set_pod_routes({PODS[family].format(number): twin(node.ip, family)})
+
+    def reaches(member: str, address: str, wait_s: int = 20) -> bool:
+        ping = ["nsenter", f"--net={layout.namespace_path(member)}", "busybox", "ping", "-c1", f"-W{wait_s}", address]
+        try:
+            return bool(netns.tool(ping))
+        except netns.CommandError:
+            return False
+
+    for one, neighbour in ((1, 3), (2, 4)):
+        pod = PODS[family].format(neighbour)
+        netns.batch([f"route add {pod} via {twin(nodes[neighbour].ip, family)}"], layout.namespace(f"node-{one}"))
+        assert reaches(f"node-{one}", pod) and reaches("cp-1", pod)
+    assert reaches("node-1", twin(nodes[2].ip, family))
+    assert not reaches("node-1", PODS[family].format(2), wait_s=1)
