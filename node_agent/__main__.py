@@ -34,6 +34,7 @@ from argosy.node_agent.machine.machine import Machine
 from argosy.node_agent.network.node_network import CniNetwork
 from argosy.node_agent.node.certificates import NodeCertificates
 from argosy.node_agent.plugins.registry import PluginRegistry
+from argosy.node_agent.pod.images.docker_config import DockerConfig
 from argosy.node_agent.pod.images.pull_records import FileStore
 from argosy.node_agent.pod.probes.prober import NodeProber
 from argosy.node_agent.pod.static import sources
@@ -62,7 +63,13 @@ def real_machine(config: Config, host: Host, network: Http2Network) -> tuple[Mac
         volumes_of=lambda source, links: NodeVolumes(
             config.root_dir, source, host.clock, metrics, CsiOnDemand(config.root_dir, links, plugins, metrics)
         ),
-        files=NodeFiles(config.root_dir, config.pod_log_dir, config.cluster_domain, config.resolv_conf),
+        files=NodeFiles(
+            config.root_dir,
+            config.pod_log_dir,
+            config.cluster_domain,
+            config.resolv_conf,
+            config.user_namespaces_ids_per_pod,
+        ),
         cgroups=cgroups,
         facts=MachineFacts(config, cgroups),
         network=CniNetwork(config),
@@ -74,6 +81,7 @@ def real_machine(config: Config, host: Host, network: Http2Network) -> tuple[Mac
         cgroup_folders=cgroups.folders,
         plugins=plugins,
         pulls=FileStore(os.path.join(config.root_dir, "image_manager")),
+        keyrings=[DockerConfig(os.path.join(config.root_dir, "config.json"))],
         stops=FileStore(config.root_dir),
         manifests=sources.of_config(config, http),
         logs=LogRotator(config.container_log_max_bytes, config.container_log_max_files),

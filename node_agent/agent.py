@@ -27,6 +27,7 @@ from argosy.node_agent.plugins.registry import PluginRegistry
 from argosy.node_agent.pod import shutdown
 from argosy.node_agent.pod.context import PodContext, PodSettings
 from argosy.node_agent.pod.images.image_manager import ImageManager
+from argosy.node_agent.pod.images.keyring import Keyring
 from argosy.node_agent.pod.images.pull_records import PullRecords
 from argosy.node_agent.pod.manager import PodManager
 from argosy.node_agent.pod.probes.probe_manager import ProbeManager
@@ -40,6 +41,7 @@ from argosy.node_agent.runtime.relister import Relister
 from argosy.node_agent.volumes.local.copier import Copier
 from argosy.node_agent.volumes.local.freezer import Freezer
 from argosy.node_agent.volumes.local_path import LocalFolder, LocalPath, one_node
+from argosy.node_agent.volumes.tokens import Tokens
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.pod_qos import BURSTABLE, qos_class
@@ -138,7 +140,11 @@ class NodeAgent:
 
     def _pod_context(self) -> PodContext:
         machine, config, lookup = self.machine, self.config, self.objects.get
-        records = PullRecords(machine.pulls, config.image_pull_credentials_verification_policy)
+        records = PullRecords(
+            machine.pulls,
+            config.image_pull_credentials_verification_policy,
+            config.preloaded_images_verification_allowlist,
+        )
         links = NodeLinks(config.node_name, self._host, self._client, self.recorder, self._node_informer, self._wake)
         settings = PodSettings(
             node_name=config.node_name,
@@ -165,6 +171,7 @@ class NodeAgent:
                 lookup,
                 records,
                 self.config.loopback_registry_hosts,
+                self._keyrings(),
             ),
             probes=ProbeManager(self._host, machine.prober, self.recorder, self._wake),
             recorder=self.recorder,
@@ -175,6 +182,19 @@ class NodeAgent:
             has_apparmor=machine.facts.has_apparmor,
             metrics=machine.metrics,
         )
+
+    def _keyrings(self) -> Sequence[Keyring]:
+        """Raises ValueError and OSError for providers that cannot be."""
+        if not self.config.image_credential_provider_config:
+            return self.machine.keyrings
+        from argosy.node_agent.pod.images.providers import Providers
+
+        clock, metrics = self._host.clock, self.machine.metrics
+        tokens = Tokens(self.objects, clock)
+        return [
+            *self.machine.keyrings,
+            Providers(self.config, clock, self.objects.get, tokens, self.recorder, metrics),
+        ]
 
     def _services(self) -> Sequence[JsonObject] | None:
         return self._service_informer.list() if self._service_informer.has_synced else None

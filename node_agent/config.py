@@ -14,6 +14,13 @@ EVICTION_HARD = (
     "imagefs.inodesFree<5%",
 )
 """Upstream's (pkg/kubelet/apis/config/v1beta1, `defaults_linux.go`)."""
+IDS_PER_POD = 1 << 16
+
+
+def _id_count(text: str) -> int:
+    if not text.isdecimal() or not 0 < int(text) < 1 << 31 or int(text) % IDS_PER_POD:
+        raise ValueError(f"{text!r}: a multiple of {IDS_PER_POD} is wanted, below {1 << 31}")
+    return int(text)
 
 
 @dataclass(frozen=True)
@@ -59,7 +66,17 @@ class Config:
     )
     image_pull_credentials_verification_policy: str = option(
         "NeverVerifyPreloadedImages",
-        "whose right to an image on the node is checked: also AlwaysVerify, of all images, or NeverVerify",
+        "whose right to an image is checked: also AlwaysVerify, NeverVerify, NeverVerifyAllowlistedImages",
+    )
+    preloaded_images_verification_allowlist: tuple[str, ...] = option(
+        (), "with the last of these, the loaded images that are for all pods: NAME or PREFIX/*, comma-separated"
+    )
+    image_credential_provider_config: str = option(
+        "", "a CredentialProviderConfig, or a folder of them", needs=("image_credential_provider_bin_dir",)
+    )
+    image_credential_provider_bin_dir: str = option("", "the folder of the programs that it names")
+    user_namespaces_ids_per_pod: int = option(
+        IDS_PER_POD, "how many user and group ids a pod with hostUsers: false has", read=_id_count
     )
     pod_manifest_path: str = option("", "a folder of static pods' manifests, or one such file; empty: none")
     file_check_frequency: float = option(20.0, "how often those are read though nothing told of it", read=seconds)

@@ -32,6 +32,9 @@ FIELDS: Final = {
     "allowedUnsafeSysctls": "allowed-unsafe-sysctls",
     "imagePullCredentialsVerificationPolicy": "image-pull-credentials-verification-policy",
     "containerLogMaxFiles": "container-log-max-files",
+    "preloadedImagesVerificationAllowlist": "preloaded-images-verification-allowlist",
+    "userNamespaces": "user-namespaces-ids-per-pod",
+    "resolvConf": "resolv-conf",
     "staticPodPath": "pod-manifest-path",
     "staticPodURL": "manifest-url",
     "staticPodURLHeader": "manifest-url-header",
@@ -40,7 +43,7 @@ FIELDS: Final = {
     "featureGates": "feature-gates",
 }
 """Each with its flag, which the kubelet and the agent call by the same name."""
-FLAGS_ONLY: Final[tuple[str, ...]] = ()
+FLAGS_ONLY: Final = ("image-credential-provider-config", "image-credential-provider-bin-dir")
 """Those of both that no field is for."""
 _TUNING_FIELDS: Final = """
     syncFrequency cgroupDriver cgroupRoot failSwapOn authentication authorization tlsCipherSuites tlsMinVersion
@@ -99,6 +102,9 @@ def take_fields(found: Findings, path: Path, body: Mapping[str, Any], node: Node
         elif key not in FIELDS:
             shown = "" if isinstance(value, dict | list) else f" ({value!r})"
             found.lack(here, f"Argosy has no such setting{shown}{suggestion(str(key), list(FIELDS))}")
+        elif key == "userNamespaces" and isinstance(value, dict) and set(value) <= {"idsPerPod"}:
+            for count in value.values():
+                take_flag(found, here, FIELDS[key], written(count), node)
         elif key == "staticPodURLHeader" and isinstance(value, dict):
             for name, texts in value.items():
                 text = ", ".join(map(str, texts)) if isinstance(texts, list) else texts

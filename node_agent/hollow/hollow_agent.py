@@ -15,7 +15,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from argosy.client import Client
 from argosy.host import Host
 from argosy.node_agent.agent import NodeAgent
-from argosy.node_agent.config import Config
+from argosy.node_agent.config import IDS_PER_POD, Config
 from argosy.node_agent.machine.machine import Machine, NodeLinks, ObjectSource
 from argosy.node_agent.node.informers import Informers
 from argosy.node_agent.node.node_status import Capacity, Level, SystemInfo
@@ -25,7 +25,7 @@ from argosy.node_agent.pod.static.sources import Source
 from argosy.node_agent.pod_spec.environment import Surroundings
 from argosy.node_agent.pod_spec.resources import PodLimits
 from argosy.node_agent.runtime.fake import PREFIX, FakeRuntime
-from argosy.node_agent.runtime.interface import ContainerStatus, Device, Dns, FileSystem, Mount
+from argosy.node_agent.runtime.interface import ContainerStatus, Device, Dns, FileSystem, IdRange, Mount
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.wire.http import MemoryHttp
@@ -115,6 +115,9 @@ class NoFiles:
 
     def log_bytes(self, pod: JsonObject, container_name: str) -> int:
         return 0
+
+    def id_range(self, uid: str) -> IdRange:
+        return IdRange(IDS_PER_POD, IDS_PER_POD)
 
     def node_dns(self) -> Dns:
         return Dns()

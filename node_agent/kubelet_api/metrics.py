@@ -55,6 +55,16 @@ def work(metrics: AgentMetrics) -> Iterator[Lines]:
     about, labels = "Container terminations.", ("container_type", "exit_code", "reason")
     yield family("counter", "kubelet_terminated_containers_total", about, metrics.terminations, labels)
     yield family("gauge", "kubelet_mirror_pods", "Mirrors of the node's static pods.", metrics.mirror_pods)
+    name, about = "kubelet_started_user_namespaced_pods", "Pods with user namespaces that were started."
+    yield family("counter", f"{name}_total", about, metrics.user_namespace_starts)
+    yield family("counter", f"{name}_errors_total", "Those whose start failed.", metrics.user_namespace_errors)
+    if metrics.provider_config:
+        name, about = "kubelet_credential_provider", "Runs of credential providers that failed."
+        yield family("counter", f"{name}_plugin_errors_total", about, metrics.provider_errors, ("plugin_name",))
+        yield histogram(f"{name}_plugin_duration", "Seconds that their runs took.", metrics.provider_calls)
+        yield family(
+            "gauge", f"{name}_config_info", "Their configuration.", {(metrics.provider_config,): 1}, ("hash",)
+        )
     for edge, at_s in (("start", metrics.shutdown_start_s), ("end", metrics.shutdown_end_s)):
         about = f"Last graceful shutdown {edge} time since unix epoch in seconds"
         yield family("gauge", f"kubelet_graceful_shutdown_{edge}_time_seconds", about, at_s)

@@ -2,6 +2,7 @@
 
 ROOT/pods/UID/etc-hosts                          the containers' /etc/hosts
 ROOT/pods/UID/allocation.json                    what the pod was granted, and what its containers have
+ROOT/pods/UID/userns                             its range of user and group ids, if it has its own
 ROOT/pods/UID/containers/NAME/termination-N      attempt N's termination log
 LOGS/NAMESPACE_NAME_UID/CONTAINER/N.log          attempt N's log, CRI format; log_links.py leads to it
 """
@@ -14,10 +15,13 @@ import shutil
 from collections.abc import Sequence
 
 from argosy import logs
+from argosy.node_agent.config import IDS_PER_POD
+from argosy.node_agent.machine.id_ranges import RECORD, IdRanges
 from argosy.node_agent.machine.log_links import LogLinks, link_name
 from argosy.node_agent.pod_spec.dns import hosts_file, parse_resolv_conf
+from argosy.node_agent.pod_spec.environment import ConfigError
 from argosy.node_agent.runtime.container_log import Formatter, LogOptions
-from argosy.node_agent.runtime.interface import ContainerStatus, Dns, Mount
+from argosy.node_agent.runtime.interface import ContainerStatus, Dns, IdRange, Mount
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
@@ -32,8 +36,11 @@ SWEEPS = 6
 
 
 class NodeFiles:
-    def __init__(self, root_dir: str, pod_log_dir: str, cluster_domain: str, resolv_conf: str) -> None:
+    def __init__(
+        self, root_dir: str, pod_log_dir: str, cluster_domain: str, resolv_conf: str, ids_per_pod: int = IDS_PER_POD
+    ) -> None:
         self._pods = os.path.join(root_dir, "pods")
+        self._ids = IdRanges(self._pods, ids_per_pod)
         self._logs = pod_log_dir
         self._ended: dict[str, int] = {}
         """Pods of which only logs are left, and how many sweeps those stay."""
@@ -128,14 +135,20 @@ class NodeFiles:
     def _allocation_file(self, uid: str) -> str:
         return os.path.join(self._pods, uid, "allocation.json")
 
+    def id_range(self, uid: str) -> IdRange:
+        return self._ids.of(uid)
+
     def node_dns(self) -> Dns:
         if not self._resolv_conf:
             return Dns(("127.0.0.1",))  # as the kubelet: without any, the runtime would copy the node's own
         try:
             with open(self._resolv_conf, encoding="utf-8", errors="replace") as file:
                 return parse_resolv_conf(file.read(64 << 10))
-        except FileNotFoundError:
-            return Dns()
+        except OSError as error:
+            raise ConfigError(
+                f"open {self._resolv_conf}: {error.strerror}; give the node that file, "
+                "or set resolvConf to another one, or to an empty text for none"
+            ) from None
 
     def forget_attempt(self, pod: JsonObject, container_name: str, attempt: int) -> None:
         folder = os.path.join(self._log_folder(meta.namespace(pod), meta.name(pod), meta.uid(pod)), container_name)
@@ -160,7 +173,7 @@ class NodeFiles:
             self._ended.setdefault(uid, SWEEPS)
         folder = os.path.join(self._pods, uid)
         shutil.rmtree(os.path.join(folder, "containers"), ignore_errors=True)
-        for name in ("etc-hosts", "allocation.json", "allocation.json.new"):
+        for name in ("etc-hosts", "allocation.json", "allocation.json.new", RECORD, f"{RECORD}.new"):
             _unlink(os.path.join(folder, name))
         try:
             os.rmdir(folder)

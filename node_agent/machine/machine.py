@@ -12,6 +12,7 @@ from argosy.host import Host
 from argosy.node_agent.node.informers import AnyInformer
 from argosy.node_agent.node.node_status import Facts
 from argosy.node_agent.plugins.registry import PluginRegistry
+from argosy.node_agent.pod.images.keyring import Keyring
 from argosy.node_agent.pod.images.pull_records import MemoryStore, Store
 from argosy.node_agent.pod.machine_interfaces import Cgroups, PodFiles, Volumes
 from argosy.node_agent.pod.probes.probe import Prober
@@ -59,6 +60,8 @@ class Machine:
     boots: Boots
     pulls: Store = field(default_factory=MemoryStore)
     """Remembers who may use which image."""
+    keyrings: Sequence[Keyring] = ()
+    """The node's own logins for registries."""
     stops: Store = field(default_factory=MemoryStore)
     """Remembers when the node last stopped in order."""
     metrics: AgentMetrics = field(default_factory=AgentMetrics)

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from argosy.node_agent.config import Config
-from argosy.node_agent.runtime.interface import Image
+from argosy.node_agent.runtime.interface import Image, RuntimeHealth
 from argosy.objects import conditions, meta, quantity
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
@@ -102,6 +102,8 @@ class Present:
     runtime_version: str
     """Such as containerd://1.6.20."""
     images: Sequence[Image] = field(default_factory=tuple)
+    runtime: RuntimeHealth | None = None
+    """As it last answered."""
 
 
 def capacity_list(config: Config, capacity: Capacity) -> dict[str, str]:
@@ -181,10 +183,26 @@ def node_status(
         "conditions": _conditions(old, present),
         "declaredFeatures": list(DECLARED_FEATURES),
     }
+    if present.runtime is not None:
+        status |= _features(old, present.runtime)
     port = config.listen.rpartition(":")[2]
     if port.isdecimal():
         status["daemonEndpoints"] = {"kubeletEndpoint": {"Port": int(port)}}
     return status
+
+
+def _features(old: JsonObject, runtime: RuntimeHealth) -> JsonObject:
+    """What the runtime can do. Null takes back what a newer one said before it."""
+    handlers = [
+        {
+            "name": item.name,
+            "features": {"recursiveReadOnlyMounts": item.recursive_read_only, "userNamespaces": item.user_namespaces},
+        }
+        for item in runtime.handlers
+    ]
+    features = None if runtime.strict_groups is None else {"supplementalGroupsPolicy": runtime.strict_groups}
+    found = {"runtimeHandlers": handlers or None, "features": features}
+    return {key: value for key, value in found.items() if value or key in old}
 
 
 def _conditions(old: JsonObject, present: Present) -> list[JsonObject]:

@@ -24,7 +24,7 @@ from argosy.node_agent.node.node_status import (
     node_status,
     same_but_heartbeats,
 )
-from argosy.node_agent.runtime.interface import Image, Runtime, RuntimeFailure, image_names
+from argosy.node_agent.runtime.interface import Image, Runtime, RuntimeFailure, RuntimeHealth, image_names
 from argosy.node_agent.runtime.relister import Relister
 from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
@@ -101,6 +101,7 @@ class Registration:
         self._images: Sequence[Image] = ()
         self._images_at: float | None = None
         self._version = ""
+        self._runtime_health: RuntimeHealth | None = None
         self._answered: JsonObject | None = None
         """The Node after the last write, as the API server answered it."""
         self._written: JsonObject = {}
@@ -253,7 +254,9 @@ class Registration:
             self.pressure = self._lasting(pressure.pressure(short), now_s)
         except OSError as error:
             log.warning("shortages cannot be told", error=error)
-        return Present(self._host.clock.now(), ready, message, self.pressure, self._version, self._images)
+        return Present(
+            self._host.clock.now(), ready, message, self.pressure, self._version, self._images, self._runtime_health
+        )
 
     async def _health(self) -> tuple[bool, str]:
         if self.shutting_down:
@@ -262,7 +265,7 @@ class Registration:
             if not self._version:
                 name, version = await self._runtime.version()
                 self._version = f"{name}://{version}"
-            health = await self._runtime.health()
+            health = self._runtime_health = await self._runtime.health()
             now = self._host.clock.monotonic()
             if self._images_at is None or now - self._images_at > IMAGES_PERIOD_S or self._missing_parts():
                 self._images, self._images_at = await self._runtime.list_images(), now

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping
 
 from argosy.node_agent.pod_spec import sysctls
 from argosy.node_agent.pod_spec.resources import shortage
+from argosy.node_agent.pod_spec.security import has_strict_groups
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling import node_affinity, ports, taints
@@ -35,7 +36,7 @@ def admit(
     system = (meta.spec(pod).get("os") or {}).get("name", "linux")
     if system != "linux":
         return "PodOSNotSupported", "Failed to admit pod as the OS field doesn't match node OS"
-    if (meta.spec(pod).get("securityContext") or {}).get("supplementalGroupsPolicy") == "Strict":
+    if has_strict_groups(pod) and not (meta.status(node or {}).get("features") or {}).get("supplementalGroupsPolicy"):
         policy = "SupplementalGroupsPolicy"
         return f"{policy}NotSupported", f"{policy}=Strict is not supported in this node"
     forbidden = sysctls.refusal(pod, allowed_sysctls)

@@ -8,7 +8,7 @@ from typing import Protocol
 
 from argosy.node_agent.pod_spec.environment import Surroundings
 from argosy.node_agent.pod_spec.resources import PodLimits
-from argosy.node_agent.runtime.interface import ContainerStatus, Device, Dns, FileSystem, Mount
+from argosy.node_agent.runtime.interface import ContainerStatus, Device, Dns, FileSystem, IdRange, Mount
 from argosy.objects.types import JsonObject
 
 Warn = Callable[[str, str], None]
@@ -140,7 +140,11 @@ class PodFiles(Protocol):
     def log_bytes(self, pod: JsonObject, container_name: str) -> int:
         """What its logs take, rotated ones too."""
 
-    def node_dns(self) -> Dns: ...
+    def id_range(self, uid: str) -> IdRange:
+        """The ids of a pod's user namespace, its own until `remove`. Raises ConfigError, OSError."""
+
+    def node_dns(self) -> Dns:
+        """Raises ConfigError."""
 
     def forget_attempt(self, pod: JsonObject, container_name: str, attempt: int) -> None:
         """Delete a removed container's log."""

@@ -23,6 +23,7 @@ from argosy.node_agent.pod.status.pod_status import Failure, Waiting, ends_as_to
 from argosy.node_agent.pod.terminator import PodTerminator
 from argosy.node_agent.pod_spec.containers import field_path, find_container
 from argosy.node_agent.pod_spec.environment import ConfigError
+from argosy.node_agent.pod_spec.security import has_own_users
 from argosy.node_agent.runtime.interface import ContainerStatus, RuntimeFailure, SandboxConfig, State
 from argosy.node_agent.runtime.pod_state import PodState
 from argosy.objects import meta
@@ -88,6 +89,9 @@ class PodRunner:
         resize_s = await local.resizer.carry_out(local.reporter.pod, seen)
         todo = compute_actions(pod, seen, self._health(seen))
         retry_s = await self._carry_out(todo, seen, log_directory)
+        if todo.create_sandbox and has_own_users(pod):
+            context.metrics.user_namespace_starts += 1
+            context.metrics.user_namespace_errors += retry_s is not None
         seen = await local.observer.look()
         context.probes.sync(pod, seen)
         await self._prune(seen)

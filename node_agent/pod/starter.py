@@ -9,6 +9,7 @@ import functools
 from collections.abc import Sequence
 
 from argosy import logs
+from argosy.node_agent.pod import runtime_support
 from argosy.node_agent.pod.actions import container_hash
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.hooks import HookError, run_handler
@@ -60,7 +61,7 @@ class Starter:
         self._context = context
 
     async def sandbox_config(self, pod: JsonObject, attempt: int, log_directory: str) -> rt.SandboxConfig:
-        """Raises ConfigError and ApiError."""
+        """Raises ConfigError, ApiError, OSError and RuntimeFailure."""
         spec, settings = meta.spec(pod), self._context.settings
         host_network = bool(spec.get("hostNetwork"))
         ports = [
@@ -78,7 +79,7 @@ class Starter:
         dns, omitted = pod_dns(pod, self._context.files.node_dns(), settings.cluster_dns, settings.cluster_domain)
         for message in omitted:
             self._context.recorder.event(pod, "Warning", "DNSConfigForming", message)
-        return rt.SandboxConfig(
+        config = rt.SandboxConfig(
             name=meta.name(pod),
             namespace=meta.namespace(pod),
             uid=meta.uid(pod),
@@ -94,6 +95,7 @@ class Starter:
             security=sandbox_security(pod),
             handler=await self._handler(pod),
         )
+        return await runtime_support.with_users(self._context, pod, config)
 
     async def _handler(self, pod: JsonObject) -> str:
         name = str(meta.spec(pod).get("runtimeClassName") or "")
@@ -126,6 +128,7 @@ class Starter:
         attempt = self._attempt(pod, container, seen)
         try:
             config = await self._config(pod, container, attempt, image, seen)
+            config = await runtime_support.fitted(self._context, container, config, sandbox)
         except (ConfigError, ApiError, VolumeError, OSError) as error:
             self._warn(pod, "Failed", f"Error: {error}", path)
             raise StartError("CreateContainerConfigError", str(error)) from None

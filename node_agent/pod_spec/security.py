@@ -40,6 +40,19 @@ def namespaces(pod: JsonObject) -> tuple[Namespace, Namespace, Namespace]:
     )
 
 
+def has_own_users(pod: JsonObject) -> bool:
+    return meta.spec(pod).get("hostUsers") is False
+
+
+def has_strict_groups(pod: JsonObject) -> bool:
+    return (meta.spec(pod).get("securityContext") or {}).get("supplementalGroupsPolicy") == "Strict"
+
+
+def asks_recursive(mount: JsonObject) -> bool:
+    """Whether what is mounted below a volume is to be read-only, too."""
+    return mount.get("recursiveReadOnly") in ("Enabled", "IfPossible")
+
+
 def _profile(value: JsonObject | None, field: str) -> SecurityProfile | None:
     if value is None:
         return None
@@ -89,8 +102,6 @@ def sandbox_security(pod: JsonObject) -> Security:
     _refuse(context, "pod")
     if meta.spec(pod).get("resourceClaims"):
         raise ConfigError("pod.spec.resourceClaims is not supported on this node")
-    if meta.spec(pod).get("hostUsers") is False:
-        raise ConfigError("pod.spec.hostUsers=false (user namespaces) is not supported on this node")
     network, pid, ipc = namespaces(pod)
     containers = [*(meta.spec(pod).get("initContainers") or []), *(meta.spec(pod).get("containers") or [])]
     groups = list(context.get("supplementalGroups") or [])
@@ -101,6 +112,7 @@ def sandbox_security(pod: JsonObject) -> Security:
         run_as_user=context.get("runAsUser", None if context.get("runAsGroup") is None else 0),
         run_as_group=context.get("runAsGroup"),
         supplemental_groups=tuple(groups),
+        strict_groups=has_strict_groups(pod),
         seccomp=SecurityProfile(Profile.RUNTIME_DEFAULT),  # of pause alone: the pod's own may forbid what starts it
         selinux=_selinux(context.get("seLinuxOptions")),
         network=network,
@@ -139,6 +151,7 @@ def container_security(pod: JsonObject, container: JsonObject, image: Image, mas
         run_as_group=inner.get("runAsGroup", outer.get("runAsGroup")),
         run_as_username=username if user is None else "",
         supplemental_groups=tuple(groups),
+        strict_groups=has_strict_groups(pod),
         readonly_rootfs=bool(inner.get("readOnlyRootFilesystem")),
         no_new_privileges=inner.get("allowPrivilegeEscalation") is False,
         add_capabilities=tuple(capabilities.get("add") or ()),

@@ -53,6 +53,12 @@ class AgentMetrics:
         self.terminations: Counter[tuple[str, str, str]] = Counter()
         """Of containers, by their type, exit code and reason."""
         self.mirror_pods = 0
+        self.user_namespace_starts = self.user_namespace_errors = 0
+        self.provider_calls = Histogram(labels=("plugin_name",))
+        """Of credential providers."""
+        self.provider_errors: Counter[tuple[str]] = Counter()
+        self.provider_config = ""
+        """A hash; empty without providers."""
         self.shutdown_start_s = self.shutdown_end_s = 0.0
         """Unix times of the node's last orderly stop; 0 for what has not happened."""
 

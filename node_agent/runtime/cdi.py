@@ -161,7 +161,7 @@ def _mount(mount: JsonObject) -> rt.Mount:
         raise ValueError(_needs_runtime(f"the mount option {others[0]}"))
     os.stat(mount["hostPath"])  # containerd would make a folder in its place
     shared = [_PROPAGATIONS[option] for option in options if option in _PROPAGATIONS]
-    return rt.Mount(mount["containerPath"], mount["hostPath"], "ro" in options, *shared[-1:])
+    return rt.Mount(mount["containerPath"], mount["hostPath"], "ro" in options, (rt.Propagation.PRIVATE, *shared)[-1])
 
 
 def _node(node: JsonObject) -> rt.Device:

@@ -18,6 +18,7 @@ from argosy.node_agent.runtime import interface as rt
 from argosy.node_agent.runtime.cri_convert import (
     container_config_message,
     container_from,
+    handler_from,
     image_from,
     resources_message,
     sandbox_config_message,
@@ -103,6 +104,8 @@ class CriRuntime:
             "RuntimeReady" in conditions and conditions["RuntimeReady"].status,
             "NetworkReady" in conditions and conditions["NetworkReady"].status,
             ", ".join(broken),
+            tuple(handler_from(item) for item in sorted(got.runtime_handlers, key=lambda item: item.name)),
+            got.features.supplemental_groups_policy if got.HasField("features") else None,
         )
 
     async def list_sandboxes(self, pod_uid: str = "") -> list[rt.Sandbox]:

@@ -40,12 +40,19 @@ def _profile(profile: rt.SecurityProfile) -> pb.SecurityProfile:
     return pb.SecurityProfile(profile_type=_PROFILES[profile.type], localhost_ref=profile.localhost_ref)
 
 
+def _mappings(security: rt.Security) -> list[pb.IDMapping]:
+    users = security.users
+    return [pb.IDMapping(host_id=users.host_id, container_id=0, length=users.length)] if users else []
+
+
 def _namespaces(security: rt.Security) -> pb.NamespaceOption:
+    mappings = _mappings(security)
     return pb.NamespaceOption(
         network=_NAMESPACES[security.network],
         pid=_NAMESPACES[security.pid],
         ipc=_NAMESPACES[security.ipc],
         target_id=security.target_id,
+        userns_options=pb.UserNamespace(mode=pb.POD, uids=mappings, gids=mappings) if mappings else None,
     )
 
 
@@ -55,6 +62,7 @@ def sandbox_config_message(config: rt.SandboxConfig) -> pb.PodSandboxConfig:
         namespace_options=_namespaces(security),
         privileged=security.privileged,
         supplemental_groups=list(security.supplemental_groups),
+        supplemental_groups_policy=pb.Strict if security.strict_groups else pb.Merge,
         seccomp=_profile(security.seccomp),
     )
     if security.run_as_user is not None:
@@ -101,6 +109,7 @@ def _security_message(security: rt.Security) -> pb.LinuxContainerSecurityContext
         run_as_username=security.run_as_username,
         readonly_rootfs=security.readonly_rootfs,
         supplemental_groups=list(security.supplemental_groups),
+        supplemental_groups_policy=pb.Strict if security.strict_groups else pb.Merge,
         no_new_privs=security.no_new_privileges,
         masked_paths=list(security.masked_paths),
         readonly_paths=list(security.readonly_paths),
@@ -149,6 +158,9 @@ def container_config_message(
                 host_path=mount.host_path,
                 readonly=mount.readonly,
                 propagation=_PROPAGATIONS[mount.propagation],
+                recursive_read_only=mount.is_recursive,
+                uidMappings=_mappings(config.security),
+                gidMappings=_mappings(config.security),
             )
             for mount in config.mounts
         ],
@@ -212,6 +224,7 @@ def container_from(item: pb.Container) -> rt.Container:
 
 
 def status_from(item: pb.ContainerStatus) -> rt.ContainerStatus:
+    user = item.user.linux
     return rt.ContainerStatus(
         item.id,
         item.metadata.name,
@@ -228,7 +241,12 @@ def status_from(item: pb.ContainerStatus) -> rt.ContainerStatus:
         item.log_path,
         dict(item.labels),
         dict(item.annotations),
+        (user.uid, user.gid, tuple(user.supplemental_groups)) if item.user.HasField("linux") else None,
     )
+
+
+def handler_from(item: pb.RuntimeHandler) -> rt.Handler:
+    return rt.Handler(item.name, item.features.user_namespaces, item.features.recursive_read_only_mounts)
 
 
 def image_from(item: pb.Image) -> rt.Image:

@@ -99,6 +99,8 @@ class FakeRuntime:
         """Calls that were cancelled half-way; a real runtime leaves processes, mounts or addresses behind then."""
         self.kept: dict[str, JsonObject] = {}
         """What a real node keeps on disk of its pods, by uid: it survives the agent too."""
+        self.handlers: Sequence[rt.Handler] = (rt.Handler("", user_namespaces=True, recursive_read_only=True),)
+        """None at all: it is as old as containerd 1."""
         self.refuse_update = ""
         """Why containers cannot be updated; empty when they can."""
         self.private: dict[str, rt.Auth] = {}
@@ -156,7 +158,7 @@ class FakeRuntime:
             return rt.RuntimeHealth(
                 True, False, "NetworkReady=false reason:NetworkPluginNotReady message:no pod CIDR"
             )
-        return rt.RuntimeHealth(True, True)
+        return rt.RuntimeHealth(True, True, "", self.handlers, bool(self.handlers) or None)
 
     async def list_sandboxes(self, pod_uid: str = "") -> list[rt.Sandbox]:
         self._check()

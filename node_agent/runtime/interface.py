@@ -20,6 +20,7 @@ RESTART_COUNT_ANNOTATION = "io.kubernetes.container.restartCount"
 TERMINATION_PATH_ANNOTATION = "io.kubernetes.container.terminationMessagePath"
 TERMINATION_POLICY_ANNOTATION = "io.kubernetes.container.terminationMessagePolicy"
 STATIC_LABEL = "argosy.io/static-pod"
+RECURSIVE_ANNOTATION = "argosy.io/recursive-read-only"
 GRACE_ANNOTATION = "io.kubernetes.pod.terminationGracePeriod"
 
 
@@ -95,6 +96,16 @@ class Mount:
     host_path: str
     readonly: bool = False
     propagation: Propagation = Propagation.PRIVATE
+    is_recursive: bool = False
+    """What is mounted below it is read-only, too."""
+
+
+@dataclass(frozen=True)
+class IdRange:
+    """The node's ids that a user namespace has as its own from 0 on, for users and groups alike."""
+
+    host_id: int
+    length: int
 
 
 @dataclass(frozen=True)
@@ -150,6 +161,10 @@ class Security:
     pid: Namespace = Namespace.CONTAINER
     ipc: Namespace = Namespace.POD
     target_id: str = ""
+    users: IdRange | None = None
+    """None: the node's user namespace. Else mounts are mapped, too."""
+    strict_groups: bool = False
+    """The image's /etc/group adds none."""
 
 
 @dataclass(frozen=True)
@@ -244,6 +259,8 @@ class ContainerStatus:
     log_path: str
     labels: Mapping[str, str] = field(default_factory=dict)
     annotations: Mapping[str, str] = field(default_factory=dict)
+    user: tuple[int, int, Sequence[int]] | None = None
+    """(uid, gid, further groups) of its first process, where the runtime tells."""
 
 
 @dataclass(frozen=True)
@@ -282,6 +299,15 @@ class ExecResult:
 
 
 @dataclass(frozen=True)
+class Handler:
+    """What containers of a RuntimeClass can have; the default's name is empty."""
+
+    name: str
+    user_namespaces: bool = False
+    recursive_read_only: bool = False
+
+
+@dataclass(frozen=True)
 class RuntimeHealth:
     """What `RuntimeReady` and `NetworkReady` say."""
 
@@ -289,6 +315,10 @@ class RuntimeHealth:
     network_ready: bool
     message: str = ""
     """Why one of them is false."""
+    handlers: Sequence[Handler] = ()
+    """containerd tells of them from 2.0 on."""
+    strict_groups: bool | None = None
+    """Whether it knows `supplementalGroupsPolicy`; None where it tells of no features."""
 
 
 @dataclass(frozen=True)

@@ -21,6 +21,7 @@ from tests.ports import free_ports
 from tests.root import ROOT
 
 EXAMPLES = ROOT / "deploy" / "examples"
+PROVIDERS = ROOT / "tests" / "e2e" / "providers"
 
 
 def shares(item: pytest.Item) -> bool:
@@ -85,6 +86,8 @@ def cluster_flags(request: pytest.FixtureRequest, published: tuple[int, int], re
         *("--registries", str(registries)),
         *("--registry", f"public.test=http://{HOST}:{PUBLIC_PORT}"),
         *("--registry", f"private.test=http://{HOST}:{PRIVATE_PORT}"),
+        *("--flag", f"agent:--image-credential-provider-config={PROVIDERS}"),
+        *("--flag", f"agent:--image-credential-provider-bin-dir={PROVIDERS}"),
         *("--flag", "agent:--node-lease-duration-s=12", "--flag", "controllers:--node-monitor-grace-period=12"),
         *("--flag", "controllers:--node-monitor-period=1", "--flag", "controllers:--pod-gc-period=2"),
         *("--flag", "controllers:--node-eviction-rate=1", "--flag", "controllers:--job-pod-failure-backoff=2"),

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from argosy import logs
 from argosy.events import EventRecorder
 from argosy.host import Clock
 from argosy.node_agent.pod import backoff
 from argosy.node_agent.pod.images import keyring, loopback_hosts
-from argosy.node_agent.pod.images.keyring import Credential
+from argosy.node_agent.pod.images.keyring import Credential, Keyring
 from argosy.node_agent.pod.images.pull_records import PullRecords
 from argosy.node_agent.pod_spec.environment import SECRET, Lookup
 from argosy.node_agent.runtime.interface import Image, Runtime, RuntimeFailure, SandboxConfig
@@ -69,9 +69,11 @@ class ImageManager:
         lookup: Lookup,
         records: PullRecords,
         loopback_folder: str = "",
+        keyrings: Sequence[Keyring] = (),
     ) -> None:
         """`lookup` finds the secrets of registries; `loopback_folder` is as `loopback_hosts` takes it."""
         self._loopback_folder = loopback_folder
+        self._keyrings = keyrings
         self.records = records
         self._clock = clock
         self._runtime = runtime
@@ -93,6 +95,8 @@ class ImageManager:
         return self._pull_s.get(pod_uid, 0.0)
 
     def forget(self, pod_uid: str) -> None:
+        for ring in self._keyrings:
+            ring.forget(pod_uid)
         self._pull_s.pop(pod_uid, None)
         self._missing_secrets.pop(pod_uid, None)
         for key in [key for key in self._last_error if key.startswith(f"{pod_uid}_")]:
@@ -247,7 +251,7 @@ class ImageManager:
         raise last or RuntimeFailure(f"image {reference} was not pulled")
 
     async def _credentials(self, pod: JsonObject, reference: str) -> list[Credential]:
-        """From imagePullSecrets; a secret that is missing or broken is passed over, as upstream does."""
+        """From imagePullSecrets, then the node's. A secret that is missing or broken is passed over, as upstream."""
         listed: list[tuple[str, Credential]] = []
         for entry in meta.spec(pod).get("imagePullSecrets") or []:
             try:
@@ -256,7 +260,10 @@ class ImageManager:
                     listed += keyring.entries(secret)
             except (ApiError, ValueError, AttributeError) as error:
                 log.warning("image pull secret cannot be used", secret=entry.get("name"), error=error)
-        return keyring.find(listed, reference)
+        found = keyring.find(listed, reference)
+        for ring in self._keyrings:
+            found += await ring.find(pod, reference)
+        return found
 
 
 class _Slot:

@@ -1,4 +1,4 @@
-"""Which credentials of pull secrets are for an image; pure (upstream pkg/credentialprovider/keyring.go)."""
+"""Which credentials are for an image; pure (upstream pkg/credentialprovider/keyring.go)."""
 
 from __future__ import annotations
 
@@ -9,7 +9,9 @@ import hashlib
 import json
 import re
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from enum import Enum
+from typing import Protocol
 
 from argosy.node_agent.runtime.interface import Auth
 from argosy.objects import meta
@@ -20,19 +22,37 @@ DEFAULT_KEYS = ("index.docker.io", "registry-1.docker.io", DEFAULT_REGISTRY)
 """What secrets call it; the first is Docker's own way."""
 
 
+class Holder(Enum):
+    """Whose a credential is, and so what is pulled with it."""
+
+    SECRET = "secret"  # noqa: S105  # a kind of object
+    ACCOUNT = "service account"
+    NODE = "node"
+
+
 @dataclass(frozen=True)
 class Credential:
     auth: Auth
     uid: str = ""
-    """Of the Secret that it is from."""
+    """Of the Secret or service account that it is from."""
     namespace: str = ""
     name: str = ""
+    holder: Holder = Holder.SECRET
 
     @property
     def digest(self) -> str:
         """Tells credentials apart without saying them."""
         parts = (self.auth.username, self.auth.password, self.auth.identity_token)
         return hashlib.sha256(json.dumps(parts).encode()).hexdigest()
+
+
+class Keyring(Protocol):
+    """Credentials that are no pod's pull secrets."""
+
+    async def find(self, pod: JsonObject, reference: str) -> list[Credential]:
+        """Those for an image, best first."""
+
+    def forget(self, pod_uid: str) -> None: ...
 
 
 def repository(reference: str) -> str:
@@ -60,11 +80,15 @@ def entries(secret: JsonObject) -> list[tuple[str, Credential]]:
         listed = json.loads(base64.b64decode(data[".dockercfg"]))
     else:
         return []
-    source = meta.uid(secret), meta.namespace(secret), meta.name(secret)
-    return [(_place(server), Credential(_auth(server, entry), *source)) for server, entry in listed.items()]
+    return logins(listed, Credential(Auth(), meta.uid(secret), meta.namespace(secret), meta.name(secret)))
 
 
-def _place(server: str) -> str:
+def logins(auths: JsonObject, whose: Credential) -> list[tuple[str, Credential]]:
+    """The same of Docker's table of logins by server. Raises ValueError."""
+    return [(place_of(server), replace(whose, auth=_auth(server, entry))) for server, entry in auths.items()]
+
+
+def place_of(server: str) -> str:
     """`https://registry/v2/` is `registry`."""
     host, slash, path = re.sub(r"^https?://", "", server).partition("/")
     path = re.sub(r"^v[12]/", "", path)

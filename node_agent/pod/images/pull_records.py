@@ -11,12 +11,13 @@ import asyncio
 import hashlib
 import json
 import os
+import re
 from collections.abc import Iterable, Sequence
 from typing import Protocol
 from urllib.parse import quote, unquote
 
 from argosy import logs
-from argosy.node_agent.pod.images.keyring import Credential, repository
+from argosy.node_agent.pod.images.keyring import Credential, Holder, repository
 from argosy.node_agent.runtime.interface import Image, Runtime
 from argosy.objects.types import JsonObject
 
@@ -24,11 +25,13 @@ log = logs.get("node_agent.pod.images.pull_records")
 
 PULLED, PULLING = "pulled", "pulling"
 NEVER, PRELOADED, ALWAYS = "NeverVerify", "NeverVerifyPreloadedImages", "AlwaysVerify"
+ALLOWLISTED = "NeverVerifyAllowlistedImages"
 """Policies of upstream's `imagePullCredentialsVerificationPolicy`."""
 MAX_NAME_CHARS = 200
 """Of a file."""
 MAX_SECRETS = 100
 """That are remembered of one image."""
+_ALLOWED = re.compile(r"([^\s/*@:]+(:[0-9]+)?/)?([^\s/*@:]+/)*([^\s/*@:]+|(?<=/)\*)")
 
 
 class Store(Protocol):
@@ -84,14 +87,22 @@ class FileStore:
 
 
 class PullRecords:
-    def __init__(self, store: Store, policy: str = PRELOADED) -> None:
-        """Raises ValueError for a policy that there is not."""
-        if policy not in (NEVER, PRELOADED, ALWAYS):
+    def __init__(self, store: Store, policy: str = PRELOADED, allowlist: Sequence[str] = ()) -> None:
+        """`allowlist`: names of images without tags, or `PREFIX/*`. Raises ValueError for what cannot be."""
+        if allowlist and policy != ALLOWLISTED:
+            raise ValueError(f"--preloaded-images-verification-allowlist: is for the policy {ALLOWLISTED} alone")
+        for name in allowlist:
+            if not _ALLOWED.fullmatch(name):
+                raise ValueError(
+                    f"--preloaded-images-verification-allowlist: {name!r}: a name without a tag, or NAME/*"
+                )
+        self._allowlist = allowlist
+        if policy not in (NEVER, PRELOADED, ALLOWLISTED, ALWAYS):
             raise ValueError(f"--image-pull-credentials-verification-policy: there is no {policy!r}")
         self._store = store
         self._policy = policy
         self._pulled = store.load(PULLED)
-        """By image id: {"names": {repository: {"anyone": bool, "secrets": […]}}}."""
+        """By image id: {"names": {repository: {"anyone": bool, "secrets": […], "accounts": […]}}}."""
         self._left = store.load(PULLING)
         """Pulls that a former agent did not see the end of, by reference."""
         self._settling = asyncio.Lock()
@@ -114,20 +125,31 @@ class PullRecords:
         if self._policy == NEVER:
             return True
         if record is None:
-            return self._policy == PRELOADED and all(image.id == had for had in self._under_way.get(reference, ()))
+            return self._trusts_loaded(reference) and all(
+                image.id == had for had in self._under_way.get(reference, ())
+            )
         if "names" not in record:
             return False
         name = repository(reference)
         known = record["names"].get(name)
         if known is None:  # a name that it was not pulled by was given by who loaded it
             given = {repository(other) for other in (*image.tags, *image.digests)}
-            return self._policy == PRELOADED and name in given
+            return self._trusts_loaded(reference) and name in given
         return bool(known.get("anyone"))
 
-    def is_for(self, image: Image, reference: str, credentials: Iterable[Credential]) -> bool:
-        """Whether one of these has opened it before: the same secret, or the same login in another."""
+    def _trusts_loaded(self, reference: str) -> bool:
+        """Whether an image that the node did not pull is for all."""
+        name = repository(reference)
+        return self._policy == PRELOADED or any(
+            name.startswith(item[:-1]) if item.endswith("*") else name == repository(item) for item in self._allowlist
+        )
+
+    def is_for(self, image: Image, reference: str, credentials: Sequence[Credential]) -> bool:
+        """Whether one of these has opened it before: the same account or secret, or the same login in another."""
         known = self._names(image.id).get(repository(reference)) or {}
-        secrets = [_secret(credential) for credential in credentials]
+        if any(item.holder is Holder.ACCOUNT and _origin(item) in known.get("accounts", ()) for item in credentials):
+            return True
+        secrets = [_secret(credential) for credential in credentials if credential.holder is Holder.SECRET]
         for secret in secrets:
             for other in known.get("secrets") or ():
                 if secret == other:
@@ -148,8 +170,7 @@ class PullRecords:
     def end(self, reference: str, image: Image | None = None, credential: Credential | None = None) -> None:
         """It has ended; `image` is what came, `credential` what opened it: none when anybody gets it."""
         if image is not None:
-            opened: JsonObject = {"secrets": [_secret(credential)]} if credential is not None else {"anyone": True}
-            self._note(image.id, reference, opened)
+            self._note(image.id, reference, _opened_by(credential))
         under_way = self._under_way[reference]
         under_way.pop()
         if not under_way:
@@ -172,11 +193,10 @@ class PullRecords:
         names = dict(self._names(image_id))
         name = repository(reference)
         before = names.get(name) or {}
-        secrets = [item for item in before.get("secrets") or () if item not in (opened.get("secrets") or ())]
-        names[name] = {
-            "anyone": bool(before.get("anyone") or opened.get("anyone")),
-            "secrets": [*(opened.get("secrets") or ()), *secrets][:MAX_SECRETS],
-        }
+        names[name] = {"anyone": bool(before.get("anyone") or opened.get("anyone"))}
+        for kind in ("secrets", "accounts"):
+            new = opened.get(kind) or []
+            names[name][kind] = [*new, *(item for item in before.get(kind) or () if item not in new)][:MAX_SECRETS]
         if names[name] != before or image_id not in self._pulled:
             self._pulled[image_id] = {"names": names}
             self._write(PULLED, image_id, self._pulled[image_id])
@@ -188,5 +208,18 @@ class PullRecords:
             log.warning("a record of an image cannot be written", of=name, error=error)
 
 
+def _opened_by(credential: Credential | None) -> JsonObject:
+    """What the node's own credentials open, they open for every pod of it."""
+    if credential is None or credential.holder is Holder.NODE:
+        return {"anyone": True}
+    if credential.holder is Holder.ACCOUNT:
+        return {"accounts": [_origin(credential)]}
+    return {"secrets": [_secret(credential)]}
+
+
+def _origin(credential: Credential) -> list[str]:
+    return [credential.uid, credential.namespace, credential.name]
+
+
 def _secret(credential: Credential) -> JsonObject:
-    return {"from": [credential.uid, credential.namespace, credential.name], "hash": credential.digest}
+    return {"from": _origin(credential), "hash": credential.digest}

@@ -13,7 +13,8 @@ from dataclasses import dataclass, field
 from argosy.node_agent.pod.actions import is_initialized, restart_policy, restarts_after
 from argosy.node_agent.pod.status.status_patch import RESIZE_CONDITIONS
 from argosy.node_agent.pod_spec.containers import all_containers, is_sidecar
-from argosy.node_agent.runtime.interface import RESTART_COUNT_ANNOTATION, ContainerStatus, State
+from argosy.node_agent.pod_spec.security import asks_recursive
+from argosy.node_agent.runtime.interface import RECURSIVE_ANNOTATION, RESTART_COUNT_ANNOTATION, ContainerStatus, State
 from argosy.node_agent.runtime.pod_state import PodState
 from argosy.objects import conditions, meta
 from argosy.objects.pod_qos import qos_class
@@ -127,7 +128,7 @@ def _container(
         "started": False,
     }
     if container.get("volumeMounts"):
-        result["volumeMounts"] = [_mount(entry) for entry in container["volumeMounts"]]
+        result["volumeMounts"] = [_mount(entry, history) for entry in container["volumeMounts"]]
     waiting = inputs.waiting.get(name)
     if history:
         _from_history(result, container, history, inputs, old, default)
@@ -151,11 +152,12 @@ def _container(
     return result
 
 
-def _mount(entry: JsonObject) -> JsonObject:
-    """Who asks for `recursiveReadOnly: IfPossible` learns here that it was not."""
+def _mount(entry: JsonObject, history: Sequence[ContainerStatus]) -> JsonObject:
+    """Who asks for `recursiveReadOnly: IfPossible` learns here whether it was."""
     result: JsonObject = {"name": entry["name"], "mountPath": entry["mountPath"]}
     if entry.get("readOnly"):
-        result |= {"readOnly": True, "recursiveReadOnly": "Disabled"}
+        is_so = asks_recursive(entry) and bool(history) and RECURSIVE_ANNOTATION in history[0].annotations
+        result |= {"readOnly": True, "recursiveReadOnly": "Enabled" if is_so else "Disabled"}
     return result
 
 
@@ -172,6 +174,11 @@ def _from_history(
     result["image"] = latest.image or container.get("image", "")
     result["imageID"] = latest.image_ref
     result["restartCount"] = restart_count(latest)
+    if latest.user is not None:
+        uid, gid, groups = latest.user
+        result["user"] = {
+            "linux": {"uid": uid, "gid": gid, **({"supplementalGroups": list(groups)} if groups else {})}
+        }
     if latest.state is State.RUNNING:
         result["state"] = {"running": {"startedAt": rfc3339(latest.started_at)}}
         result["started"] = inputs.started.get(latest.id, False)

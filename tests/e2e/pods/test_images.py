@@ -182,6 +182,36 @@ def test_a_private_registry_needs_a_pull_secret(cluster: Cluster, tmp_path: Path
 
 
 @needs_registry
+def test_providers_give_logins_to_a_node_or_to_an_account(
+    cluster: Cluster, tmp_path: Path, pod: Callable[..., str]
+) -> None:
+    named, rbac = {"metadata": {"name": "puller", "namespace": "default"}}, "rbac.authorization.k8s.io"
+    rule = {"verbs": ["request-serviceaccounts-token-audience"], "apiGroups": [""], "resources": ["private.test"]}
+    binding = {
+        "roleRef": {"apiGroup": rbac, "kind": "Role", "name": "puller"},
+        "subjects": [{"apiGroup": rbac, "kind": "Group", "name": "system:nodes"}],
+    }
+    account = {"metadata": {**named["metadata"], "annotations": {"private.test/role": "reader"}}}
+    private = Registry(cluster, tmp_path / "registry", private=True)
+    try:
+        cluster.apply(
+            {"apiVersion": "v1", "kind": "ServiceAccount", **account},
+            {"apiVersion": f"{rbac}/v1", "kind": "Role", **named, "rules": [rule]},
+            {"apiVersion": f"{rbac}/v1", "kind": "RoleBinding", **named, **binding},
+        )
+        for name in ("for-node", "for-account"):
+            private.push(name, "v1", image("", name))
+            assert word(cluster, pod(name, f"private.test/{name}:v1", serviceAccountName="puller")) == name
+        pod("neighbour", "private.test/for-node:v1", "Never")
+        pod("colleague", "private.test/for-account:v1", "Never", serviceAccountName="puller")
+        waits_for(cluster, pod("outsider", "private.test/for-account:v1", "Never"), "ErrImageNeverPull")
+        assert [word(cluster, "neighbour"), word(cluster, "colleague")] == ["for-node", "for-account"]
+    finally:
+        private.stop()
+        cluster.kubectl("delete", "serviceaccount,role,rolebinding", "puller", "--ignore-not-found")
+
+
+@needs_registry
 def test_a_mirror_whose_password_nodes_know(cluster: Cluster, tmp_path: Path, pod: Callable[..., str]) -> None:
     known = Registry(cluster, tmp_path / "registry", private=True, port=KNOWN_PORT)
     try:

@@ -88,3 +88,32 @@ def test_a_node_is_debugged(cluster: Cluster, space: str, profile: str, script: 
     said = cluster.kubectl("debug", f"node/{NODE}", *flags, "--", "sh", "-c", script)
     pod = next(word for word in said.split() if word.startswith("node-debugger-"))
     cluster.eventually(lambda: cluster.kubectl("logs", "-n", space, pod).strip(), equals=NODE)
+
+
+def test_a_pod_has_its_own_users_or_does_not_run(cluster: Cluster, space: str) -> None:
+    """Which of them, the machine's containerd decides."""
+    script = "cat /proc/self/uid_map; touch /v/file; stat -c %u:%g /v/file /var/run/secrets/*/*/..data/token"
+    main = {
+        "name": "c",
+        "image": "busybox:1.35",
+        "command": ["sh", "-ec", f"{script}; [ ! -c /proc/keys ] && echo unmasked"],
+        "volumeMounts": [{"name": "v", "mountPath": "/v"}],
+        "securityContext": {"procMount": "Unmasked"},
+    }
+    spec = {
+        "nodeName": NODE,
+        "hostUsers": False,
+        "restartPolicy": "Never",
+        "securityContext": {"fsGroup": 200},
+        "containers": [main],
+        "volumes": [{"name": "v", "emptyDir": {}}],
+    }
+    cluster.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "own", "namespace": space}, "spec": spec})
+    handlers = cluster.get("node", NODE)["status"].get("runtimeHandlers", ())
+    if not any(item["features"]["userNamespaces"] for item in handlers if not item["name"]):
+        refusal = "runtime does not support user namespaces: "
+        cluster.eventually(lambda: refusal in cluster.argosy("why", "pod/own", "-n", space, check=False))
+        return
+    cluster.wait("pod/own", "jsonpath={.status.phase}=Succeeded", "-n", space)
+    inner, outer, count, *rest = cluster.kubectl("logs", "-n", space, "own").split()
+    assert (inner, int(outer) >= 65536, count, rest) == ("0", True, "65536", ["0:200", "0:200", "unmasked"])

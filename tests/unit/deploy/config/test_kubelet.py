@@ -58,3 +58,7 @@ def test_each_setting_is_a_flag_of_the_agent_and_on_the_page() -> None:
 def test_each_header_for_static_pods_is_a_flag_of_its_own() -> None:
     flags, _ = read(HEAD + "staticPodURLHeader: {Accept: [a, b], X-Node: [n]}\n")
     assert flags == ("--manifest-url-header=Accept:a, b", "--manifest-url-header=X-Node:n")
+
+
+def test_the_ids_of_user_namespaces_are_a_flag() -> None:
+    assert read(HEAD + "userNamespaces: {idsPerPod: 131072}\n")[0] == ("--user-namespaces-ids-per-pod=131072",)

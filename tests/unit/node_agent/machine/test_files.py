@@ -3,7 +3,10 @@
 import os
 from pathlib import Path
 
+import pytest
+
 from argosy.node_agent.machine.files import SWEEPS, NodeFiles
+from argosy.node_agent.pod_spec.environment import ConfigError
 from argosy.node_agent.runtime.interface import ContainerStatus, State
 from argosy.objects.types import JsonObject
 from tests.unit.node_agent.node_world import make_pod
@@ -103,3 +106,9 @@ def test_a_static_pod_that_comes_back_keeps_its_logs(tmp_path: Path) -> None:
     for _ in range(SWEEPS):
         files.sweep()
     assert Path(logs).is_dir()
+
+
+def test_a_resolver_file_that_is_missing_is_named_and_not_taken_for_an_empty_one(tmp_path: Path) -> None:
+    """As the kubelet, which makes no sandbox then."""
+    with pytest.raises(ConfigError, match=r"resolv\.conf: No such file or directory; give the node that file"):
+        NodeFiles(str(tmp_path), str(tmp_path), "cluster.local", str(tmp_path / "resolv.conf")).node_dns()

@@ -7,8 +7,16 @@ from pathlib import Path
 
 import pytest
 
-from argosy.node_agent.pod.images.keyring import Credential
-from argosy.node_agent.pod.images.pull_records import ALWAYS, NEVER, PRELOADED, PULLED, FileStore, PullRecords
+from argosy.node_agent.pod.images.keyring import Credential, Holder
+from argosy.node_agent.pod.images.pull_records import (
+    ALLOWLISTED,
+    ALWAYS,
+    NEVER,
+    PRELOADED,
+    PULLED,
+    FileStore,
+    PullRecords,
+)
 from argosy.node_agent.runtime.interface import Auth, Image
 
 PRIVATE = "reg.test/team/app:1"
@@ -74,3 +82,24 @@ def test_an_image_whose_pull_an_agent_did_not_live_to_see(tmp_path: Path) -> Non
     records = PullRecords(FileStore(str(tmp_path)))
     asyncio.run(records.settle(Runtime()))  # type: ignore[arg-type]
     assert records.is_free(image(), PRIVATE), "it was there before"
+
+
+def test_an_accounts_image_is_for_that_account_and_the_nodes_for_all(tmp_path: Path) -> None:
+    own, namesake = (Credential(Auth("u", "p"), uid, "default", "builder", Holder.ACCOUNT) for uid in "12")
+    pulled(PullRecords(FileStore(str(tmp_path))), own)
+    records = PullRecords(FileStore(str(tmp_path)))
+    assert records.is_for(image(), PRIVATE, [own]) and not records.is_free(image(), PRIVATE)
+    assert not records.is_for(image(), PRIVATE, [namesake, credential()])
+    pulled(records, Credential(Auth("u", "p"), holder=Holder.NODE))
+    assert records.is_free(image(), PRIVATE)
+
+
+def test_an_allowlist_frees_loaded_images_alone(tmp_path: Path) -> None:
+    records = PullRecords(FileStore(str(tmp_path)), ALLOWLISTED, ["reg.test/team/*", "busybox", "a.test:5000/b"])
+    names = (PRIVATE, "busybox:1", "a.test:5000/b:1", "reg.test/teams/app:1", "busybox2:1")
+    assert [records.is_free(image(), name) for name in names] == [True, True, True, False, False]
+    pulled(records, credential())
+    assert not records.is_free(image(), PRIVATE)
+    for policy, name in ((ALLOWLISTED, "busybox:1"), (ALLOWLISTED, "*"), (ALLOWLISTED, "a/b*"), (PRELOADED, "a")):
+        with pytest.raises(ValueError, match="allowlist"):
+            PullRecords(FileStore(str(tmp_path)), policy, [name])

@@ -1,0 +1,97 @@
+"""The node's user and group ids that pods with `hostUsers: false` get for their own (upstream pkg/kubelet/userns).
+
+ROOT/pods/UID/userns records a pod's range, in the kubelet's format. The records are all the state there is: a range
+is free again when its pod's folder is gone.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+from typing import Final
+
+from argosy.node_agent.config import IDS_PER_POD
+from argosy.node_agent.pod_spec.environment import ConfigError
+from argosy.node_agent.runtime.interface import IdRange
+
+RECORD: Final = "userns"
+OWNER: Final = "kubelet"
+"""Whose line in /etc/subuid and /etc/subgid narrows what is handed out."""
+NO_ID: Final = (1 << 32) - 1
+"""The kernel maps no range that includes it."""
+
+
+class IdRanges:
+    def __init__(self, pods_folder: str, length: int = IDS_PER_POD, etc: str = "/etc") -> None:
+        self._pods = pods_folder
+        self._length = length
+        self._etc = etc
+
+    def of(self, uid: str) -> IdRange:
+        """The pod's range, which it keeps for life. Raises ConfigError, OSError."""
+        found = self._recorded(uid)
+        if found is None:
+            found = self._free(uid)
+            self._record(uid, found)
+        return found
+
+    def _recorded(self, uid: str) -> IdRange | None:
+        path = os.path.join(self._pods, uid, RECORD)
+        try:
+            with open(path, encoding="utf-8") as file:
+                (mapping,) = json.load(file)["uidMappings"]
+            return IdRange(int(mapping["hostId"]), int(mapping["length"]))
+        except (FileNotFoundError, NotADirectoryError):
+            return None
+        except (ValueError, KeyError, TypeError):
+            # Its range may be in use, so nobody can be given another one safely.
+            raise ConfigError(f"invalid user namespace mappings file {path}: delete the pod {uid}") from None
+
+    def _free(self, uid: str) -> IdRange:
+        """The search begins by the uid, as nodes on one machine share its ids and know nothing of each other."""
+        allowed, length = self._allowed(), self._length
+        taken = [found for other in os.listdir(self._pods) if (found := self._recorded(other))]
+        count = min(allowed.length, NO_ID - allowed.host_id) // length
+        first = int.from_bytes(hashlib.sha256(uid.encode()).digest()[:4])
+        for step in range(count):
+            start = allowed.host_id + (first + step) % count * length
+            if not any(start < other.host_id + other.length and other.host_id < start + length for other in taken):
+                return IdRange(start, length)
+        raise ConfigError(
+            f"could not find an empty slot to allocate a user namespace: the node's {count} ranges are taken; "
+            f"give {OWNER} more ids in {self._etc}/subuid and {self._etc}/subgid"
+        )
+
+    def _allowed(self) -> IdRange:
+        """All but the first range, in which the node's own users are, unless the administrator says which."""
+        users, groups = self._subordinate("subuid"), self._subordinate("subgid")
+        if not users and not groups:
+            return IdRange(self._length, NO_ID - self._length)
+        where = f"{self._etc}/subuid and {self._etc}/subgid"
+        if users != groups or len(users) != 1:
+            raise ConfigError(f"{where} must have one line for {OWNER}, and both the same")
+        (found,) = users
+        if found.host_id < self._length or found.host_id % self._length or found.length % self._length:
+            raise ConfigError(f"{where}: first id and count of {OWNER} must be multiples of {self._length}, not 0")
+        return found
+
+    def _subordinate(self, name: str) -> list[IdRange]:
+        path = os.path.join(self._etc, name)
+        try:
+            with open(path, encoding="utf-8-sig", errors="replace") as file:
+                rows = [line.strip().split(":") for line in file if line.strip().startswith(f"{OWNER}:")]
+            return [IdRange(int(first), int(count)) for _, first, count in rows]
+        except FileNotFoundError:
+            return []
+        except ValueError:
+            raise ConfigError(f"{path}: {OWNER}:FIRST:COUNT is wanted") from None
+
+    def _record(self, uid: str, found: IdRange) -> None:
+        mappings = [{"hostId": found.host_id, "containerId": 0, "length": found.length}]
+        path = os.path.join(self._pods, uid, RECORD)
+        with open(f"{path}.new", "w", encoding="utf-8") as file:
+            json.dump({"uidMappings": mappings, "gidMappings": mappings}, file)
+            file.flush()
+            os.fsync(file.fileno())
+        os.replace(f"{path}.new", path)

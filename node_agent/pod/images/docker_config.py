@@ -1,0 +1,41 @@
+"""Logins that a node has for all its pods: Docker's config.json in the agent's folder, as a kubelet reads it."""
+
+from __future__ import annotations
+
+import json
+
+from argosy import logs
+from argosy.node_agent.pod.images import keyring
+from argosy.node_agent.pod.images.keyring import Credential, Holder
+from argosy.node_agent.runtime.interface import Auth
+from argosy.objects.types import JsonObject
+
+log = logs.get("node_agent.pod.images.docker_config")
+
+MAX_BYTES = 1 << 20
+
+
+class DockerConfig:
+    def __init__(self, path: str) -> None:
+        self._path = path
+
+    def forget(self, pod_uid: str) -> None:
+        """Nothing is kept."""
+
+    async def find(self, pod: JsonObject, reference: str) -> list[Credential]:
+        return keyring.find(self._read(), reference)
+
+    def _read(self) -> list[tuple[str, Credential]]:
+        """Anew for each pull, as logins end and are renewed."""
+        try:
+            with open(self._path, "rb") as file:
+                config = json.loads(file.read(MAX_BYTES))
+            if config.get("credsStore") or config.get("credHelpers"):
+                log.warning("Docker's credential helpers are not run; use a credential provider", file=self._path)
+            listed = keyring.logins(config.get("auths") or {}, Credential(Auth(), holder=Holder.NODE))
+            return [(place, credential) for place, credential in listed if credential.auth != Auth()]
+        except FileNotFoundError:
+            return []
+        except (OSError, ValueError, AttributeError) as error:
+            log.warning("the node's logins cannot be used", file=self._path, error=error)
+            return []

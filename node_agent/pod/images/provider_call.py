@@ -1,0 +1,150 @@
+"""One run of a credential provider: a request on its input, an answer on its output.
+
+What it prints may be a password, so no error of this module quotes its output.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+import os
+import signal
+import subprocess
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import IO, Final
+
+from argosy import logs
+from argosy.node_agent.pod.images.provider_config import Provider
+from argosy.node_agent.runtime.interface import Auth
+from argosy.objects import durations
+
+log = logs.get("node_agent.pod.images.provider_call")
+
+TIMEOUT_S: Final = 60.0
+MAX_OUTPUT_BYTES: Final = 1 << 20
+LOGGED_BYTES: Final = 2000
+SCOPES: Final = ("Image", "Registry", "Global")
+
+
+class ProviderError(Exception):
+    """It gave no credentials; the text says why, and may be shown to all."""
+
+
+@dataclass(frozen=True)
+class Answer:
+    logins: Mapping[str, Auth]
+    """By the images that each is for, as `matchImages` has them."""
+    scope: str
+    """What it holds for: one of SCOPES."""
+    cache_s: float
+
+
+async def ask(
+    provider: Provider, image: str, token: str = "", annotations: Mapping[str, str] | None = None
+) -> Answer:
+    """Raises ProviderError."""
+    request = {
+        "apiVersion": provider.protocol,
+        "kind": "CredentialProviderRequest",
+        "image": image,
+        "serviceAccountToken": token,
+        "serviceAccountAnnotations": annotations,
+    }
+    line = json.dumps({key: value for key, value in request.items() if value}) + "\n"
+    try:
+        async with asyncio.timeout(TIMEOUT_S):
+            return _answer(provider, await _run(provider, line.encode()))
+    except TimeoutError:
+        raise ProviderError(f"it did not end within {TIMEOUT_S:g} s") from None
+    except (OSError, ValueError) as error:
+        raise ProviderError(f"it cannot be run: {error}") from None
+
+
+async def _run(provider: Provider, request: bytes) -> bytes:
+    """What it printed. It is ended, with what it has started, whatever happens here."""
+    process = _start(provider, request)
+    assert process.stdout is not None
+    assert process.stderr is not None
+    readers = [asyncio.create_task(_read(pipe)) for pipe in (process.stdout, process.stderr)]
+    try:
+        printed, complaints = await asyncio.gather(*readers)
+        await _ended(process.pid)
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(process.pid, signal.SIGKILL)
+        for reader in readers:
+            reader.cancel()
+        await asyncio.gather(*readers, return_exceptions=True)
+        code = await asyncio.to_thread(process.wait)
+    if code != 0:
+        said = complaints[-LOGGED_BYTES:].decode(errors="replace").strip()
+        log.warning("a credential provider failed", provider=provider.name, code=code, said=said)
+        raise ProviderError(f"it ended with exit status {code}; the agent's log has what it said")
+    return printed
+
+
+def _start(provider: Provider, request: bytes) -> subprocess.Popen[bytes]:
+    """By the standard library, which uses vfork where the event loop would fork. Raises OSError, ValueError."""
+    with open(os.memfd_create("request"), "w+b") as given:
+        given.write(request)
+        given.seek(0)
+        return subprocess.Popen(
+            provider.command,
+            stdin=given,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            env={**os.environ, **provider.environment},
+            start_new_session=True,
+        )
+
+
+async def _read(pipe: IO[bytes]) -> bytes:
+    """To its end. Raises ProviderError."""
+    data = bytearray()
+    with pipe:
+        while len(data) <= MAX_OUTPUT_BYTES:
+            await _readable(pipe.fileno())
+            part = os.read(pipe.fileno(), 1 << 16)
+            if not part:
+                return bytes(data)
+            data += part
+    raise ProviderError(f"it printed more than {MAX_OUTPUT_BYTES >> 20} MiB")
+
+
+async def _ended(pid: int) -> None:
+    descriptor = os.pidfd_open(pid)
+    try:
+        await _readable(descriptor)
+    finally:
+        os.close(descriptor)
+
+
+async def _readable(descriptor: int) -> None:
+    loop, ready = asyncio.get_running_loop(), asyncio.Event()
+    loop.add_reader(descriptor, ready.set)
+    try:
+        await ready.wait()
+    finally:
+        loop.remove_reader(descriptor)
+
+
+def _answer(provider: Provider, printed: bytes) -> Answer:
+    """Raises ProviderError."""
+    try:
+        said = json.loads(printed)
+        if (said.get("apiVersion"), said.get("kind")) != (provider.protocol, "CredentialProviderResponse"):
+            raise ProviderError(f"its answer is no CredentialProviderResponse of {provider.protocol}")
+        if said.get("cacheKeyType") not in SCOPES:
+            raise ProviderError(f"it did not return a valid cacheKeyType: {', '.join(SCOPES)}")
+        logins = {
+            images: Auth(str(login.get("username") or ""), str(login.get("password") or ""))
+            for images, login in (said.get("auth") or {}).items()
+        }
+        duration = said.get("cacheDuration")
+        return Answer(
+            logins, said["cacheKeyType"], provider.cache_s if duration is None else durations.parse_go(duration)
+        )
+    except (ValueError, AttributeError, TypeError, RecursionError):
+        raise ProviderError("error decoding credential provider plugin response from stdout") from None

@@ -1,0 +1,52 @@
+"""What only newer runtimes can do for a pod: user namespaces and mounts that are read-only throughout.
+
+An older runtime passes over the fields that it does not know, so it is asked first, and the pod refused by name.
+"""
+
+from __future__ import annotations
+
+import posixpath
+from dataclasses import replace
+
+from argosy.node_agent.pod.context import PodContext
+from argosy.node_agent.pod_spec.environment import ConfigError
+from argosy.node_agent.pod_spec.security import asks_recursive, has_own_users
+from argosy.node_agent.runtime import interface as rt
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+
+
+async def with_users(context: PodContext, pod: JsonObject, config: rt.SandboxConfig) -> rt.SandboxConfig:
+    """The sandbox in a user namespace, if the pod asks for one. Raises ConfigError, OSError, RuntimeFailure."""
+    if not has_own_users(pod):
+        return config
+    able = [item.name for item in (await context.runtime.health()).handlers if item.user_namespaces]
+    if config.handler not in able:
+        who = f'RuntimeClass handler "{config.handler}"' if config.handler else "runtime"
+        advice = "the node needs containerd 2.0 or newer, with runc 1.2 or crun 1.9 or newer"
+        if others := [name for name in able if name]:
+            advice = f"name a RuntimeClass whose handler is {' or '.join(others)}"
+        raise ConfigError(f"can't set `spec.hostUsers: false`, {who} does not support user namespaces: {advice}")
+    return replace(config, security=replace(config.security, users=context.files.id_range(meta.uid(pod))))
+
+
+async def fitted(
+    context: PodContext, container: JsonObject, config: rt.ContainerConfig, sandbox: rt.SandboxConfig
+) -> rt.ContainerConfig:
+    """The container in its sandbox's user namespace, with `recursiveReadOnly`. Raises ConfigError, RuntimeFailure."""
+    config = replace(config, security=replace(config.security, users=sandbox.security.users))
+    asking = [entry for entry in container.get("volumeMounts") or () if asks_recursive(entry)]
+    if not asking:
+        return config
+    handlers = (await context.runtime.health()).handlers
+    if any(item.name == sandbox.handler and item.recursive_read_only for item in handlers):
+        paths = {posixpath.join("/", entry["mountPath"]) for entry in asking}
+        mounts = [replace(mount, is_recursive=mount.container_path in paths) for mount in config.mounts]
+        return replace(config, mounts=mounts, annotations={**config.annotations, rt.RECURSIVE_ANNOTATION: "true"})
+    for entry in asking:
+        if entry["recursiveReadOnly"] == "Enabled":
+            raise ConfigError(
+                f'volume "{entry["name"]}" requested recursive read-only mode, but it is not supported by the '
+                "runtime: the node needs containerd 2.0 or newer; IfPossible does without"
+            )
+    return config

@@ -1,0 +1,83 @@
+"""Which of the node's ids a pod's user namespace gets."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from argosy.daemon.flags import read_some
+from argosy.node_agent.config import Config
+from argosy.node_agent.machine.files import NodeFiles
+from argosy.node_agent.machine.id_ranges import IdRanges
+from argosy.node_agent.pod_spec.environment import ConfigError
+from argosy.node_agent.runtime.interface import IdRange
+
+UNIT = 65536
+
+
+def of(root: Path, uid: str, length: int = UNIT) -> IdRange:
+    """By a new agent each time."""
+    (root / "pods" / uid).mkdir(parents=True, exist_ok=True)
+    return IdRanges(str(root / "pods"), length, str(root)).of(uid)
+
+
+def allow(root: Path, users: str, groups: str = "") -> None:
+    (root / "subuid").write_text(f"me:100000:65536\r\n{users}\r\n")
+    (root / "subgid").write_text(f"{groups or users}\n")
+
+
+def test_each_pod_has_its_own_range_for_life(tmp_path: Path) -> None:
+    allow(tmp_path, f"kubelet:{UNIT}:{4 * UNIT}")
+    found = [of(tmp_path, uid) for uid in "abcd"]
+    assert sorted(item.host_id for item in found) == [UNIT, 2 * UNIT, 3 * UNIT, 4 * UNIT]
+    assert [of(tmp_path, uid) for uid in "abcd"] == found
+    mappings = [{"hostId": found[0].host_id, "containerId": 0, "length": UNIT}]
+    assert json.loads((tmp_path / "pods/a/userns").read_text()) == {"uidMappings": mappings, "gidMappings": mappings}
+    with pytest.raises(ConfigError, match=r"could not find an empty slot .* 4 ranges are taken"):
+        of(tmp_path, "e")
+    NodeFiles(str(tmp_path), str(tmp_path / "logs"), "", "").remove("b")
+    assert of(tmp_path, "e") == found[1]
+
+
+def test_larger_ranges_keep_clear_of_those_from_before(tmp_path: Path) -> None:
+    allow(tmp_path, f"kubelet:{3 * UNIT}:{UNIT}")
+    assert of(tmp_path, "old") == IdRange(3 * UNIT, UNIT)
+    allow(tmp_path, f"kubelet:{2 * UNIT}:{4 * UNIT}")
+    assert of(tmp_path, "new", 2 * UNIT) == IdRange(4 * UNIT, 2 * UNIT)
+    assert of(tmp_path, "old", 2 * UNIT) == IdRange(3 * UNIT, UNIT)
+    with pytest.raises(ConfigError, match="empty slot"):
+        of(tmp_path, "third", 2 * UNIT)
+
+
+def test_by_default_all_ids_but_the_nodes_own_and_the_last_are_given(tmp_path: Path) -> None:
+    assert {of(tmp_path, uid, 1 << 30).host_id for uid in "ab"} == {1 << 30, 2 << 30}
+    with pytest.raises(ConfigError, match="2 ranges"):
+        of(tmp_path, "c", 1 << 30)
+
+
+@pytest.mark.parametrize(
+    ("users", "groups", "said"),
+    [
+        ("kubelet:0:65536", "", "multiples of 65536, not 0"),
+        ("kubelet:100000:65536", "", "multiples of 65536"),
+        ("kubelet:65536:65536", "kubelet:131072:65536", "both the same"),
+        ("kubelet:65536", "", "kubelet:FIRST:COUNT is wanted"),
+    ],
+)
+def test_subordinate_ids_that_cannot_be_are_named(tmp_path: Path, users: str, groups: str, said: str) -> None:
+    allow(tmp_path, users, groups)
+    with pytest.raises(ConfigError, match=said):
+        of(tmp_path, "a")
+
+
+def test_no_range_is_given_while_a_record_cannot_be_read(tmp_path: Path) -> None:
+    of(tmp_path, "a")
+    (tmp_path / "pods/a/userns").write_text("{")
+    with pytest.raises(ConfigError, match="delete the pod a"):
+        of(tmp_path, "b")
+
+
+@pytest.mark.parametrize("count", ["0", "1000", "-65536", str(1 << 32)])
+def test_a_pods_count_is_a_multiple_of_the_unit(count: str) -> None:
+    with pytest.raises(ValueError, match="a multiple of 65536"):
+        read_some(Config, [f"--user-namespaces-ids-per-pod={count}"])
