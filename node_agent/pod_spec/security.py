@@ -21,6 +21,8 @@ MASKED_PATHS = (
 SECCOMP_ROOT = "/var/lib/kubelet/seccomp"
 """Where upstream's nodes have profiles, and what installs them puts them."""
 READONLY_PATHS = ("/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger")
+MAX_ID = (1 << 31) - 1
+"""Of users and groups, in the API."""
 APPARMOR_ANNOTATION = "container.apparmor.security.beta.kubernetes.io/"
 _NOTED_PROFILES = {"runtime/default": Profile.RUNTIME_DEFAULT, "unconfined": Profile.UNCONFINED}
 
@@ -186,6 +188,11 @@ def _check_non_root(pod: JsonObject, container: JsonObject, user: int | None, im
         return
     if image.uid == 0 or (image.uid is None and not image.username):
         raise ConfigError(f"container has runAsNonRoot and image will run as root {where}")
+    if image.uid is not None and not 0 < image.uid <= MAX_ID:  # a runtime may cut it to 32 bits, which can be root
+        raise ConfigError(
+            f"container has runAsNonRoot and image has an invalid user id ({image.uid}). "
+            f"(Must be 1-({MAX_ID})) {where}"
+        )
     if image.username:
         raise ConfigError(
             f"container has runAsNonRoot and image has non-numeric user ({image.username}), "

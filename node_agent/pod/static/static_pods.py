@@ -126,15 +126,15 @@ class StaticPods:
         )
 
     def _begin(self, pod: JsonObject) -> None:
-        key, uid = meta.key(pod), meta.uid(pod)
+        key, uid, now_s = meta.key(pod), meta.uid(pod), self._context.host.clock.now()
         own = [sandbox for sandbox in self._found if sandbox.uid == uid]
         self._found = [sandbox for sandbox in self._found if sandbox.uid != uid]
         mirror, status = self._mirrors.known.get(key, {}), meta.status(pod)
         if own:
             told = meta.status(mirror) if meta.annotations(mirror).get(meta.MIRROR) == uid else {}
-            first = rfc3339(min(sandbox.created_at for sandbox in own))
+            first = rfc3339(min(sandbox.created_at or now_s for sandbox in own))  # containerd may have no time
             status = {**status, "startTime": first, **told, "qosClass": status["qosClass"]}
-        annotations = {**meta.annotations(pod), SEEN: rfc3339(self._context.host.clock.now())}
+        annotations = {**meta.annotations(pod), SEEN: rfc3339(now_s)}
         log.info("static pod begins", pod=key, uid=uid)
         self._begun[key] = pod, self._manager.begin({**_with(pod, annotations=annotations), "status": status})
 

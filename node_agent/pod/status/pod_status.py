@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from argosy.node_agent.pod.actions import is_initialized, restart_policy, restarts_after
 from argosy.node_agent.pod.status.status_patch import RESIZE_CONDITIONS
 from argosy.node_agent.pod_spec.containers import all_containers, is_sidecar
-from argosy.node_agent.pod_spec.security import asks_recursive
+from argosy.node_agent.pod_spec.security import MAX_ID, asks_recursive
 from argosy.node_agent.runtime.interface import RECURSIVE_ANNOTATION, RESTART_COUNT_ANNOTATION, ContainerStatus, State
 from argosy.node_agent.runtime.pod_state import PodState
 from argosy.objects import conditions, meta
@@ -174,7 +174,7 @@ def _from_history(
     result["image"] = latest.image or container.get("image", "")
     result["imageID"] = latest.image_ref
     result["restartCount"] = restart_count(latest)
-    if latest.user is not None:
+    if latest.user is not None and max(*latest.user[:2], *latest.user[2]) <= MAX_ID:  # else no status would be taken
         uid, gid, groups = latest.user
         result["user"] = {
             "linux": {"uid": uid, "gid": gid, **({"supplementalGroups": list(groups)} if groups else {})}

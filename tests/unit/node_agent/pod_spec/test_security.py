@@ -88,6 +88,8 @@ def test_selinux_labels_are_handed_to_the_runtime() -> None:
         ({"runAsNonRoot": True}, Image("i", (), (), 0), "image will run as root"),
         ({"runAsNonRoot": True, "runAsUser": 0}, Image("i", (), (), 0, uid=9), "breaks non-root policy"),
         ({"runAsNonRoot": True}, Image("i", (), (), 0, username="www"), "non-numeric user (www)"),
+        ({"runAsNonRoot": True}, Image("i", (), (), 0, uid=1 << 32), "image has an invalid user id (4294967296)"),
+        ({"runAsNonRoot": True}, Image("i", (), (), 0, uid=-(1 << 32)), "image has an invalid user id"),
         ({"windowsOptions": {"hostProcess": True}}, Image("i", (), (), 0), "windowsOptions is not supported"),
     ],
 )
