@@ -106,7 +106,7 @@ def _of_url(value: Json) -> uris.Uri:
     return uris.parse(plain(value)["url"])
 
 
-def _quantity(text: str) -> Json:
+def quantity_value(text: str) -> Json:
     return _from_amount(Fraction(quantities.parse(text).nano, NANO))
 
 
@@ -175,14 +175,14 @@ def _canonical(text: str) -> bool:
     return str(_address(text)) == text
 
 
-def _semver(text: str, normalized: bool = False) -> Json:
+def semver_value(text: str, normalized: bool = False) -> Json:
     version = semver.normal(text) if normalized else text
     semver.parse(version)
     return {"semver": version.partition("+")[0]}
 
 
 def _is_semver(text: str, normalized: bool = False) -> bool:
-    return _is(lambda given: _semver(given, normalized))(text)
+    return _is(lambda given: semver_value(given, normalized))(text)
 
 
 def _part_of_semver(index: int) -> Callable[[Json], int]:
@@ -268,7 +268,7 @@ def _value_rows(cel: Any) -> tuple[_Row, ...]:
         ("getPort", _MEMBER, text, [table], lambda url: _of_url(url).port),
         ("getEscapedPath", _MEMBER, text, [table], lambda url: _of_url(url).path),
         ("getQuery", _MEMBER, kinds.Map(text, kinds.List(text)), [table], lambda url: _of_url(url).query),
-        ("quantity", _ALONE, table, [text], _quantity),
+        ("quantity", _ALONE, table, [text], quantity_value),
         ("isQuantity", _ALONE, truth, [text], _is(quantities.parse)),
         ("isInteger", _MEMBER, truth, [table], _has_integer),
         ("asInteger", _MEMBER, number, [table], _integer),
@@ -281,8 +281,8 @@ def _value_rows(cel: Any) -> tuple[_Row, ...]:
         ("isLessThan", _MEMBER, truth, [table, table], lambda left, right: _compare(left, right) < 0),
         ("isGreaterThan", _MEMBER, truth, [table, table], lambda left, right: _compare(left, right) > 0),
         ("compareTo", _MEMBER, number, [table, table], _compare),
-        ("semver", _ALONE, table, [text], _semver),
-        ("semver", _ALONE, table, [text, truth], _semver),
+        ("semver", _ALONE, table, [text], semver_value),
+        ("semver", _ALONE, table, [text, truth], semver_value),
         ("isSemver", _ALONE, truth, [text], _is_semver),
         ("isSemver", _ALONE, truth, [text, truth], _is_semver),
         ("major", _MEMBER, number, [table], _part_of_semver(0)),

@@ -1,0 +1,85 @@
+"""Expressions that select devices: `device.attributes["gpu.example.com"].model == "large"`.
+
+Upstream: k8s.io/dynamic-resource-allocation `cel`. The API server has checked their types and their cost.
+"""
+
+from __future__ import annotations
+
+from functools import cache, lru_cache
+from typing import Any, Final
+
+from argosy.cel import functions, metering
+from argosy.cel.budget import BudgetExhausted
+from argosy.cel.environment import CelError, Environment, Expression
+from argosy.cel.error_messages import TOO_MANY_STEPS
+from argosy.objects.types import JsonObject
+
+MAX_DOMAINS: Final = 32
+"""That one expression may look into in vain."""
+_NO_KEY: Final = "no such key: "
+
+
+@cache
+def _environment() -> Environment:
+    return Environment({"device": "dyn"})
+
+
+@lru_cache(maxsize=256)
+def _compiled(text: str) -> Expression | str:
+    try:
+        return _environment().compile(text)
+    except CelError as error:
+        return f"CEL compile error: compilation failed: {error}"
+
+
+def selects(text: str, driver: str, offer: JsonObject) -> bool | str:
+    """Whether the expression is true of a device of a ResourceSlice, or its error."""
+    expression = _compiled(text)
+    if isinstance(expression, str):
+        return expression
+    try:
+        with metering.Account(metering.EXPRESSION_LIMIT).metering():
+            result = _evaluate(expression, _device(driver, offer))
+    except (CelError, ValueError) as error:
+        return f"CEL runtime error: {error}"
+    except BudgetExhausted:
+        return f"CEL runtime error: {TOO_MANY_STEPS}"
+    return result if isinstance(result, bool) else "CEL runtime error: CEL result could not be converted to bool"
+
+
+def _evaluate(expression: Expression, device: JsonObject) -> Any:
+    """A domain that the device lacks is empty, and yet not `in` its maps. The library's maps have no defaults, so a
+    key that was missed is added as a domain; missed again, it was a name within one. Raises CelError."""
+    missed: set[str] = set()
+    while True:
+        try:
+            return expression.evaluate({"device": device})
+        except CelError as error:
+            key = str(error).removeprefix(_NO_KEY)
+            if key == str(error) or key in missed or len(missed) >= MAX_DOMAINS:
+                raise
+            missed.add(key)
+            device["attributes"].setdefault(key, {})
+            device["capacity"].setdefault(key, {})
+
+
+def _device(driver: str, offer: JsonObject) -> JsonObject:
+    """Raises ValueError."""
+    device: JsonObject = {"driver": driver, "allowMultipleAllocations": bool(offer.get("allowMultipleAllocations"))}
+    for field, value_of in (("attributes", _attribute), ("capacity", _capacity)):
+        domains: dict[str, JsonObject] = {}
+        for name, given in (offer.get(field) or {}).items():
+            domain, _, short = name.rpartition("/")
+            domains.setdefault(domain or driver, {})[short] = value_of(given)
+        device[field] = domains
+    return device
+
+
+def _attribute(given: JsonObject) -> Any:
+    if given.get("version") is not None:
+        return functions.semver_value(given["version"])
+    return next((given[sort] for sort in ("string", "int", "bool") if given.get(sort) is not None), None)
+
+
+def _capacity(given: JsonObject) -> Any:
+    return functions.quantity_value(str(given.get("value", 0)))

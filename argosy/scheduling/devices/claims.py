@@ -1,0 +1,120 @@
+"""Which ResourceClaims are a pod's, and what they hold.
+
+Upstream: k8s.io/dynamic-resource-allocation `resourceclaim`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final, NamedTuple
+
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+
+FINALIZER: Final = "resource.kubernetes.io/delete-protection"
+"""On claims that the scheduler allocated."""
+ENTRY_ANNOTATION: Final = "resource.kubernetes.io/pod-claim-name"
+EXTENDED_ANNOTATION: Final = "resource.kubernetes.io/extended-resource-claim"
+MAX_CONSUMERS: Final = 256
+MAX_DEVICES: Final = 32
+
+
+class Entry(NamedTuple):
+    """One of a pod's `spec.resourceClaims`."""
+
+    name: str
+    claim: str | None
+    """The claim's name; None while it is still to be made from the template."""
+    template: str = ""
+
+
+def entries(pod: JsonObject) -> Iterator[Entry]:
+    """Without those of which the pod's status says that they need no claim."""
+    for item in meta.spec(pod).get("resourceClaims") or ():
+        template = item.get("resourceClaimTemplateName")
+        if not template:
+            yield Entry(item["name"], item.get("resourceClaimName"))
+            continue
+        statuses = meta.status(pod).get("resourceClaimStatuses") or ()
+        made = next((status for status in statuses if status.get("name") == item["name"]), None)
+        if made is None or made.get("resourceClaimName"):
+            yield Entry(item["name"], made and made["resourceClaimName"], template)
+
+
+def extended_claim(pod: JsonObject) -> str:
+    """The name of the claim that the scheduler made for the pod's extended resources, or nothing."""
+    return str((meta.status(pod).get("extendedResourceClaimStatus") or {}).get("resourceClaimName") or "")
+
+
+def extended_mappings(pod: JsonObject) -> list[JsonObject]:
+    """Which container has which request of that claim for which resource."""
+    return (meta.status(pod).get("extendedResourceClaimStatus") or {}).get("requestMappings") or []
+
+
+def has_claims(pod: JsonObject) -> bool:
+    return bool(meta.spec(pod).get("resourceClaims") or extended_claim(pod))
+
+
+def claim_names(pod: JsonObject) -> list[str]:
+    """Of all that it has by now, each once."""
+    names = [entry.claim for entry in entries(pod)]
+    return [name for name in dict.fromkeys([*names, extended_claim(pod)]) if name]
+
+
+def claim_keys(pod: JsonObject) -> list[str]:
+    """For an index of pods."""
+    return [f"{meta.namespace(pod)}/{name}" for name in claim_names(pod)] if has_claims(pod) else []
+
+
+def not_created(pod: JsonObject) -> str:
+    return f'pod "{meta.key(pod)}": ResourceClaim not created yet'
+
+
+def not_owned(pod: JsonObject, entry: Entry, claim: JsonObject) -> str:
+    """A complaint when the claim should have been made for the pod and was not; else nothing."""
+    if not entry.template or meta.is_controlled_by(claim, pod):
+        return ""
+    return f"ResourceClaim {meta.key(claim)} was not created for Pod {meta.key(pod)} (Pod is not owner)"
+
+
+def owned_by(pod: JsonObject) -> list[JsonObject]:
+    """The owner references of a claim that is made for the pod. It does not hold up the pod's deletion."""
+    return [{"apiVersion": "v1", "kind": "Pod", "name": meta.name(pod), "uid": meta.uid(pod), "controller": True}]
+
+
+def allocation(claim: JsonObject) -> JsonObject | None:
+    return meta.status(claim).get("allocation")
+
+
+def results(allocated: JsonObject | None) -> list[JsonObject]:
+    """The devices of an allocation."""
+    return ((allocated or {}).get("devices") or {}).get("results") or []
+
+
+def consumers(claim: JsonObject) -> list[JsonObject]:
+    return meta.status(claim).get("reservedFor") or []
+
+
+def is_reserved_for(claim: JsonObject, pod: JsonObject) -> bool:
+    return any(item.get("uid") == meta.uid(pod) for item in consumers(claim))
+
+
+def with_consumer(claim: JsonObject, pod: JsonObject) -> JsonObject:
+    consumer = {"resource": "pods", "name": meta.name(pod), "uid": meta.uid(pod)}
+    return {**claim, "status": {**meta.status(claim), "reservedFor": [*consumers(claim), consumer]}}
+
+
+def with_finalizer(claim: JsonObject) -> JsonObject:
+    return {**claim, "metadata": {**meta.metadata(claim), "finalizers": [*meta.finalizers(claim), FINALIZER]}}
+
+
+def without_finalizer(claim: JsonObject) -> JsonObject:
+    others = [name for name in meta.finalizers(claim) if name != FINALIZER]
+    return {**claim, "metadata": {**meta.metadata(claim), "finalizers": others}}
+
+
+def tolerates(toleration: JsonObject, taint: JsonObject) -> bool:
+    """As for nodes, but that a toleration without a key may compare values."""
+    if any(toleration.get(field) not in (None, "", taint.get(field)) for field in ("effect", "key")):
+        return False
+    return toleration.get("operator") == "Exists" or (toleration.get("value") or "") == (taint.get("value") or "")

@@ -1,0 +1,82 @@
+"""Extended resources that a DeviceClass stands for: `example.com/gpu: 1` becomes a claim of the pod's (KEP-5004).
+
+Upstream: pkg/scheduler/framework/plugins/dynamicresources, extendeddynamicresources.go.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Final
+
+from argosy.objects import meta, quantity
+from argosy.objects.types import JsonObject
+from argosy.scheduling.devices import claims
+
+IMPLICIT: Final = "deviceclass.resource.kubernetes.io/"
+"""Before a class's name: the resource that every class has."""
+
+
+def resources_of(classes: Iterable[JsonObject]) -> dict[str, str]:
+    """By resource the name of its class. Of several that want one, the newest has it, then the first by name."""
+    found: dict[str, str] = {}
+    by_name = sorted(classes, key=meta.name, reverse=True)
+    for item in sorted(by_name, key=lambda item: meta.metadata(item).get("creationTimestamp") or ""):
+        found[IMPLICIT + meta.name(item)] = meta.name(item)
+        if name := meta.spec(item).get("extendedResourceName"):
+            found[name] = meta.name(item)
+    return found
+
+
+def is_for(claim: JsonObject, pod: JsonObject) -> bool:
+    return meta.annotations(claim).get(claims.EXTENDED_ANNOTATION) == "true" and meta.is_controlled_by(claim, pod)
+
+
+def claim_for(pod: JsonObject, classes: Mapping[str, str]) -> tuple[JsonObject, list[JsonObject]]:
+    """The claim for the resources that `classes` names, and which container uses which of its requests."""
+    requests: list[JsonObject] = []
+    mappings: list[JsonObject] = []
+    for resource in sorted(classes):
+        counts, uses = _requests(pod, resource)
+        exactly = {"deviceClassName": classes[resource], "allocationMode": "ExactCount"}
+        requests += [{"name": name, "exactly": {**exactly, "count": count}} for name, count in counts.items()]
+        mappings += [{"containerName": who, "resourceName": resource, "requestName": name} for who, name in uses]
+    metadata = {
+        "generateName": f"{meta.name(pod)}-extended-resources-",
+        "namespace": meta.namespace(pod),
+        "annotations": {claims.EXTENDED_ANNOTATION: "true"},
+        "ownerReferences": claims.owned_by(pod),
+    }
+    spec = {"devices": {"requests": sorted(requests, key=lambda request: request["name"])}}
+    return {"apiVersion": "resource.k8s.io/v1", "kind": "ResourceClaim", "metadata": metadata, "spec": spec}, mappings
+
+
+def _requests(pod: JsonObject, resource: str) -> tuple[dict[str, int], list[tuple[str, str]]]:
+    """Devices by request, and containers with their requests.
+
+    An init container borrows the devices of containers that start after it, and init containers share one request for
+    what they need beyond those.
+    """
+    inits = meta.spec(pod).get("initContainers") or []
+    lasting: list[tuple[int, str, str, int]] = []
+    passing: list[tuple[int, str, str, int]] = []
+    for index, container in enumerate([*inits, *(meta.spec(pod).get("containers") or ())]):
+        asked = (container.get("resources") or {}).get("requests") or {}
+        if count := quantity.value(asked.get(resource, 0)):
+            request = f"container-{index}-request-{sorted(asked).index(resource)}"
+            ends = index < len(inits) and container.get("restartPolicy") != "Always"
+            (passing if ends else lasting).append((index, container["name"], request, count))
+    counts = {request: count for _, _, request, count in lasting}
+    uses = [(container, request) for _, container, request, _ in lasting]
+    lacking: dict[str, int] = {}
+    for index, container, request, count in passing:
+        for later, _, lent, amount in lasting:
+            if later > index and count > 0:
+                uses.append((container, lent))
+                count -= amount
+        if count > 0:
+            lacking[request] = count
+            uses.append((container, request))
+    if not lacking:
+        return counts, uses
+    largest = max(lacking, key=lacking.__getitem__)
+    return counts | {largest: lacking[largest]}, [(who, largest if name in lacking else name) for who, name in uses]

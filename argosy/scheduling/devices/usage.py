@@ -1,0 +1,59 @@
+"""What allocated claims take of devices: all of one, or a share of its capacity."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+
+from argosy.objects import quantity
+from argosy.objects.types import JsonObject
+from argosy.scheduling.devices.pools import Counters, DeviceId, Pool, device_id
+
+
+class Usage:
+    def __init__(self) -> None:
+        self._held: dict[str, list[JsonObject]] = {}
+        self.whole: Counter[DeviceId] = Counter()
+        self.shares: Counter[DeviceId] = Counter()
+        self._consumed: dict[DeviceId, Counter[str]] = {}
+
+    def put(self, holder: str, results: Sequence[JsonObject]) -> tuple[list[JsonObject], list[JsonObject]]:
+        """All that a claim has now. Gives what it gave back, and what it took. Admin access takes nothing."""
+        old, new = self._held.pop(holder, []), [result for result in results if not result.get("adminAccess")]
+        if new:
+            self._held[holder] = new
+        if old == new:
+            return [], []
+        for listed, by in ((old, -1), (new, 1)):
+            for result in listed:
+                self._count(result, by)
+        return old, new
+
+    def _count(self, result: JsonObject, by: int) -> None:
+        device, is_share = device_id(result), bool(result.get("shareID"))
+        counts = self.shares if is_share else self.whole
+        counts[device] += by
+        if is_share:
+            consumed = self._consumed.setdefault(device, Counter())
+            for name, text in (result.get("consumedCapacity") or {}).items():
+                consumed[name] += by * quantity.parse(text).nano
+        if not counts[device]:
+            del counts[device]
+            if is_share:
+                del self._consumed[device]
+
+    def is_used(self, device: DeviceId) -> bool:
+        return device in self.whole or device in self.shares
+
+    def consumed(self, device: DeviceId) -> Mapping[str, int]:
+        """By capacity, in nano units."""
+        return self._consumed.get(device, {})
+
+    def counters_left(self, pool: Pool) -> Counters:
+        """A device draws on them once, however many share it."""
+        left = dict(pool.counters)
+        for device in pool.consumers:
+            if self.is_used(device.id):
+                for key, amount in device.consumes.items():
+                    left[key] -= amount
+        return left

@@ -1,0 +1,35 @@
+"""What expressions see of a device."""
+
+import pytest
+
+from argosy.cel.devices import selects
+
+OFFER = {
+    "attributes": {"model": {"string": "large"}, "firmware": {"version": "1.10.0+b7"}, "bus.io/numa": {"int": 0}},
+    "capacity": {"memory": {"value": "80Gi"}},
+}
+OWN = 'device.attributes["gpu.io"]'
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        (f'device.driver == "gpu.io" && {OWN}.model.startsWith("la")', True),
+        ('device.attributes["bus.io"].numa == 0 && !device.allowMultipleAllocations', True),
+        (f'{OWN}.firmware.isGreaterThan(semver("1.9.0")) && {OWN}.firmware == semver("1.10.0")', True),
+        ('device.capacity["gpu.io"].memory.compareTo(quantity("81920Mi")) == 0', True),
+        (f"cel.bind(gpu, {OWN}, gpu.model == 'small')", False),
+        ('has(device.attributes["other.io"].model) || "memory" in device.capacity["more.io"]', False),
+        ('device.attributes["other.io"].?model.orValue("none") == "none"', True),
+        ('"other.io" in device.attributes && device.attributes["other.io"].model == "x"', False),
+        (f"{OWN}.colour == 1", "CEL runtime error: no such key: colour"),
+        ('device.attributes["other.io"].model == "x"', "CEL runtime error: no such key: model"),
+        (f"{OWN}.model", "CEL runtime error: CEL result could not be converted to bool"),
+        (
+            "lists.range(200).all(a, lists.range(200).all(b, a + b >= 0))",
+            "CEL runtime error: operation cancelled: actual cost limit exceeded",
+        ),
+    ],
+)
+def test_selects(text: str, expected: bool | str) -> None:
+    assert selects(text, "gpu.io", OFFER) == expected

@@ -1,0 +1,97 @@
+"""Classes, slices and claims in few words."""
+
+from typing import Any
+
+from argosy.objects.types import JsonObject
+
+DRIVER = "gpu.example.com"
+GROUP = "resource.k8s.io"
+
+
+def _object(kind: str, name: str, spec: JsonObject, **metadata: Any) -> JsonObject:
+    return {"apiVersion": f"{GROUP}/v1", "kind": kind, "metadata": {"name": name, **metadata}, "spec": spec}
+
+
+def cel(*expressions: str) -> list[JsonObject]:
+    return [{"cel": {"expression": text}} for text in expressions]
+
+
+def device_class(name: str = "gpu", *expressions: str, **spec: Any) -> JsonObject:
+    return _object("DeviceClass", name, {"selectors": cel(*expressions), **spec})
+
+
+def device(
+    name: str, uses: dict[str, int] | None = None, offer: JsonObject | None = None, **attributes: Any
+) -> JsonObject:
+    """`uses`: counters of the set `card`."""
+    sorts = {str: "string", int: "int", bool: "bool"}
+    found = {"name": name, "attributes": {key: {sorts[type(value)]: value} for key, value in attributes.items()}}
+    if uses:
+        found["consumesCounters"] = [{"counterSet": "card", "counters": amounts(uses)}]
+    return {**found, **(offer or {})}
+
+
+def amounts(values: dict[str, Any]) -> JsonObject:
+    return {name: {"value": str(value)} for name, value in values.items()}
+
+
+def resource_slice(
+    name: str,
+    *devices: JsonObject | str,
+    node: str = "a",
+    pool: str = "",
+    of: int = 1,
+    generation: int = 1,
+    **spec: Any,
+) -> JsonObject:
+    """Of a pool of `of` slices, which is called as the node is."""
+    spec = {"driver": DRIVER, **({"nodeName": node} if node else {}), **spec}
+    spec["pool"] = {"name": pool or node or name, "generation": generation, "resourceSliceCount": of}
+    if devices:
+        spec["devices"] = [device(each) if isinstance(each, str) else each for each in devices]
+    return _object("ResourceSlice", name, spec)
+
+
+def counters(name: str, values: dict[str, int], **options: Any) -> JsonObject:
+    return resource_slice(name, sharedCounters=[{"name": "card", "counters": amounts(values)}], **options)
+
+
+def option(count: int | None = 1, *expressions: str, **fields: Any) -> JsonObject:
+    """None: all devices."""
+    mode = {"allocationMode": "All"} if count is None else {"allocationMode": "ExactCount", "count": count}
+    return {"deviceClassName": "gpu", **mode, "selectors": cel(*expressions), **fields}
+
+
+def claim(name: str, *requests: JsonObject | list[JsonObject], **devices: Any) -> JsonObject:
+    """Requests are called r0, r1…; a list is one with the alternatives s0, s1…"""
+    listed = [
+        {"name": f"r{at}", "firstAvailable": [{"name": f"s{rank}", **item} for rank, item in enumerate(request)]}
+        if isinstance(request, list)
+        else {"name": f"r{at}", "exactly": request}
+        for at, request in enumerate(requests or [option()])
+    ]
+    return _object("ResourceClaim", name, {"devices": {"requests": listed, **devices}}, namespace="default")
+
+
+def template(name: str, *requests: JsonObject | list[JsonObject], **devices: Any) -> JsonObject:
+    spec = {"spec": claim(name, *requests, **devices)["spec"]}
+    return _object("ResourceClaimTemplate", name, spec, namespace="default")
+
+
+def has(name: str, value: object) -> str:
+    """An expression."""
+    return f'device.attributes["{DRIVER}"].{name} == {value!r}'
+
+
+def claiming(name: str, *claims: str, limits: JsonObject | None = None, **spec: Any) -> JsonObject:
+    """A pod whose container uses them all; `t:NAME` is a template."""
+    entries = [
+        {"name": each[2:], "resourceClaimTemplateName": each[2:]}
+        if each.startswith("t:")
+        else {"name": each, "resourceClaimName": each}
+        for each in claims
+    ]
+    resources = {"claims": [{"name": entry["name"]} for entry in entries], "limits": limits or {}}
+    spec = {"containers": [{"name": "c", "image": "busybox:1", "resources": resources}], **spec}
+    metadata = {"name": name, "namespace": "default"}
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": {**spec, "resourceClaims": entries}}
