@@ -15,6 +15,7 @@ from argosy.objects.pod_qos import BEST_EFFORT, qos_class
 from argosy.objects.quantity import NANO, Quantity
 from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
+from argosy.scheduling.devices import quota_usage
 from argosy.scheduling.resources import is_infeasible
 
 Usage = dict[str, Quantity]
@@ -28,6 +29,7 @@ MUST_BE_SAID: Final = ("cpu", "limits.cpu", "limits.memory", "memory", "requests
 """Where a quota names these, every container must say how much."""
 STORAGE_CLASS: Final = ".storageclass.storage.k8s.io/"
 CLASS_ANNOTATION: Final = "volume.beta.kubernetes.io/storage-class"
+DEVICE_CLAIMS: Final = ("resource.k8s.io", "resourceclaims")
 _PLAIN: Final = ("cpu", "memory", "ephemeral-storage")
 _HUGE_PAGES: Final = "hugepages-"
 
@@ -37,9 +39,13 @@ def count_name(group: str, plural: str) -> str:
     return f"count/{plural}.{group}" if group else f"count/{plural}"
 
 
-def usage_of(group: str, plural: str, obj: JsonObject, now_s: float) -> Usage:
+def usage_of(
+    group: str, plural: str, obj: JsonObject, now_s: float, lookups: quota_usage.Lookups = quota_usage.NOTHING_KNOWN
+) -> Usage:
     """All that one object counts for, whatever quotas there are."""
     usage: Usage = {count_name(group, plural): ONE}
+    if (group, plural) == DEVICE_CLAIMS:
+        return usage | {name: Quantity(count * NANO) for name, count in quota_usage.usage_of(obj, lookups).items()}
     if group:
         return usage
     if plural == "pods":
@@ -72,7 +78,7 @@ def is_tracked(name: str, group: str, plural: str) -> bool:
     if name == count_name(group, plural):
         return True
     if group:
-        return False
+        return (group, plural) == DEVICE_CLAIMS and quota_usage.is_tracked(name)
     if plural == "pods":
         return name == "pods" or name in _PLAIN or _is_request(name)
     if plural == "services":

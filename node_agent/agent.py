@@ -15,6 +15,7 @@ from argosy.client import Client
 from argosy.events import EventRecorder
 from argosy.host import Host
 from argosy.node_agent.config import Config
+from argosy.node_agent.dra.manager import DraManager
 from argosy.node_agent.eviction.eviction_manager import EvictionManager
 from argosy.node_agent.eviction.storage_limits import StorageLimits
 from argosy.node_agent.machine.machine import Machine, NodeLinks
@@ -25,6 +26,7 @@ from argosy.node_agent.node.node_status import pod_cidrs
 from argosy.node_agent.node.registration import Registration, StatusSources
 from argosy.node_agent.plugins.registry import PluginRegistry
 from argosy.node_agent.pod import shutdown
+from argosy.node_agent.pod.claim_interface import Claims
 from argosy.node_agent.pod.context import PodContext, PodSettings
 from argosy.node_agent.pod.images.image_manager import ImageManager
 from argosy.node_agent.pod.images.keyring import Keyring
@@ -77,6 +79,9 @@ class NodeAgent:
         sources = StatusSources(machine.runtime, self.relister, machine.facts, self._network_problem)
         self.registration = Registration(config, host, client, self._node_informer, self.recorder, sources)
         self.registration.on_deleted = self._forget_range
+        self._dra: DraManager | None = None
+        if (plugins := machine.plugins) is not None:
+            self._dra = DraManager(name, client, host.clock, plugins, machine.claims, machine.metrics, self._wake)
         self.context = self._pod_context()
         self.pods = PodManager(self.context, self._pod_informer, self.registration, config.shutdown_hands_over)
         self.evictions = EvictionManager(config, self.context, self.registration, machine.facts)
@@ -105,6 +110,8 @@ class NodeAgent:
             jobs.append(("local volumes", self._run_local_path()))
         if self.machine.plugins is not None:
             jobs.append(("plug-ins", self._once_registered(self.machine.plugins)))
+        if self._dra is not None:
+            jobs.append(("device drivers", self._dra.drivers.run()))
         if self.config.cloud:
             jobs.append(("spot notices", self._run_interruption()))
         loop = asyncio.get_running_loop()
@@ -180,6 +187,7 @@ class NodeAgent:
             services=self._services,
             network_problem=self._network_problem,
             has_apparmor=machine.facts.has_apparmor,
+            claims=self._dra or Claims(),
             metrics=machine.metrics,
         )
 

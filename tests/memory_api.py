@@ -247,7 +247,8 @@ class MemoryApi:
     def _delete_collection(self, request: pb.DeleteRequest, options: JsonObject) -> bytes:
         target = request.target
         self.calls.append(("deletecollection", target.resource, target.namespace, ""))
-        gone = [key for key in self.objects if key[0] == target.resource and key[1] == target.namespace]
+        matches = _matcher(request)
+        gone = [key for key, obj in self.objects.items() if key[1] == target.namespace and matches(key, obj)]
         return _answer({"kind": "List", "items": [self._remove_one(key, options) for key in gone]})
 
     def _remove_one(self, key: tuple[str, str, str], options: JsonObject) -> JsonObject:

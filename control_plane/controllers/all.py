@@ -9,6 +9,8 @@ from argosy.control_plane.controllers.access.service_account import ServiceAccou
 from argosy.control_plane.controllers.base import Controller
 from argosy.control_plane.controllers.daemonset.controller import DaemonSetController
 from argosy.control_plane.controllers.deployment.controller import DeploymentController
+from argosy.control_plane.controllers.devices.resource_claims import ResourceClaimController
+from argosy.control_plane.controllers.devices.taint_eviction import DeviceTaintEvictionController
 from argosy.control_plane.controllers.disruption.controller import DisruptionController
 from argosy.control_plane.controllers.garbage_collection.controller import GarbageCollector
 from argosy.control_plane.controllers.garbage_collection.pod_gc import PodGarbageCollector
@@ -76,6 +78,8 @@ ALL: tuple[type[Controller], ...] = (
     LocalPathResizer,
     LocalPathClones,
     NoRestores,
+    ResourceClaimController,
+    DeviceTaintEvictionController,
     ResourceQuotaController,
     ServiceCidrController,
     ServiceLbController,

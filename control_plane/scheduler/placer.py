@@ -10,6 +10,7 @@ import numpy as np
 from argosy.control_plane.scheduler import preemption
 from argosy.control_plane.scheduler.framework import cycle
 from argosy.control_plane.scheduler.framework.plugins import Profile, ProfileSettings
+from argosy.control_plane.scheduler.framework.plugins.dynamic_resources import DynamicResources
 from argosy.control_plane.scheduler.framework.plugins.opinion import Opinion
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
@@ -40,6 +41,7 @@ class Placer:
         self.heeds_gates = "SchedulingGates" in settings.at("preEnqueue")
         self.binds_volumes = all("VolumeBinding" in settings.at(point) for point in ("filter", "reserve", "preBind"))
         self.volume_timeout_s: float | None = settings.arguments.get("VolumeBinding", {}).get("bindTimeoutSeconds")
+        self.devices = next((rule for rule in rules.filters if isinstance(rule, DynamicResources)), None)
         self._preempts = "DefaultPreemption" in settings.at("postFilter")
         self._search = preemption.Search.of(settings.arguments.get("DefaultPreemption", {}))
         self._snapshot = snapshot

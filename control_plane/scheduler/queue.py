@@ -34,7 +34,8 @@ class Change(Enum):
     NODE_GONE = ("PodTopologySpread",)
     NODE_NOTES = (EXTENDER,)
     """Its annotations or conditions."""
-    NODE_ALLOCATABLE = ("NodeResourcesFit",)
+    NODE_ALLOCATABLE = ("NodeResourcesFit", "DynamicResources")
+    DEVICES = ("DynamicResources", "NodeResourcesFit")
     NODE_LABELS = (
         "NodeAffinity",
         "PodTopologySpread",
@@ -42,6 +43,7 @@ class Change(Enum):
         "NodeName",
         "VolumeBinding",
         "VolumeZone",
+        "DynamicResources",
     )
     VOLUME = ("VolumeBinding", "VolumeZone", "VolumeRestrictions", "NodeVolumeLimits")
     NODE_TAINTS = ("TaintToleration", "NodeUnschedulable", "PodTopologySpread")

@@ -10,6 +10,7 @@ of the same extenders take turns, as extenders that keep count of devices expect
 from __future__ import annotations
 
 import asyncio
+import functools
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import Final
@@ -20,6 +21,7 @@ from argosy.control_plane.scheduler import nominations, preemption
 from argosy.control_plane.scheduler.config import Config
 from argosy.control_plane.scheduler.configuration.settings import Settings
 from argosy.control_plane.scheduler.default_selector import DefaultSelector
+from argosy.control_plane.scheduler.devices import Devices
 from argosy.control_plane.scheduler.extender import ExtenderError
 from argosy.control_plane.scheduler.extenders import Extenders
 from argosy.control_plane.scheduler.framework import cycle
@@ -41,6 +43,7 @@ from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.scheduling import resources
+from argosy.scheduling.devices.requests import AllocationError
 from argosy.scheduling.volume_binding import NodeView
 from argosy.wire.http import HttpClient, StreamHttp
 
@@ -55,6 +58,8 @@ YIELD_EVERY_PODS = 16
 NO_CANDIDATE: Final = "no candidate node for preemption"
 
 Outcome = cycle.Placement | NoRoom | Exception
+Step = Callable[[], Awaitable[None]]
+"""What must be done before a binding."""
 
 
 def settings_of(config: Config) -> Settings:
@@ -122,10 +127,13 @@ class Scheduler:
             self._factory, self._pods, self._client, lambda: self.queue.changed(Change.VOLUME)
         )
         self._volume_writes = VolumeWrites(self._factory, client, self._nodes.get)
+        self._devices = Devices(
+            self._factory, client, self._host, self._pods, self.snapshot, self.queue, self._pod_added
+        )
         selector = DefaultSelector(informer(client.services), controllers)
         placers = {}
         for item in self._settings.profiles:
-            rules = build_profile(item, selector, self._volumes)
+            rules = build_profile(item, selector, self._volumes, self._devices.inventory)
             placers[item.name] = Placer(item, rules, self.snapshot, self._nominated, budgets.list, self._host.rng)
         return placers
 
@@ -174,7 +182,10 @@ class Scheduler:
         return info.scheduler_name in self._placers and not info.deleting
 
     def _is_gated(self, info: PodInfo) -> bool:
-        return bool(info.spec.get("schedulingGates")) and self._placers[info.scheduler_name].heeds_gates
+        placer = self._placers[info.scheduler_name]
+        if info.spec.get("schedulingGates") and placer.heeds_gates:
+            return True
+        return placer.devices is not None and self._devices.holds_back(info)
 
     def _pod_added(self, pod: JsonObject) -> None:
         info = PodInfo.of(pod)
@@ -247,7 +258,8 @@ class Scheduler:
         config, loop = self._config, asyncio.get_running_loop()
         if not self._settings.delay_cache:
             self._factory.start()
-        recorders = [loop.create_task(recorder.run(), name="events") for recorder in self._recorders.values()]
+        tasks = [loop.create_task(recorder.run(), name="events") for recorder in self._recorders.values()]
+        tasks.append(loop.create_task(self._devices.run(), name="devices"))
         try:
             if config.leader_elect:
                 lease = LeaseConfig(
@@ -262,9 +274,9 @@ class Scheduler:
             else:
                 await self._lead()
         finally:
-            for task in recorders:
+            for task in tasks:
                 task.cancel()
-            await asyncio.gather(self._factory.stop(), *recorders, return_exceptions=True)
+            await asyncio.gather(self._factory.stop(), *tasks, return_exceptions=True)
 
     async def _lead(self) -> None:
         self._factory.start()
@@ -279,6 +291,7 @@ class Scheduler:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
             await self._writer.drain()
+            await self._devices.writer.drain()
 
     async def _loop(self) -> None:
         decisions = 0
@@ -304,11 +317,11 @@ class Scheduler:
         outcome: Outcome
         try:
             outcome = self._placers[queued.info.scheduler_name].decide(queued.info)
+        except AllocationError as error:
+            outcome = error
         except Exception as error:
             log.exception("no decision", pod=queued.info.key)
             outcome = error
-        if not isinstance(outcome, cycle.Placement):
-            self._writer.free_slot()
         self._conclude(queued, outcome, begun_s, has_slot=True)
 
     def _set_aside(self, queued: QueuedPod) -> None:
@@ -341,7 +354,7 @@ class Scheduler:
             if isinstance(outcome, NoRoom) and outcome.candidates:
                 left = await self._extenders.review(queued.info, outcome.candidates, self.snapshot)
                 outcome = replace(outcome, candidates=left, why_none="" if left else NO_CANDIDATE)
-        except ExtenderError as error:
+        except (ExtenderError, AllocationError) as error:
             log.warning("no decision", pod=queued.info.key, error=error)
             outcome = error
         except Exception as error:
@@ -358,19 +371,27 @@ class Scheduler:
             self.metrics.attempted.observe(clock.monotonic() - begun_s, info.scheduler_name, result)
 
         if isinstance(outcome, cycle.Placement):
-            self._writer.bind(self._assume(queued, outcome, ended), has_slot=has_slot)
-        elif isinstance(outcome, NoRoom):
+            try:
+                self._writer.bind(self._assume(queued, outcome, ended), has_slot=has_slot)
+                return
+            except AllocationError as error:
+                outcome = error
+        if has_slot:
+            self._writer.free_slot()
+        if isinstance(outcome, NoRoom):
             self._misfit(queued, outcome)
             ended("unschedulable")
         else:
-            message = str(outcome) if isinstance(outcome, ExtenderError) else f"running the scheduler: {outcome}"
-            self._writer.unschedulable(info, message, reason=SCHEDULER_ERROR)
+            self._writer.unschedulable(info, _error_text(outcome), reason=SCHEDULER_ERROR)
             self.queue.retry(queued)
             ended("error")
 
     def _assume(self, queued: QueuedPod, placement: cycle.Placement, ended: Callable[[str], None]) -> Binding:
-        """Count the pod on its node at once, so that the next one sees it."""
+        """Count the pod on its node at once, so that the next one sees it. Raises AllocationError."""
         info, node_name = queued.info, placement.node_name
+        rule = self._placers[info.scheduler_name].devices
+        waits = functools.partial(self._writer.waits_for_devices, info, node_name)
+        devices = self._devices.reserve(info, rule, placement, waits) if rule else None
         self.placed += 1
         if log.is_debugging():
             self._explain(info, placement)
@@ -389,7 +410,9 @@ class Scheduler:
             self.metrics.scheduled(self._host.clock.now() - queued.came_s, queued.attempts + 1)
 
         instead = self._extenders.bind if self._extenders.binds(info) else None
-        return Binding(info, node_name, bound, failed, self._volumes_first(info, node_name), instead)
+        return Binding(
+            info, node_name, bound, failed, _in_turn(devices, self._volumes_first(info, node_name)), instead
+        )
 
     def _explain(self, info: PodInfo, placement: cycle.Placement) -> None:
         """A line for each filter that objected and for the best nodes, not one for each node of a large cluster."""
@@ -418,6 +441,10 @@ class Scheduler:
 
     def _misfit(self, queued: QueuedPod, outcome: NoRoom) -> None:
         info, reason = queued.info, outcome.why_none
+        rule = self._placers[info.scheduler_name].devices
+        if rule and (given_back := self._devices.give_back(queued, rule, outcome.misfit)):
+            self._writer.unschedulable(info, f"{outcome.misfit.message()} {given_back}")
+            return
         message = outcome.misfit.message(reason)
         log.info("does not fit", pod=info.key, evaluated=outcome.misfit.nodes, why=message)
         if outcome.candidates:
@@ -453,6 +480,7 @@ class Scheduler:
     def _bind_failed(self, queued: QueuedPod, error: ApiError) -> None:
         """Take the placement back; the pod comes again, as it is now, unless it is gone or placed."""
         info = queued.info
+        self._devices.writer.forget(info.uid)
         if self._volumes.forget(info.uid):
             self.queue.changed(Change.VOLUME)
         if self._assumed.pop(info.uid, None) is None:
@@ -467,6 +495,23 @@ class Scheduler:
         if error.code != 503:
             self._writer.unschedulable(now, f"binding rejected: {error.message}", reason=SCHEDULER_ERROR)
         self.queue.retry(queued)
+
+
+def _in_turn(first: Step | None, second: Step | None) -> Step | None:
+    if first is None or second is None:
+        return first or second
+
+    async def both() -> None:
+        await first()
+        await second()
+
+    return both
+
+
+def _error_text(error: Exception) -> str:
+    if isinstance(error, AllocationError):
+        return f'running "DynamicResources" filter plugin: {error}'
+    return str(error) if isinstance(error, ExtenderError) else f"running the scheduler: {error}"
 
 
 def _notes(node: JsonObject) -> tuple[object, ...]:

@@ -133,6 +133,10 @@ class Writer:
             work.bound()
             self._event(info, info, "Normal", "Scheduled", f"Successfully assigned {info.key} to {node_name}")
 
+    def waits_for_devices(self, info: PodInfo, node_name: str) -> None:
+        message = f"waiting for binding conditions for device on node {node_name}"
+        self._event(info, info, "Normal", "BindingConditionsPending", message)
+
     def _event(self, placed: PodInfo, about: PodInfo, sort: str, reason: str, message: str) -> None:
         """In the name of the profile that places `placed`."""
         self._recorders[placed.scheduler_name].event(_referable(about.pod), sort, reason, message)

@@ -27,6 +27,8 @@ SOURCES = (
     "cri/health.proto",
     "csi/csi.proto",
     "kubelet/plugin_registration.proto",
+    "kubelet/dra.proto",
+    "kubelet/dra_health.proto",
     "kms/kms.proto",
     "keda/external_scaler.proto",
     "cel/checked.proto",

@@ -68,6 +68,13 @@ def work(metrics: AgentMetrics) -> Iterator[Lines]:
     for edge, at_s in (("start", metrics.shutdown_start_s), ("end", metrics.shutdown_end_s)):
         about = f"Last graceful shutdown {edge} time since unix epoch in seconds"
         yield family("gauge", f"kubelet_graceful_shutdown_{edge}_time_seconds", about, at_s)
+    about = "Duration in seconds of preparing or unpreparing all of a pod's resource claims."
+    yield histogram("dra_operations_duration_seconds", about, metrics.dra_operations)
+    yield histogram(
+        "dra_grpc_operations_duration_seconds", "Duration in seconds of drivers' calls.", metrics.dra_calls
+    )
+    about = "Resource claims in use on the node, by driver and for any."
+    yield family("gauge", "dra_resource_claims_in_use", about, metrics.claims_in_use(), ("driver_name",))
     yield histogram("storage_operation_duration_seconds", "Storage operation duration.", metrics.volumes)
     yield histogram("csi_operations_seconds", "Duration of calls to CSI drivers.", metrics.csi_calls)
 

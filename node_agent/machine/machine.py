@@ -64,6 +64,8 @@ class Machine:
     """The node's own logins for registries."""
     stops: Store = field(default_factory=MemoryStore)
     """Remembers when the node last stopped in order."""
+    claims: Store = field(default_factory=MemoryStore)
+    """Remembers which ResourceClaims are prepared, and their drivers."""
     metrics: AgentMetrics = field(default_factory=AgentMetrics)
     logs: Logs | None = None
     manifests: Sequence[Source] | None = None

@@ -12,6 +12,7 @@ from argosy.node_agent.node.informers import AnyInformer
 from argosy.node_agent.node.registration import Registration
 from argosy.node_agent.pod import admission, preemption, shutdown
 from argosy.node_agent.pod.admission import with_extended
+from argosy.node_agent.pod.claim_interface import ClaimError
 from argosy.node_agent.pod.container_stopper import clear
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.resize import allocation
@@ -174,6 +175,7 @@ class PodManager:
         existing: dict[str, None] = {}
         context = self._context
         left = dict.fromkeys([*context.volumes.pod_uids(), *context.cgroups.pod_uids(), *context.files.pod_uids()])
+        left.update(dict.fromkeys(context.claims.pod_uids()))
         if any(uid not in self._workers for uid in (*left, *(sandbox.uid for sandbox in relister.sandboxes))):
             try:
                 listed = await context.pods.list(fields=f"spec.nodeName={context.settings.node_name}")
@@ -195,8 +197,9 @@ class PodManager:
                 await context.runtime.close_images(uid)
                 await context.volumes.tear_down(uid)
                 context.files.remove(uid)
+                await context.claims.unprepare(uid)
                 log.info("cleared what was left of a pod", uid=uid)
-            except (OSError, RuntimeFailure) as error:
+            except (OSError, RuntimeFailure, ClaimError) as error:
                 log.warning("what is left of a pod cannot be cleared", uid=uid, error=error)
 
     def end_orphan(self, sandbox: Sandbox) -> None:

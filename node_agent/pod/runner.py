@@ -16,6 +16,7 @@ from dataclasses import replace
 from argosy import logs
 from argosy.node_agent.pod import backoff
 from argosy.node_agent.pod.actions import ContainerHealth, Kill, PodActions, compute_actions
+from argosy.node_agent.pod.claim_interface import ClaimError
 from argosy.node_agent.pod.local_pod import LocalPod
 from argosy.node_agent.pod.machine_interfaces import VolumeError
 from argosy.node_agent.pod.starter import Starter, StartError
@@ -95,6 +96,7 @@ class PodRunner:
         seen = await local.observer.look()
         context.probes.sync(pod, seen)
         await self._prune(seen)
+        await self._give_devices_back(seen)
         local.status.update(seen)
         if local.is_over:
             return 0.0
@@ -110,6 +112,15 @@ class PodRunner:
         failure = Failure(error.rejection, f"Pod was rejected: {error.message}")
         await self._terminator.fail(seen, failure, self._local.grace_s)
         return 0.0
+
+    async def _give_devices_back(self, seen: PodState) -> None:
+        """Before the status says that the pod is over: others get its devices then. Raises ClaimError."""
+        local = self._local
+        if self._context.claims.holds(local.uid):
+            todo = compute_actions(local.pod, seen, self._health(seen))
+            if todo.kill_pod and not todo.create_sandbox and not seen.running():
+                await self._terminator.stop_all(seen, local.grace_s)
+                await self._context.claims.unprepare(local.uid)
 
     def _volume_failed(self, seen: PodState, error: VolumeError) -> float:
         message = self._volume_complaint(error)
@@ -221,6 +232,12 @@ class PodRunner:
 
     async def _create_sandbox(self, config: SandboxConfig) -> bool:
         key = meta.key(self._local.pod)
+        try:
+            await self._context.claims.prepare(self._local.reporter.pod)
+        except ClaimError as error:
+            self._local.warn("FailedPrepareDynamicResources", f"Failed to prepare dynamic resources: {error}")
+            log.warning("devices were not prepared", pod=key, error=error)
+            return False
         try:
             async with self._context.sandbox_slots:
                 sandbox_id = await self._context.runtime.run_sandbox(config)

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from argosy import logs
 from argosy.node_agent.pod import runtime_support
 from argosy.node_agent.pod.actions import container_hash
+from argosy.node_agent.pod.claim_interface import ClaimError
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.hooks import HookError, run_handler
 from argosy.node_agent.pod.images.image_manager import ImageError
@@ -129,7 +130,7 @@ class Starter:
         try:
             config = await self._config(pod, container, attempt, image, seen)
             config = await runtime_support.fitted(self._context, container, config, sandbox)
-        except (ConfigError, ApiError, VolumeError, OSError) as error:
+        except (ConfigError, ApiError, ClaimError, VolumeError, OSError) as error:
             self._warn(pod, "Failed", f"Error: {error}", path)
             raise StartError("CreateContainerConfigError", str(error)) from None
         container_id = await self._launch(pod, config, sandbox_id, sandbox, path)
@@ -221,6 +222,7 @@ class Starter:
             env=env,
             mounts=mounts,
             devices=self._context.volumes.devices(pod, container),
+            cdi_devices=self._context.claims.cdi_devices(pod, container),
             labels={
                 rt.CONTAINER_NAME_LABEL: name,
                 rt.POD_NAME_LABEL: meta.name(pod),

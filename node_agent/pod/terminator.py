@@ -6,6 +6,7 @@ be made anew. Every method may be cancelled and begun again: each looks at what 
 What must hold, in this order:
 
 - the status says how containers ended before they are removed, as nobody could tell afterwards;
+- drivers have their devices back before the status says that the pod is over, as others get them then;
 - volumes are torn down when nothing runs that could write to them;
 - the object goes last: the scheduler gives the pod's room away with it, and a StatefulSet its name.
 """
@@ -73,6 +74,7 @@ class PodTerminator:
         local = self._local
         local.status.failure = failure
         await self.stop_all(seen, grace_s)
+        await self._context.claims.unprepare(local.uid)
         local.status.update(await local.observer.look(), terminal=True)
         local.neighbours.retry_resizes()
 
@@ -104,6 +106,7 @@ class PodTerminator:
             local.neighbours.retry_resizes()
         await self._tear_down_volumes()
         await clear(self._context.cgroups.remove, local.uid, "cgroup")
+        await self._context.claims.unprepare(local.uid)
         self._cleared = True
 
     async def free_disk(self) -> None:
@@ -119,6 +122,7 @@ class PodTerminator:
     async def remove(self) -> None:
         """Nothing runs any more: tell the last status, clear the node, and let the object go."""
         local, context = self._local, self._context
+        await context.claims.unprepare(local.uid)
         seen = await local.observer.look()
         if not local.reporter.gone:
             if local.stage is not Stage.REJECTED:

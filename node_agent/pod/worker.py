@@ -20,6 +20,7 @@ from dataclasses import dataclass
 
 from argosy import logs
 from argosy.node_agent.pod import shutdown
+from argosy.node_agent.pod.claim_interface import ClaimError
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.local_pod import DEFAULT_GRACE_S, LocalPod, Neighbours, Stage
 from argosy.node_agent.pod.resize.allocation import grows
@@ -238,6 +239,9 @@ class PodWorker:
         except RuntimeFailure as failure:
             log.warning("runtime call failed", pod=meta.key(self.pod), error=failure.message)
             self._complain(f"error determining status: {failure.message}")
+        except ClaimError as error:
+            log.warning("devices were not given back", pod=meta.key(self.pod), error=error)
+            self._complain(str(error))
         except OSError as error:
             log.warning("node operation failed", pod=meta.key(self.pod), error=error)
             self._complain(f"error preparing pod: {error}")

@@ -11,6 +11,7 @@ from argosy.objects import meta, quantity
 from argosy.objects.pod_peak import pod_peak
 from argosy.objects.pod_qos import BEST_EFFORT, GUARANTEED, qos_class
 from argosy.objects.types import JsonObject
+from argosy.scheduling.devices import claims
 
 PERIOD_US = 100_000
 MIN_QUOTA_US = 1_000
@@ -145,6 +146,12 @@ def is_cluster_wide(resource: str, allocatable: Mapping[str, str]) -> bool:
     return resource not in allocatable and "/" in resource
 
 
+def _of_node(pod: JsonObject, resource: str) -> int:
+    """An extended resource for which the scheduler made a claim takes nothing of what the node offers."""
+    by_claim = any(mapping["resourceName"] == resource for mapping in claims.extended_mappings(pod))
+    return 0 if by_claim else pod_amount(pod, resource)
+
+
 def shortage(pod: JsonObject, others: Iterable[JsonObject], allocatable: Mapping[str, str]) -> JsonObject | None:
     """Why `pod` does not fit beside `others`: {"resource", "requested", "used", "capacity"}, or None."""
     running = list(others)
@@ -152,12 +159,12 @@ def shortage(pod: JsonObject, others: Iterable[JsonObject], allocatable: Mapping
     if len(running) + 1 > capacity:
         return {"resource": "pods", "requested": 1, "used": len(running), "capacity": capacity}
     for resource in ("cpu", "memory", "ephemeral-storage", *resource_names([pod])):
-        wanted = pod_amount(pod, resource)
+        wanted = _of_node(pod, resource)
         if wanted <= 0 or is_cluster_wide(resource, allocatable):
             continue
         unit = 10**6 if resource == "cpu" else 10**9
         limit = quantity.parse(allocatable.get(resource, "0")).nano
-        used = sum(pod_amount(other, resource) for other in running)
+        used = sum(_of_node(other, resource) for other in running)
         if used + wanted > limit:
             return {
                 "resource": resource,

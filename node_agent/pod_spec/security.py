@@ -102,8 +102,6 @@ def sandbox_security(pod: JsonObject) -> Security:
     """Raises ConfigError."""
     context = meta.spec(pod).get("securityContext") or {}
     _refuse(context, "pod")
-    if meta.spec(pod).get("resourceClaims"):
-        raise ConfigError("pod.spec.resourceClaims is not supported on this node")
     network, pid, ipc = namespaces(pod)
     containers = [*(meta.spec(pod).get("initContainers") or []), *(meta.spec(pod).get("containers") or [])]
     groups = list(context.get("supplementalGroups") or [])

@@ -7,6 +7,7 @@ pods.
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Callable
 from typing import Final
 
 from argosy.wire.histogram import Histogram
@@ -16,6 +17,7 @@ POD_START_BOUNDS: Final = (
 )
 VOLUME_BOUNDS: Final = (0.1, 0.25, 0.5, 1, 2.5, 5, 10, 15, 25, 50, 120, 300, 600)
 CALL_BOUNDS: Final = tuple(round(0.005 * 2.5**step, 9) for step in range(14))
+DRA_BOUNDS: Final = tuple(round(0.1 * 400 ** (step / 14), 9) for step in range(15))
 REJECTIONS: Final = (
     *("OutOfcpu", "OutOfmemory", "OutOfephemeral-storage", "OutOfpods", "Evicted", "NodeShutdown", "AppArmor"),
     *("PodOSNotSupported", "PodOSSelectorNodeLabelDoesNotMatch", "SupplementalGroupsPolicyNotSupported"),
@@ -42,6 +44,10 @@ class AgentMetrics:
         self.volumes = Histogram(VOLUME_BOUNDS, ("migrated", "operation_name", "status", "volume_plugin"))
         self.csi_calls = Histogram(VOLUME_BOUNDS, ("driver_name", "grpc_status_code", "method_name", "migrated"))
         self.runtime_calls = Histogram(CALL_BOUNDS, ("operation_type",))
+        self.dra_operations = Histogram(DRA_BOUNDS, ("is_error", "operation_name"))
+        self.dra_calls = Histogram(DRA_BOUNDS, ("driver_name", "grpc_status_code", "method_name"))
+        self.claims_in_use: Callable[[], Counter[tuple[str]]] = Counter
+        """By driver."""
         self.runtime_errors: dict[tuple[str], int] = {}
         """By operation."""
         self.evictions: dict[tuple[str], int] = {}

@@ -1,7 +1,4 @@
-"""ResourceClaim: devices that pods ask for by name.
-
-Nothing allocates them here: a claim keeps what a driver of its user's writes, and pods with claims are not scheduled.
-"""
+"""ResourceClaim: devices that pods ask for by name. The scheduler and drivers write its status."""
 
 from __future__ import annotations
 

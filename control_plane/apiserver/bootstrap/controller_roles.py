@@ -52,6 +52,12 @@ CONTROLLER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule("get list update watch", "", "pods"),
         EVENTS,
     ),
+    "device-taint-eviction-controller": (
+        rule("delete get list watch", "", "pods"),
+        rule("patch update", "", "pods/status"),
+        rule(READ, "resource.k8s.io", "deviceclasses resourceclaims resourceslices"),
+        EVENTS,
+    ),
     "disruption-controller": (
         rule(READ, "apps", "deployments replicasets statefulsets"),
         rule(READ, "", "replicationcontrollers"),
@@ -156,6 +162,14 @@ CONTROLLER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule("get list update watch", "", "replicationcontrollers"),
         rule("update", "", "replicationcontrollers/finalizers replicationcontrollers/status"),
         rule("create delete list patch watch", "", "pods"),
+        EVENTS,
+    ),
+    "resource-claim-controller": (
+        rule(READ, "", "pods"),
+        rule("update", "", "pods/finalizers"),
+        rule("patch update", "", "pods/status"),
+        rule(READ_WRITE, "resource.k8s.io", "resourceclaims"),
+        rule("patch update", "resource.k8s.io", "resourceclaims/binding resourceclaims/status"),
         EVENTS,
     ),
     "resourcequota-controller": (

@@ -9,7 +9,8 @@ from collections.abc import Iterable
 
 from argosy.client import PatchType, Resource
 from argosy.objects import conditions, meta
-from argosy.objects.times import parse_rfc3339
+from argosy.objects.errors import ApiError
+from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
 
 
@@ -75,3 +76,14 @@ async def write_conditions(writer: Resource, pod: JsonObject, changed: list[Json
         subresource="status",
         type=PatchType.STRATEGIC,
     )
+
+
+async def disrupt(writer: Resource, pod: JsonObject, now_s: float, reason: str, message: str) -> None:
+    """Say why, and delete it; one that has gone already is fine. Raises ApiError."""
+    new = conditions.make("DisruptionTarget", True, rfc3339(now_s), reason, message)
+    try:
+        await write_conditions(writer, pod, [condition(pod, new)])
+        await writer.delete(meta.name(pod), namespace=meta.namespace(pod), uid=meta.uid(pod))
+    except ApiError as error:
+        if error.code not in (404, 409):
+            raise

@@ -18,8 +18,16 @@ from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.quota import Usage
-from argosy.resource_names import PERSISTENT_VOLUME_CLAIMS, PODS, RESOURCE_QUOTAS, SERVICES
+from argosy.resource_names import (
+    DEVICE_CLASSES,
+    PERSISTENT_VOLUME_CLAIMS,
+    PODS,
+    RESOURCE_CLAIMS,
+    RESOURCE_QUOTAS,
+    SERVICES,
+)
 from argosy.scheduling import resources
+from argosy.scheduling.devices.quota_usage import Lookups
 
 SETTLE_S: Final = 1.0
 SETTLE_MAX_S: Final = 10.0
@@ -31,6 +39,7 @@ WHOLE: Final = {
     ("", "pods"): PODS,
     ("", "services"): SERVICES,
     ("", "persistentvolumeclaims"): PERSISTENT_VOLUME_CLAIMS,
+    quota.DEVICE_CLAIMS: RESOURCE_CLAIMS,
 }
 """What is more than counted; of the others metadata is enough."""
 log = logs.get("controllers.namespace.resource_quota")
@@ -38,7 +47,7 @@ log = logs.get("controllers.namespace.resource_quota")
 
 class ResourceQuotaController(Controller):
     name = "resourcequota-controller"
-    watches = (RESOURCE_QUOTAS, PODS, SERVICES, PERSISTENT_VOLUME_CLAIMS)
+    watches = (RESOURCE_QUOTAS, DEVICE_CLASSES, *WHOLE.values())
     """And the metadata of whatever else quotas name."""
     writes = (RESOURCE_QUOTAS,)
 
@@ -60,6 +69,10 @@ class ResourceQuotaController(Controller):
             )
         for resource in (PODS, SERVICES, PERSISTENT_VOLUME_CLAIMS):
             self.informer(resource).add_handler(updated=self._changed, deleted=self._freed)
+        claims, classes = self.informer(RESOURCE_CLAIMS), self.informer(DEVICE_CLASSES)
+        claims.add_handler(deleted=self._freed)
+        classes.add_handler(added=self._class_changed, updated=self._class_changed, deleted=self._class_changed)
+        self._lookups = Lookups(classes.get, self.informer(PODS).get, lambda pod: claims.by_owner(meta.uid(pod)))
 
     @property
     def workers(self) -> int:
@@ -148,6 +161,13 @@ class ResourceQuotaController(Controller):
         if changed or quota.moves(new["kind"], old, new):
             self._freed(new)
 
+    def _class_changed(self, *states: JsonObject) -> None:
+        """Its claims count as the extended resource that it stands for."""
+        names = {f"requests.{meta.spec(state).get('extendedResourceName')}" for state in states}
+        for found in self.informer(RESOURCE_QUOTAS).list():
+            if not names.isdisjoint(meta.spec(found).get("hard") or ()):
+                self.enqueue(found)
+
     def _freed(self, obj: JsonObject) -> None:
         for found in self.informer(RESOURCE_QUOTAS).list(meta.namespace(obj)):
             self.enqueue(found)
@@ -180,7 +200,7 @@ class ResourceQuotaController(Controller):
         usages: list[Usage] = []
         for group, plural in await self._resources_of(names):
             usages += [
-                quota.usage_of(group, plural, each, self.host.clock.now())
+                quota.usage_of(group, plural, each, self.host.clock.now(), self._lookups)
                 for each in await self._objects(group, plural, meta.namespace(obj))
                 if quota.covers(obj, group, plural, each)
             ]

@@ -9,8 +9,7 @@ from __future__ import annotations
 
 from argosy.control_plane.controllers.base import NODE_INDEX, Context, Controller, by_node
 from argosy.control_plane.controllers.common import pod_status
-from argosy.objects import conditions, meta
-from argosy.objects.errors import ApiError
+from argosy.objects import meta
 from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
 from argosy.resource_names import NODES, PODS
@@ -102,20 +101,9 @@ class TaintEvictionController(Controller):
             return left_s
         self._waiting.pop(key, None)
         self.events.event(pod, "Normal", "TaintManagerEviction", f"Marking for deletion Pod {key}")
-        await self._delete(pod)
-        return None
-
-    async def _delete(self, pod: JsonObject) -> None:
         message = "Taint manager: deleting due to NoExecute taint"
-        now = rfc3339(self.host.clock.now())
-        new = conditions.make("DisruptionTarget", True, now, "DeletionByTaintManager", message)
-        writer, name, namespace = self.writer(PODS), meta.name(pod), meta.namespace(pod)
-        try:
-            await pod_status.write_conditions(writer, pod, [pod_status.condition(pod, new)])
-            await writer.delete(name, namespace=namespace, uid=meta.uid(pod))
-        except ApiError as error:
-            if error.code not in (404, 409):
-                raise
+        await pod_status.disrupt(self.writer(PODS), pod, self.host.clock.now(), "DeletionByTaintManager", message)
+        return None
 
 
 def _identity(taint: JsonObject) -> tuple[str, str]:

@@ -8,11 +8,13 @@ from typing import Final
 
 from argosy.config_file.documents import Path
 from argosy.config_file.schema import Findings, check
-from argosy.control_plane.scheduler.configuration.fields import ARGUMENTS, NO_EFFECT
+from argosy.control_plane.scheduler.configuration.fields import ARGUMENTS
 from argosy.control_plane.scheduler.configuration.plugin_sets import unknown
 from argosy.control_plane.scheduler.framework.plugins import PLUGINS
 from argosy.control_plane.scheduler.framework.plugins.allocation import RATIO
+from argosy.control_plane.scheduler.framework.plugins.dynamic_resources import FILTER_TIMEOUT_S
 from argosy.kinds.pod.affinity_validation import validate_node_selector
+from argosy.objects.durations import parse_go
 from argosy.objects.types import JsonObject
 from argosy.scheduling.pod_affinity import PREFERRED, REQUIRED
 
@@ -50,8 +52,10 @@ def _preemption(found: Findings, path: Path, arguments: JsonObject) -> None:
 
 
 def _devices(found: Findings, path: Path, arguments: JsonObject) -> None:
-    for name in sorted(arguments.keys() - {"apiVersion", "kind"}):
-        found.note((*path, name), NO_EFFECT)
+    if "filterTimeout" in arguments and not 0 < parse_go(arguments["filterTimeout"]) <= FILTER_TIMEOUT_S:
+        found.note((*path, "filterTimeout"), f"{FILTER_TIMEOUT_S:.0f}s is the most, and is used instead")
+    if parse_go(arguments.get("bindingTimeout", "1s")) < 1:
+        found.mistake((*path, "bindingTimeout"), "must be at least 1 second")
 
 
 def _affinity(found: Findings, path: Path, arguments: JsonObject) -> None:

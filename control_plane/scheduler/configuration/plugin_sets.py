@@ -15,6 +15,8 @@ from argosy.objects.types import JsonObject
 
 ALL: Final = "*"
 _NEEDED: Final = {"queueSort": "PrioritySort", "bind": "DefaultBinder"}
+_DEVICES: Final = "DynamicResources"
+_DEVICE_POINTS: Final = ("preEnqueue", "postFilter", "reserve", "preBind")
 _BEFORE: Final = {"filter": "preFilter", "score": "preScore"}
 _IDLE: Final = ("NodeDeclaredFeatures",)
 """It is about kubelets of different releases, and turns no node down here."""
@@ -35,6 +37,10 @@ def read(found: Findings, path: Path, written: JsonObject) -> tuple[dict[str, tu
         needy = [name for name in result[point] if name in PLUGINS and point in PLUGINS[name].prepared.split()]
         if lacking := [name for name in needy if name not in result[before]]:
             found.mistake(path, f"{', '.join(lacking)}: on at {point} and off at {before}, which it needs")
+    if off_at := [
+        point for point in _DEVICE_POINTS if _DEVICES in result["filter"] and _DEVICES not in result[point]
+    ]:
+        found.note(path, f"{_DEVICES} is on at filter, and so works at {', '.join(off_at)} too")
     # Who names a plug-in anew and gives no weight gets 1, not the default.
     weighed = {**everywhere, **_named(written, "score", "enabled")}
     return result, {name: item.get("weight") or 1 for name, item in weighed.items()}

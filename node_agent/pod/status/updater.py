@@ -65,5 +65,7 @@ class StatusUpdater:
             restarting=restarting,
             removed=self.removed,
         )
-        self._reporter.report(pod_status(pod, inputs))
+        status = pod_status(pod, inputs)
+        self._context.claims.add_health(pod, status)
+        self._reporter.report(status)
         self._metrics.observe(pod, self._reporter.local, seen)

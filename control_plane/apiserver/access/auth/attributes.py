@@ -21,7 +21,7 @@ class Action:
     path: str = ""
     """Set for what is no resource."""
     field_selector: str = ""
-    """Of a list or watch that was read from a request."""
+    """Of a list, watch or deletecollection that was read from a request."""
     label_selector: str = ""
     """Likewise."""
 
@@ -52,7 +52,7 @@ def action_of(request: Request, verb: str = "") -> Action:
         namespace = request.name
     if verb in ("list", "watch") and not name:
         name = selected_value(request.options.field_selector, "metadata.name")
-    fields_text = request.options.field_selector if verb in ("list", "watch") else ""
+    fields_text = request.options.field_selector if verb in ("list", "watch", "deletecollection") else ""
     return Action(
         request.user,
         verb,

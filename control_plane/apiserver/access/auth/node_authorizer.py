@@ -18,6 +18,7 @@ from argosy.kinds.pod.api_references import references
 from argosy.objects import load_balancer, meta, snapshots
 from argosy.objects.storage import NODE_FIELD, SELECTED_NODE_FIELD, local_node
 from argosy.objects.types import JsonObject
+from argosy.scheduling.devices import claims
 
 NODES: Final = "system:nodes"
 PREFIX: Final = "system:node:"
@@ -101,6 +102,10 @@ class NodeAuthorizer:
             return self._reads_pod(node, action)
         if (action.group, action.full_resource) == ("", "nodes") and action.verb in READS:
             return self._reads_node(node, action)
+        if action.group == "resource.k8s.io" and action.resource in ("resourceclaims", "resourceslices"):
+            return (
+                self._device_claim(node, action) if action.resource == "resourceclaims" else self._slice(node, action)
+            )
         if (action.group, action.resource) == ("coordination.k8s.io", "leases"):
             return self._lease(node, action)
         return Decision(policy_rules.allows(NODE_RULES, action))
@@ -186,6 +191,25 @@ class NodeAuthorizer:
         is_own = found is not None and snapshots.local_node(found.obj) == node
         if is_own and (action.verb, action.subresource) == ("patch", "status"):
             return Decision(True)
+        return Decision(False, f"no relationship found between node '{node}' and this object")
+
+    def _device_claim(self, node: str, action: Action) -> Decision:
+        if action.verb != "get" or action.subresource or not action.name or not action.namespace:
+            return Decision(False, "can only get individual resources of this type")
+        if any(action.name in claims.claim_names(pod) for pod in self._granting(node, action.namespace)):
+            return Decision(True)
+        return Decision(False, f"no relationship found between node '{node}' and this object")
+
+    def _slice(self, node: str, action: Action) -> Decision:
+        """Those of its own devices; admission looks at what it creates."""
+        if action.verb in ("list", "watch", "deletecollection"):
+            if selected_value(action.field_selector, "spec.nodeName") == node:
+                return Decision(True)
+            return Decision(False, "can only list/watch/deletecollection resourceslices with nodeName field selector")
+        found = self._resources.require(action.group, action.resource).cache.get(action.name) if action.name else None
+        is_own = found is not None and meta.spec(found.obj).get("nodeName") == node
+        if action.verb == "create" or (is_own and action.verb in ("get", "update", "patch", "delete")):
+            return Decision(not action.subresource)
         return Decision(False, f"no relationship found between node '{node}' and this object")
 
     def _token(self, node: str, action: Action) -> Decision:

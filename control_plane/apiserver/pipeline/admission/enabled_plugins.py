@@ -16,7 +16,6 @@ ALWAYS: Final = frozenset(
     {
         "CustomResourceDefinitions",
         "Devices",
-        "NotEnforced",
         "PodResizeValidator",
         "RBACEscalation",
         "ServiceAddresses",

@@ -20,7 +20,6 @@ from argosy.control_plane.apiserver.pipeline.admission.plugins.ip_addresses impo
 from argosy.control_plane.apiserver.pipeline.admission.plugins.limit_ranger import LimitRanger
 from argosy.control_plane.apiserver.pipeline.admission.plugins.namespace_lifecycle import NamespaceLifecycle
 from argosy.control_plane.apiserver.pipeline.admission.plugins.node_restriction import NodeRestriction, NodeTaint
-from argosy.control_plane.apiserver.pipeline.admission.plugins.not_enforced import NotEnforced
 from argosy.control_plane.apiserver.pipeline.admission.plugins.owner_references import OwnerReferences
 from argosy.control_plane.apiserver.pipeline.admission.plugins.pod_resize import PodResizeValidator
 from argosy.control_plane.apiserver.pipeline.admission.plugins.pod_topology_labels import PodTopologyLabels
@@ -90,8 +89,7 @@ def plugins(
         PolicyValidation(resources, authorization, expressions, config.is_audited),
         MutatingPolicies(*judging),
         ServiceAddresses(resources, store),
-        Devices(resources, store, host.clock),
-        NotEnforced(),
+        Devices(resources, store, authorization, host.clock),
         MutatingWebhooks(*asking),
         ValidatingPolicies(*judging, metrics),
         ValidatingWebhooks(*asking),

@@ -10,8 +10,9 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from argosy.control_plane.scheduler.framework.device_inventory import DeviceInventory
 from argosy.control_plane.scheduler.framework.plugins.base import Filter, Score
-from argosy.control_plane.scheduler.framework.plugins.dynamic_resources import DynamicResources
+from argosy.control_plane.scheduler.framework.plugins.dynamic_resources import DynamicResources, NoDevices
 from argosy.control_plane.scheduler.framework.plugins.image_locality import ImageLocality
 from argosy.control_plane.scheduler.framework.plugins.inter_pod_affinity import InterPodAffinity
 from argosy.control_plane.scheduler.framework.plugins.node_affinity import NamedNodes, NodeAffinity
@@ -42,6 +43,7 @@ class Given:
     arguments: JsonObject
     default_selector: Callable[[JsonObject], Selector]
     claims: VolumeClaims | None
+    devices: DeviceInventory | None
 
 
 @dataclass(frozen=True)
@@ -64,7 +66,7 @@ PLUGINS: Final[Mapping[str, Plugin]] = {
     "TaintToleration": Plugin("filter preScore score", lambda _: TaintToleration(), "score"),
     "NodeAffinity": Plugin(_BOTH, lambda given: NodeAffinity(given.arguments)),
     "NodePorts": Plugin(_FILTER, lambda _: NodePorts(), "filter"),
-    "NodeResourcesFit": Plugin(_BOTH, lambda given: NodeResourcesFit(given.arguments), "filter"),
+    "NodeResourcesFit": Plugin(_BOTH, lambda given: NodeResourcesFit(given.arguments, given.devices), "filter"),
     "VolumeRestrictions": Plugin(_FILTER, lambda given: given.claims and VolumeRestrictions(given.claims), "filter"),
     "NodeVolumeLimits": Plugin(_FILTER, lambda given: given.claims and NodeVolumeLimits(given.claims.limits)),
     "VolumeBinding": Plugin(
@@ -76,7 +78,9 @@ PLUGINS: Final[Mapping[str, Plugin]] = {
     ),
     "InterPodAffinity": Plugin(_BOTH, lambda given: InterPodAffinity(given.arguments), "filter score"),
     "DynamicResources": Plugin(
-        f"preEnqueue {_FILTER} postFilter score reserve preBind", lambda _: DynamicResources()
+        f"preEnqueue {_FILTER} postFilter score reserve preBind",
+        lambda given: DynamicResources(given.devices, given.arguments) if given.devices else NoDevices(),
+        "filter",
     ),
     "DefaultPreemption": Plugin("preEnqueue postFilter"),
     "NodeResourcesBalancedAllocation": Plugin(
@@ -118,11 +122,15 @@ class Profile:
 
 
 def build_profile(
-    settings: ProfileSettings, default_selector: Callable[[JsonObject], Selector], claims: VolumeClaims | None
+    settings: ProfileSettings,
+    default_selector: Callable[[JsonObject], Selector],
+    claims: VolumeClaims | None,
+    devices: DeviceInventory | None = None,
 ) -> Profile:
     """`default_selector`: the pods that a pod without constraints of its own is spread from. `claims`: of pods."""
+    devices = devices if "DynamicResources" in settings.at("filter") else None
     made = {
-        name: plugin.make(Given(settings.arguments.get(name, {}), default_selector, claims))
+        name: plugin.make(Given(settings.arguments.get(name, {}), default_selector, claims, devices))
         for name, plugin in PLUGINS.items()
     }
     early, filtering = settings.at("preFilter"), settings.at("filter")

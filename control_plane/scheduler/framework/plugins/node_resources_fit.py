@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from argosy.control_plane.scheduler.framework.columns import Ints, Mask, Rows
+from argosy.control_plane.scheduler.framework.device_inventory import DeviceInventory
 from argosy.control_plane.scheduler.framework.plugins.allocation import Strategy
 from argosy.control_plane.scheduler.framework.plugins.base import Reason, Reasons
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
@@ -17,7 +18,8 @@ class NodeResourcesFit:
     name = "NodeResourcesFit"
     weight = 1
 
-    def __init__(self, arguments: JsonObject) -> None:
+    def __init__(self, arguments: JsonObject, devices: DeviceInventory | None = None) -> None:
+        self._devices = devices
         self._strategy = Strategy(arguments.get("scoringStrategy", {}))
         self._ignored = frozenset(arguments.get("ignoredResources", ()))
         self._ignored_groups = frozenset(arguments.get("ignoredResourceGroups", ()))
@@ -32,11 +34,19 @@ class NodeResourcesFit:
             if not (is_extended(name) and (name in self._ignored or name.partition("/")[0] in self._ignored_groups))
         }
 
+    def _has_room(self, resource: str, amount: int, snapshot: Snapshot) -> Mask:
+        """What a device class stands for is DynamicResources' to find, on nodes that do not have it themselves."""
+        allocatable = snapshot.allocatable(resource)
+        room = snapshot.requested_column(resource) + amount <= allocatable
+        if self._devices is not None and resource in self._devices.resources:
+            room |= allocatable == 0
+        return room
+
     def filter(self, info: PodInfo, snapshot: Snapshot) -> Mask | None:
         mask = snapshot.pod_counts < snapshot.allocatable(PODS)
         for resource, amount in self._needs(info).items():
             if amount > 0 and resource != PODS:
-                mask &= snapshot.requested_column(resource) + amount <= snapshot.allocatable(resource)
+                mask &= self._has_room(resource, amount, snapshot)
         return mask
 
     def explain(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Reasons:
@@ -48,9 +58,8 @@ class NodeResourcesFit:
         for resource, amount in self._needs(info).items():
             if amount <= 0 or resource == PODS:
                 continue
-            allocatable = snapshot.allocatable(resource)[rows]
-            lacking = snapshot.requested_column(resource)[rows] + amount > allocatable
-            never = allocatable < amount
+            lacking = ~self._has_room(resource, amount, snapshot)[rows]
+            never = snapshot.allocatable(resource)[rows] < amount
             for evictable, mask in ((True, lacking & ~never), (False, lacking & never)):
                 if mask.any():
                     found.append((Reason(fit.insufficient(resource), evictable), rows[mask]))

@@ -91,19 +91,6 @@ async def test_a_pod_that_does_not_fit_says_why_and_goes_when_it_does(
 
 
 @scene(run)
-async def test_a_pod_with_devices_goes_nowhere_and_says_why(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
-    api.put("nodes", node("only"))
-    wanting = pod("a")
-    wanting["spec"]["resourceClaims"] = [{"name": "gpu", "resourceClaimName": "gpu"}]
-    api.put("pods", wanting)
-    await asyncio.sleep(1)
-    assert api.where("a") == ""
-    assert (
-        "dynamic resource allocation (spec.resourceClaims) is not supported" in api.event_texts("FailedScheduling")[0]
-    )
-
-
-@scene(run)
 async def test_without_nodes(api: FakeApi, _scheduler: Scheduler, _host: Host) -> None:
     api.put("pods", pod("a"))
     await asyncio.sleep(1)

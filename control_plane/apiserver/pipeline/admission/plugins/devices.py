@@ -1,7 +1,8 @@
-"""Device classes, claims and slices: expressions must compile, taints get their time, and admin access is guarded.
+"""Device classes, claims and slices: expressions must compile and be cheap, taints get their time; admin access and a
+claim's status are guarded.
 
 Upstream: pkg/apis/resource (validation, defaults), pkg/registry/resource/utils.go and
-k8s.io/dynamic-resource-allocation `cel`. Nothing evaluates the expressions here.
+k8s.io/dynamic-resource-allocation `cel`.
 """
 
 from __future__ import annotations
@@ -10,11 +11,17 @@ from collections.abc import Sequence
 from typing import Final
 
 from argosy.cel.environment import CelError, Environment
+from argosy.cel.metering import EXPRESSION_LIMIT
+from argosy.control_plane.apiserver.access.auth import claim_status
+from argosy.control_plane.apiserver.access.auth.attributes import action_of
+from argosy.control_plane.apiserver.access.auth.authorization import Authorization
 from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, FieldRules
 from argosy.control_plane.apiserver.pipeline.admission.expressions import type_name
 from argosy.control_plane.apiserver.pipeline.admission.matching import Namespaces
 from argosy.control_plane.apiserver.state.resources import Resources
 from argosy.control_plane.apiserver.state.storage.store import Store
+from argosy.control_plane.apiserver.types.cel.costs.data_types import DataType
+from argosy.control_plane.apiserver.types.cel.costs.estimator import Estimator
 from argosy.control_plane.apiserver.types.cel.schema_types import Types
 from argosy.control_plane.apiserver.types.schema.structural.structure import parse
 from argosy.host import Clock
@@ -44,11 +51,28 @@ _DEVICE: Final = {
 }
 
 
+def _by_name(value: DataType) -> DataType:
+    return DataType("map", 32, element=value, any_field=value)
+
+
+_SIZES: Final = DataType(
+    "object",
+    fields={
+        "driver": DataType("string", 63),
+        "attributes": _by_name(_by_name(DataType("dyn", 64))),
+        "capacity": _by_name(_by_name(DataType("quantity"))),
+        "allowMultipleAllocations": DataType("bool"),
+    },
+)
+"""The most that a device can have."""
+
+
 class Devices(FieldRules):
     name = "Devices"
     about = frozenset((GROUP, plural) for plural in (CLASSES, CLAIMS, TEMPLATES, SLICES))
 
-    def __init__(self, resources: Resources, store: Store, clock: Clock) -> None:
+    def __init__(self, resources: Resources, store: Store, authorization: Authorization, clock: Clock) -> None:
+        self._authorization = authorization
         self._clock = clock
         self._environment: Environment | None = None
         self._namespaces = Namespaces(resources, store)
@@ -68,8 +92,10 @@ class Devices(FieldRules):
         if obj is None or plural == SLICES:
             return []
         if attributes.subresource:
-            return await self._admin_access(
-                attributes, resource_claim_spec.results_of(obj), "status.allocation.devices.results", old
+            results = resource_claim_spec.results_of(obj)
+            found = await self._admin_access(attributes, results, "status.allocation.devices.results", old)
+            return found + claim_status.faults(
+                self._authorization.decide, action_of(attributes.request), obj, old or {}
             )
         if plural == CLAIMS and old is not None:
             return []  # what they ask for never changes
@@ -95,12 +121,15 @@ class Devices(FieldRules):
             types.close()
             self._environment = Environment({"device": device}, types.pool)
         try:
-            found = self._environment.compile(text).type
+            expression = self._environment.compile(text)
         except CelError as error:
             return errors.invalid_value(path, text, f"compilation failed: {error}")
-        if found in ("BOOL", "DYN"):
-            return None
-        return errors.invalid_value(path, text, f"must evaluate to bool or the unknown type, not {type_name(found)}")
+        if expression.type not in ("BOOL", "DYN"):
+            detail = f"must evaluate to bool or the unknown type, not {type_name(expression.type)}"
+            return errors.invalid_value(path, text, detail)
+        if Estimator(_SIZES, {}).estimate_of(expression.syntax_tree(), "device").high > EXPRESSION_LIMIT:
+            return errors.forbidden_field(path, "too complex, exceeds cost limit")
+        return None
 
     async def _admin_access(
         self, attributes: Attributes, items: Sequence[JsonObject], path: str, old: JsonObject | None = None

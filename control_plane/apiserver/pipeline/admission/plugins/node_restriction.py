@@ -126,7 +126,7 @@ def _check_drivers(node: str, attributes: Attributes) -> None:
 
 def _check_devices(node: str, attributes: Attributes) -> None:
     if attributes.operation is Operation.UPDATE:
-        return  # Whose it is cannot change, and no node may change one without a role that says so.
+        return  # Whose it is cannot change, and the authoriser has looked at that.
     verb = "create" if attributes.operation is Operation.CREATE else "delete"
     if meta.spec(attributes.obj or attributes.old or {}).get("nodeName") != node:
         detail = f"can only {verb} ResourceSlice with the same NodeName as the requesting node"

@@ -8,6 +8,7 @@ controller gives back. Rules and messages: k8s.io/apiserver `pkg/admission/plugi
 from __future__ import annotations
 
 import asyncio
+import functools
 from collections import OrderedDict
 from collections.abc import Iterable
 from typing import Final
@@ -22,6 +23,7 @@ from argosy.host import Clock
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 from argosy.quota import Usage
+from argosy.scheduling.devices.quota_usage import Lookups
 
 MAX_ATTEMPTS: Final = 64
 REMEMBERED: Final = 1000
@@ -34,6 +36,7 @@ class ResourceQuotaAdmission(Plugin):
 
     def __init__(self, resources: Resources, store: Store, clock: Clock) -> None:
         self._quotas = resources.require("", "resourcequotas")
+        self._lookups = _lookups(resources)
         self._store = store
         self._clock = clock
         self._locks: OrderedDict[str, asyncio.Lock] = OrderedDict()
@@ -60,7 +63,7 @@ class ResourceQuotaAdmission(Plugin):
         group, plural, now_s = attributes.kind.group, attributes.kind.plural, self._clock.now()
         obj, old = attributes.obj, attributes.old
         assert obj is not None
-        usage = more = quotas.usage_of(group, plural, obj, now_s)
+        usage = more = quotas.usage_of(group, plural, obj, now_s, self._lookups)
         if old is not None:
             before = quotas.usage_of(group, plural, old, now_s)
             more = {name: value - before.get(name, quotas.ZERO) for name, value in usage.items()}
@@ -145,6 +148,18 @@ class ResourceQuotaAdmission(Plugin):
             if not held.locked():
                 del self._locks[oldest]
         return lock
+
+
+def _lookups(resources: Resources) -> Lookups:
+    def cached(group: str, plural: str, key: str) -> JsonObject | None:
+        entry = resources.require(group, plural).cache.get(key)
+        return None if entry is None else entry.obj
+
+    return Lookups(
+        functools.partial(cached, "resource.k8s.io", "deviceclasses"),
+        functools.partial(cached, "", "pods"),
+        lambda pod: (each.obj for each in resources.require(*quotas.DEVICE_CLAIMS).cache.select(meta.namespace(pod))),
+    )
 
 
 def _concerns(attributes: Attributes) -> bool:

@@ -37,6 +37,8 @@ class DataType:
     """Of the shortest JSON."""
     element: DataType | None = None
     fields: Mapping[str, DataType] = field(default_factory=dict)
+    any_field: DataType | None = None
+    """Of a map whose keys may be written as fields."""
 
 
 DYNAMIC: Final = DataType("dyn")

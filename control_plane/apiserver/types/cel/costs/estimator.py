@@ -63,6 +63,10 @@ class Estimator:
         self._root = root
         self._messages = messages
 
+    def estimate_of(self, checked: pb.CheckedExpr, variable: str) -> Range:
+        """Of an expression whose value has another name than `self`."""
+        return _Estimate(self._root, self._messages, checked.type_map, (variable,)).cost(checked.expr)
+
     def estimate(self, checked: pb.CheckedExpr, *, optional_old: bool = False) -> Range:
         """An `optional_old` expression stands in one that binds its oldSelf, which is not counted."""
         values = ("self",) if optional_old else ("self", "oldSelf")
@@ -275,7 +279,7 @@ class _Estimate:
             if step == "@keys":
                 here = DataType("string") if here.kind == "map" else None
             else:
-                here = here.element if step in ("@items", "@values") else here.fields.get(step)
+                here = here.element if step in ("@items", "@values") else here.fields.get(step, here.any_field)
         return here
 
     def _schema_size(self, path: tuple[str, ...]) -> Range | None:

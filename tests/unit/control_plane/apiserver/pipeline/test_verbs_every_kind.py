@@ -141,21 +141,7 @@ async def test_discovery_lists_them_with_status(_api, http) -> None:
 
 
 @scene("with_rest")
-async def test_what_has_no_effect_is_said_to_have_none(_api, http) -> None:
-    path = "/apis/resource.k8s.io/v1/deviceclasses"
-    answer, created = await http.call("POST", path, json=KINDS["deviceclasses"]("mine"))
-    assert answer.status == 201
-    assert "no device is allocated" in answer.headers["Warning"]
-    created["metadata"]["annotations"] = {"a": "b"}
-    answer, created = await http.call("PUT", f"{path}/mine", json=created)
-    assert "Warning" not in answer.headers
-    created["spec"]["extendedResourceName"] = "example.com/gpu"
-    answer, _ = await http.call("PUT", f"{path}/mine", json=created)
-    assert "no device is allocated" in answer.headers["Warning"]
-
-
-@scene("with_rest")
-async def test_pods_with_devices_are_taken_with_a_warning(api, http) -> None:
+async def test_pods_with_devices_and_csi_volumes_are_taken_without_a_warning(api, http) -> None:
     await api.account()
     spec = {
         "containers": [{"name": "c", "image": "i"}],
@@ -165,9 +151,7 @@ async def test_pods_with_devices_are_taken_with_a_warning(api, http) -> None:
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": spec}
     answer, created = await http.call("POST", "/api/v1/namespaces/default/pods", json=pod)
     assert answer.status == 201
-    warnings = " ".join(answer.headers.getall("Warning"))
-    assert "spec.resourceClaims" in warnings
-    assert "csi" not in warnings
+    assert "Warning" not in answer.headers
     assert created["spec"]["volumes"][0] == spec["volumes"][0]
 
 

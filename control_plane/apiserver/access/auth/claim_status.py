@@ -1,0 +1,59 @@
+"""Who may write which part of a ResourceClaim's status: schedulers its allocation, each driver its own devices.
+
+The rights are named by subresources that are never served (upstream: pkg/registry/resource/utils.go).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+
+from argosy.control_plane.apiserver.access.auth.attributes import Action, Decision
+from argosy.control_plane.apiserver.access.auth.authorization import refusal
+from argosy.control_plane.apiserver.access.auth.impersonation import NODE_OF_TOKEN
+from argosy.objects import meta
+from argosy.objects.errors import FieldError, forbidden_field
+from argosy.objects.types import JsonObject
+from argosy.scheduling.devices import claims
+from argosy.scheduling.node_affinity import named_nodes
+
+
+def faults(
+    decide: Callable[[Action], Decision], action: Action, new: JsonObject, old: JsonObject
+) -> list[FieldError]:
+    """`action`: the write of the status, which was allowed."""
+    found = []
+    if claims.allocation(new) != claims.allocation(old) or claims.consumers(new) != claims.consumers(old):
+        binding = replace(action, subresource="binding", namespace="", name="")
+        if not decide(binding).allowed:
+            needs = f'resource="resourceclaims/binding", verb="{action.verb}" permission: {refusal(binding).message}'
+            found.append(
+                forbidden_field(
+                    "status.allocation", f"changing status.allocation or status.reservedFor requires {needs}"
+                )
+            )
+    verbs = [f"associated-node:{action.verb}"] if _is_on_its_node(action, new) else []
+    verbs.append(f"arbitrary-node:{action.verb}")
+    for driver in _changed_drivers(new, old):
+        asked = [replace(action, verb=verb, subresource="driver", name=driver) for verb in verbs]
+        if not any(decide(each).allowed for each in asked):
+            needs = f'resource="resourceclaims/driver", verb="[{" ".join(verbs)}]" permission'
+            needs += f": {refusal(asked[0]).message}"
+            found.append(forbidden_field("status.devices", f"changing status.devices requires {needs}"))
+    return found
+
+
+def _changed_drivers(new: JsonObject, old: JsonObject) -> list[str]:
+    """What goes with the allocation needs no driver's right."""
+    if claims.allocation(new) is None:
+        return []
+    after, before = (meta.status(claim).get("devices") or () for claim in (new, old))
+    changed = [item for item in (*after, *before) if item not in after or item not in before]
+    return sorted({str(item.get("driver") or "") for item in changed})
+
+
+def _is_on_its_node(action: Action, claim: JsonObject) -> bool:
+    """A service account whose token is bound to the one node that the claim's devices are on."""
+    nodes = named_nodes((claims.allocation(claim) or {}).get("nodeSelector") or {})
+    own = action.user.extra.get(NODE_OF_TOKEN, ())
+    return action.user.name.startswith("system:serviceaccount:") and len(own) == 1 and nodes == set(own)

@@ -1,0 +1,182 @@
+"""What the scheduler writes for devices: allocations and reservations before a binding, and their undoing.
+
+A binding that fails leaves what it wrote. The pod's next attempt uses it or, where the pod then fits nowhere, gives
+it back; so does that of another scheduler after a crash. Upstream: PreBind and PostFilter of dynamicresources.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import weakref
+from collections.abc import Awaitable, Callable, Sequence
+from typing import Final
+
+from argosy import logs
+from argosy.client import Client
+from argosy.control_plane.scheduler.framework.device_inventory import DeviceInventory
+from argosy.control_plane.scheduler.framework.plugins.dynamic_resources import Plan
+from argosy.control_plane.scheduler.framework.pod_info import PodInfo
+from argosy.host import Clock
+from argosy.objects import meta
+from argosy.objects.errors import ApiError, internal, timeout
+from argosy.objects.times import rfc3339
+from argosy.objects.types import JsonObject
+from argosy.scheduling.devices import allocation, claims
+
+log = logs.get("scheduler.device_writer")
+
+ATTEMPTS: Final = 5
+PARALLEL_WRITES: Final = 16
+UNSURE_S: Final = 10.0
+"""A write without an answer may have arrived: for so long its devices stay taken, unless the informer shows them."""
+
+
+def _key(info: PodInfo, claim: JsonObject) -> str:
+    """The claim for extended resources goes by its pod until it has a name."""
+    return meta.key(claim) if meta.name(claim) else info.uid
+
+
+class DeviceWriter:
+    def __init__(self, client: Client, clock: Clock, inventory: DeviceInventory) -> None:
+        self._claims, self._pods = client.resourceclaims, client.pods
+        self._clock = clock
+        self._inventory = inventory
+        self._slots = asyncio.Semaphore(PARALLEL_WRITES)
+        self._locks: weakref.WeakValueDictionary[str, asyncio.Lock] = weakref.WeakValueDictionary()
+        """Pods that share a claim take turns, instead of failing each other's writes."""
+        self._promised: dict[str, list[str]] = {}
+        """By pod: claims that hold devices without the API knowing."""
+        self._releases: dict[asyncio.Task[None], None] = {}
+
+    def promise(self, info: PodInfo, plan: Plan) -> None:
+        """The next pod finds the devices taken. `carry_out` must follow, or `forget`."""
+        self._promised[info.uid] = [_key(info, claim) for claim, _ in plan.allocations]
+        for claim, allocated in plan.allocations:
+            self._inventory.promise(_key(info, claim), claims.results(allocated))
+
+    def forget(self, uid: str) -> None:
+        for key in self._promised.pop(uid, ()):
+            self._inventory.withdraw(key)
+
+    async def carry_out(self, info: PodInfo, plan: Plan, timeout_s: float, waits: Callable[[], None]) -> None:
+        """Returns when the devices are the pod's; `waits` is told when drivers must act first. Raises ApiError."""
+        written = []
+        async with self._slots:
+            for claim in plan.allocated:
+                written.append(await self._reserve(info, claim, None))
+            for claim, allocated in plan.allocations:
+                written.append(await self._allocate(info, claim, allocated))
+            if plan.mappings:
+                status = {"resourceClaimName": meta.name(written[-1]), "requestMappings": plan.mappings}
+                patch = {"metadata": {"uid": info.uid}, "status": {"extendedResourceClaimStatus": status}}
+                await self._pods.patch(meta.name(info.pod), patch, namespace=info.namespace, subresource="status")
+        self.forget(info.uid)
+        pending = [claim for claim in written if allocation.awaited_conditions(claim)]
+        if pending:
+            waits()
+            await self._until_attached(pending, timeout_s)
+
+    async def _allocate(self, info: PodInfo, claim: JsonObject, allocated: JsonObject) -> JsonObject:
+        key = _key(info, claim)
+        try:
+            if not meta.name(claim):
+                claim = await self._claims.create(claims.with_finalizer(claim))
+                self._inventory.wrote(claim)
+            return await self._reserve(info, claim, {**allocated, "allocationTimestamp": rfc3339(self._clock.now())})
+        except (ApiError, asyncio.CancelledError) as error:
+            if not isinstance(error, ApiError) or error.code in (503, 504):
+                self._hold(f"{info.uid}/{key}/{self._clock.monotonic()}", claims.results(allocated))
+            raise
+
+    def _hold(self, key: str, results: Sequence[JsonObject]) -> None:
+        self._inventory.promise(key, results)
+        asyncio.get_running_loop().call_later(UNSURE_S, self._inventory.withdraw, key)
+
+    async def _reserve(self, info: PodInfo, decided: JsonObject, allocated: JsonObject | None) -> JsonObject:
+        """`decided` is the claim as the node was chosen by."""
+        key = meta.key(decided)
+
+        async def write(claim: JsonObject) -> JsonObject:
+            if meta.uid(claim) != meta.uid(decided) or meta.is_deleting(claim):
+                raise internal(f"claim {key} got deleted in the meantime")
+            if claims.allocation(claim) != claims.allocation(decided):
+                change = "deallocated" if allocated is None else "allocated"
+                raise internal(f"claim {key} got {change} elsewhere in the meantime")
+            if claims.is_reserved_for(claim, info.pod):
+                return claim
+            if allocated is not None:
+                if claims.FINALIZER not in meta.finalizers(claim):
+                    claim = await self._claims.update(claims.with_finalizer(claim))
+                claim = {**claim, "status": {**meta.status(claim), "allocation": allocated}}
+            return await self._claims.update_status(claims.with_consumer(claim, info.pod))
+
+        async with self._locks.setdefault(key, asyncio.Lock()):
+            return await self._at_newest(self._inventory.claim(key) or decided, write)
+
+    async def _at_newest(self, claim: JsonObject, write: Callable[[JsonObject], Awaitable[JsonObject]]) -> JsonObject:
+        for _ in range(ATTEMPTS - 1):
+            try:
+                claim = await write(claim)
+                break
+            except ApiError as error:
+                if error.code != 409:
+                    raise
+            claim = await self._claims.get(meta.name(claim), namespace=meta.namespace(claim))
+        else:
+            claim = await write(claim)
+        self._inventory.wrote(claim)
+        return claim
+
+    async def _until_attached(self, pending: Sequence[JsonObject], timeout_s: float) -> None:
+        """Raises ApiError."""
+        since = min(allocation.allocated_at(claim) or self._clock.now() for claim in pending)
+        try:
+            async with asyncio.timeout(since + timeout_s - self._clock.now()):
+                while pending := [claim for claim in pending if not self._is_attached(claim)]:
+                    await self._inventory.until_claims_change()
+        except TimeoutError:
+            raise timeout(f"device binding timeout: claim={meta.name(pending[0])}") from None
+
+    def _is_attached(self, written: JsonObject) -> bool:
+        claim = self._inventory.claim(meta.key(written)) or {}
+        if claims.allocation(claim) != claims.allocation(written):
+            raise internal(f"claim {meta.key(written)} got deallocated elsewhere in the meantime")
+        if failure := allocation.binding_failure(claim):
+            raise internal(failure)
+        return not allocation.awaited_conditions(claim)
+
+    # Giving back
+
+    def release(self, info: PodInfo, claim: JsonObject, ended: Callable[[], None], *, delete: bool) -> None:
+        """In the background. The claim keeps its devices if others use it."""
+        task = asyncio.get_running_loop().create_task(self._release(info, claim, delete), name=f"release {info.key}")
+        self._releases[task] = None
+
+        def done(_task: asyncio.Task[None]) -> None:
+            del self._releases[task]
+            ended()
+
+        task.add_done_callback(done)
+
+    async def _release(self, info: PodInfo, claim: JsonObject, delete: bool) -> None:
+        try:
+            async with self._slots:
+                # A binding that was given up may have arrived after all.
+                if meta.spec(await self._pods.get(meta.name(info.pod), namespace=info.namespace)).get("nodeName"):
+                    return
+                others = [item for item in claims.consumers(claim) if item.get("uid") != info.uid]
+                status = {**meta.status(claim), "reservedFor": others} if others else {}
+                claim = await self._claims.update_status({**claim, "status": status})
+                self._inventory.wrote(claim)
+                if not others and claims.FINALIZER in meta.finalizers(claim):
+                    await self._claims.update(claims.without_finalizer(claim))
+                if delete:
+                    await self._claims.delete(meta.name(claim), namespace=info.namespace, uid=meta.uid(claim))
+        except ApiError as error:
+            log.info("claim was not given back", claim=meta.key(claim), code=error.code, error=error.message)
+
+    async def drain(self) -> None:
+        tasks = list(self._releases)
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)

@@ -1,0 +1,225 @@
+"""Classes, slices and claims as the scheduler knows them, with what it has promised and written itself.
+
+They are watched from the first pod on that may need them: a cluster without such pods pays nothing.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterable, Sequence
+from typing import Final
+
+from argosy.client import Client
+from argosy.control_plane.scheduler.framework.columns import Ints, Mask
+from argosy.control_plane.scheduler.framework.snapshot import Snapshot
+from argosy.host import Host
+from argosy.informer import Informer, InformerFactory
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+from argosy.scheduling.devices import claims, extended
+from argosy.scheduling.devices.pools import Place, Pools, device_id
+from argosy.scheduling.devices.requests import Cluster
+from argosy.scheduling.devices.usage import Usage
+
+POD_INDEX: Final = "resource-claims"
+
+
+def _evaluate(text: str, driver: str, offer: JsonObject) -> bool | str:
+    from argosy.cel import devices  # with the first selector: the library is large
+
+    return devices.selects(text, driver, offer)
+
+
+def _revision(obj: JsonObject) -> int:
+    return int(meta.resource_version(obj) or 0)
+
+
+class DeviceInventory:
+    def __init__(
+        self,
+        factory: InformerFactory,
+        client: Client,
+        host: Host,
+        pods: Informer,
+        snapshot: Snapshot,
+        *,
+        freed: Callable[[], None],
+        reconsider: Callable[[JsonObject], None],
+    ) -> None:
+        """`freed`: there may be devices for pods that found none. `reconsider`: a waiting pod's claims changed."""
+        self._factory, self._client, self._pods, self._snapshot = factory, client, pods, snapshot
+        self.host = host
+        self._freed, self._reconsider = freed, reconsider
+        self._wanted = asyncio.Event()
+        self.is_ready = False
+        self.pools = Pools()
+        self._classes: dict[str, JsonObject] = {}
+        self.cluster = Cluster(self._classes.get, Usage(), _evaluate)
+        self.resources: dict[str, str] = {}
+        """Extended resources with the names of their classes."""
+        self._claims: Informer | None = None
+        self._written: dict[str, JsonObject] = {}
+        """Own writes that the informer does not show yet."""
+        self._promised: dict[str, Sequence[JsonObject]] = {}
+        """Devices of claims whose allocation is being written."""
+        self._waiters: dict[asyncio.Event, None] = {}
+        self._stamp = 0
+        self._changed_places: set[Place] = set()
+
+    def want(self) -> None:
+        self._wanted.set()
+
+    async def run(self) -> None:
+        """Ends once all is read."""
+        await self._wanted.wait()
+        of, client = self._factory.of, self._client
+        classes, slices, self._claims = of(client.deviceclasses), of(client.resourceslices), of(client.resourceclaims)
+        for informer in (classes, slices, self._claims):
+            await informer.wait_synced()
+        self._pods.add_index(POD_INDEX, claims.claim_keys)
+        of(client.nodes).add_handler(added=self._node_put, updated=self._node_updated)
+        for informer, put, gone in (
+            (classes, self._class_put, self._class_gone),
+            (slices, self._slice_put, self._slice_gone),
+        ):
+            informer.add_handler(added=put, updated=_when_spec_changes(put), deleted=gone)
+        self._claims.add_handler(added=self._claim_put, updated=self._claim_updated, deleted=self._claim_gone)
+        self.is_ready = True
+
+    # Where allocation may now come out otherwise
+
+    def stamps(self, rows_of: Callable[[JsonObject], Mask]) -> Ints:
+        """For each node a number that changes with all that allocation there goes by. `rows_of`: a node selector."""
+        self._drop_overtaken()
+        stamps = self._snapshot.columns.ints("device-stamp")
+        self._stamp += 1
+        for place in self._changed_places:
+            if not place.node:
+                stamps[rows_of(place.selector) if place.selector_text else slice(None)] = self._stamp
+            elif (row := self._snapshot.rows.get(place.node)) is not None:
+                stamps[row] = self._stamp
+                self.has_own[row] = self.pools.has_own(place.node)
+        self._changed_places.clear()
+        return stamps
+
+    @property
+    def has_own(self) -> Mask:
+        """Nodes that slices name. As of `stamps`."""
+        return self._snapshot.columns.mask("own-devices")
+
+    def _touch(self, places: Iterable[Place]) -> None:
+        """Nodes that are not there are stamped when they come."""
+        self._changed_places.update(place for place in places if not place.node or place.node in self._snapshot.rows)
+
+    def _node_put(self, node: JsonObject) -> None:
+        self._touch([Place(meta.name(node))])
+
+    def _node_updated(self, old: JsonObject, new: JsonObject) -> None:
+        if meta.labels(old) != meta.labels(new):
+            self._node_put(new)
+
+    def _class_put(self, obj: JsonObject) -> None:
+        self._classes[meta.name(obj)] = obj
+        self._classes_changed()
+
+    def _class_gone(self, obj: JsonObject) -> None:
+        self._classes.pop(meta.name(obj), None)
+        self._classes_changed()
+
+    def _classes_changed(self) -> None:
+        self.resources = extended.resources_of(self._classes.values())
+        self._touch([Place()])
+        self._freed()
+
+    def _slice_put(self, obj: JsonObject) -> None:
+        self._touch(self.pools.put(obj))
+        self._freed()
+
+    def _slice_gone(self, obj: JsonObject) -> None:
+        """Without it a pool may be valid again."""
+        self._touch(self.pools.remove(meta.name(obj)))
+        self._freed()
+
+    # Claims
+
+    def claim(self, key: str) -> JsonObject | None:
+        return self._written.get(key) or (self._claims.get(key) if self._claims is not None else None)
+
+    def owned_by(self, uid: str) -> list[JsonObject]:
+        listed = self._claims.by_owner(uid) if self._claims is not None else ()
+        return [self._written.get(meta.key(claim), claim) for claim in listed]
+
+    def wrote(self, claim: JsonObject) -> None:
+        """Count it as it is now, before the informer says so."""
+        key = meta.key(claim)
+        known = self._claims.resource_version if self._claims is not None else ""
+        if _revision(claim) > max(int(known or 0), _revision(self._written.get(key, {}))):
+            self._written[key] = claim
+            self._claim_changed(key)
+
+    def promise(self, key: str, results: Sequence[JsonObject]) -> None:
+        self._promised[key] = results
+        self._count(key)
+
+    def is_promised(self, key: str) -> bool:
+        return key in self._promised
+
+    def withdraw(self, key: str) -> None:
+        if self._promised.pop(key, None) is not None:
+            self._claim_changed(key)
+
+    async def until_claims_change(self) -> None:
+        event = asyncio.Event()
+        self._waiters[event] = None
+        try:
+            await event.wait()
+        finally:
+            del self._waiters[event]
+
+    def _claim_put(self, claim: JsonObject) -> None:
+        key = meta.key(claim)
+        if _revision(claim) >= _revision(self._written.get(key, {})):
+            self._written.pop(key, None)
+            self._claim_changed(key)
+
+    def _claim_updated(self, old: JsonObject, new: JsonObject) -> None:
+        before, after = ((meta.status(each), meta.is_deleting(each), meta.controller_of(each)) for each in (old, new))
+        if before != after or meta.key(new) in self._written:
+            self._claim_put(new)
+
+    def _claim_gone(self, claim: JsonObject) -> None:
+        key = meta.key(claim)
+        if meta.uid(self._written.get(key, {})) == meta.uid(claim):
+            del self._written[key]
+        self._claim_changed(key)
+        if (owner := meta.controller_of(claim)) and (
+            pod := self._pods.get(f"{meta.namespace(claim)}/{owner['name']}")
+        ):
+            self._reconsider(pod)
+
+    def _drop_overtaken(self) -> None:
+        """After a new list the informer never tells of a claim that came and went."""
+        known = int(self._claims.resource_version or 0) if self._claims is not None else 0
+        for key in [key for key, claim in self._written.items() if _revision(claim) <= known]:
+            del self._written[key]
+            self._count(key)
+
+    def _claim_changed(self, key: str) -> None:
+        self._count(key)
+        for event in self._waiters:
+            event.set()
+        for pod in self._pods.by_index(POD_INDEX, key):
+            self._reconsider(pod)
+
+    def _count(self, key: str) -> None:
+        allocated = claims.allocation(self.claim(key) or {})
+        results = self._promised.get(key, ()) if allocated is None else claims.results(allocated)
+        given_back, taken = self.cluster.usage.put(key, results)
+        for pool in {device_id(result)[:2] for result in (*given_back, *taken)}:
+            self._touch(self.pools.places_of(pool))
+        if given_back:
+            self._freed()
+
+
+def _when_spec_changes(put: Callable[[JsonObject], None]) -> Callable[[JsonObject, JsonObject], None]:
+    return lambda old, new: put(new) if meta.spec(old) != meta.spec(new) else None

@@ -1,0 +1,60 @@
+"""The claims that drivers may have prepared on this node, and for which pods. It outlives the agent and a crash.
+
+A claim is written down before its drivers are asked, so that whatever they did is undone in the end.
+"""
+
+from __future__ import annotations
+
+from dataclasses import asdict, dataclass, field
+from typing import Final
+
+from argosy import logs
+from argosy.node_agent.pod.claim_interface import ClaimError, PreparedDevice
+from argosy.node_agent.pod.images.pull_records import Store
+
+log = logs.get("node_agent.dra.checkpoint")
+
+KIND: Final = "claims"
+
+
+@dataclass
+class Record:
+    namespace: str
+    name: str
+    uid: str
+    drivers: list[str]
+    pod_uids: list[str] = field(default_factory=list)
+    devices: list[PreparedDevice] = field(default_factory=list)
+
+    @property
+    def key(self) -> str:
+        return f"{self.namespace}/{self.name}"
+
+
+class Checkpoint:
+    def __init__(self, store: Store) -> None:
+        self._store = store
+        self.records: dict[str, Record] = {}
+        for name, kept in store.load(KIND).items():
+            try:
+                devices = [PreparedDevice(**device) for device in kept["devices"]]
+                record = Record(
+                    kept["namespace"], kept["name"], kept["uid"], kept["drivers"], kept["pod_uids"], devices
+                )
+            except (KeyError, TypeError):
+                log.warning("the record of a prepared claim cannot be read", record=name)
+            else:
+                self.records[record.key] = record
+
+    def of_pod(self, pod_uid: str) -> list[Record]:
+        return [record for record in self.records.values() if pod_uid in record.pod_uids]
+
+    def keep(self, record: Record) -> None:
+        """One without pods is removed. Raises ClaimError, and nothing has changed then."""
+        try:
+            self._store.keep(KIND, record.key, asdict(record) if record.pod_uids else None)
+        except OSError as error:
+            raise ClaimError(f"checkpoint ResourceClaim state: {error}") from None
+        self.records[record.key] = record
+        if not record.pod_uids:
+            del self.records[record.key]

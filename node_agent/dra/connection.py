@@ -1,0 +1,101 @@
+"""The calls to one process of a driver."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Mapping, Sequence
+from typing import Final, TypeVar
+
+from google.protobuf.message import DecodeError, Message
+
+from argosy.host import Clock
+from argosy.node_agent.dra.checkpoint import Record
+from argosy.node_agent.dra.health import UNKNOWN, Report
+from argosy.node_agent.pod.claim_interface import ClaimError, PreparedDevice
+from argosy.pb import dra_health_pb2 as health_pb
+from argosy.pb import dra_pb2 as pb
+from argosy.scheduling.devices.pools import DeviceId
+from argosy.wire.histogram import Histogram
+from argosy.wire.rpc import Channel, Code, RpcError
+
+TIMEOUT_S: Final = 45.0
+WATCH_HEALTH: Final = "/v1alpha1.DRAResourceHealth/NodeWatchResources"
+_HEALTH: Final = {health_pb.HEALTHY: "Healthy", health_pb.UNHEALTHY: "Unhealthy"}
+M = TypeVar("M", bound=Message)
+Outcome = TypeVar("Outcome", pb.NodePrepareResourceResponse, pb.NodeUnprepareResourceResponse)
+
+
+def _code_name(code: Code) -> str:
+    """As Go writes it."""
+    return {Code.OK: "OK", Code.CANCELLED: "Canceled"}.get(code) or code.name.title().replace("_", "")
+
+
+class Connection:
+    def __init__(self, driver: str, service: str, channel: Channel, clock: Clock, calls: Histogram) -> None:
+        """`service` as the driver names it: `v1.DRAPlugin`."""
+        self.driver = driver
+        self.channel = channel
+        self.is_reachable = True
+        self._service = f"/k8s.io.kubelet.pkg.apis.dra.{service}/"
+        self._clock, self._calls = clock, calls
+
+    async def prepare(self, records: Sequence[Record]) -> dict[str, list[PreparedDevice]]:
+        """By claims' uids. Raises ClaimError."""
+        method, request = "NodePrepareResources", pb.NodePrepareResourcesRequest(claims=_claims(records))
+        answer = await self._call(method, request, pb.NodePrepareResourcesResponse)
+        _check(method, records, answer.claims)
+        return {uid: [self._device(item) for item in result.devices] for uid, result in answer.claims.items()}
+
+    async def unprepare(self, records: Sequence[Record]) -> None:
+        """Raises ClaimError."""
+        method, request = "NodeUnprepareResources", pb.NodeUnprepareResourcesRequest(claims=_claims(records))
+        _check(method, records, (await self._call(method, request, pb.NodeUnprepareResourcesResponse)).claims)
+
+    async def health(self) -> AsyncIterator[list[tuple[DeviceId, Report, int]]]:
+        """Reports, each with the seconds for which it holds. Raises RpcError."""
+        async for body in self.channel.stream(WATCH_HEALTH, b""):
+            try:
+                devices = health_pb.NodeWatchResourcesResponse.FromString(body).devices
+            except DecodeError as error:
+                raise RpcError(Code.INTERNAL, f"the driver's report cannot be read: {error}") from None
+            yield [
+                (
+                    (self.driver, item.device.pool_name, item.device.device_name),
+                    Report(_HEALTH.get(item.health, UNKNOWN), item.message),
+                    item.health_check_timeout_seconds,
+                )
+                for item in devices
+            ]
+
+    def _device(self, item: pb.Device) -> PreparedDevice:
+        requests = [name.partition("/")[0] for name in item.request_names]
+        names = list(item.cdi_device_ids)
+        return PreparedDevice(self.driver, item.pool_name, item.device_name, item.share_id, names, requests)
+
+    async def _call(self, method: str, request: Message, answer: type[M]) -> M:
+        begun_s, code = self._clock.monotonic(), Code.OK
+        try:
+            body = await self.channel.unary(self._service + method, request.SerializeToString(), timeout_s=TIMEOUT_S)
+            return answer.FromString(body)
+        except RpcError as error:
+            code = error.code
+            raise ClaimError(f"{method}: rpc error: code = {_code_name(code)} desc = {error.message}") from None
+        except DecodeError as error:
+            raise ClaimError(f"{method}: the driver's answer cannot be read: {error}") from None
+        finally:
+            took_s = self._clock.monotonic() - begun_s
+            self._calls.observe(took_s, self.driver, _code_name(code), self._service + method)
+
+
+def _claims(records: Sequence[Record]) -> list[pb.Claim]:
+    return [pb.Claim(namespace=record.namespace, uid=record.uid, name=record.name) for record in records]
+
+
+def _check(method: str, records: Sequence[Record], outcomes: Mapping[str, Outcome]) -> None:
+    names = {record.uid: record.name for record in records}
+    for uid, outcome in outcomes.items():
+        if uid not in names:
+            raise ClaimError(f"{method} returned result for unknown claim UID {uid}")
+        if outcome.error:
+            raise ClaimError(f"{method} failed for ResourceClaim {names[uid]}: {outcome.error}")
+    if len(outcomes) < len(names):
+        raise ClaimError(f"{method} skipped {len(names) - len(outcomes)} ResourceClaims")

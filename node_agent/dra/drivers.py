@@ -1,0 +1,162 @@
+"""The drivers that have registered on this node. One that stays away loses its ResourceSlices, so that no more pods
+come for its devices.
+
+A driver may have two processes while it is updated; the newer one is asked as long as it answers. Drivers are
+remembered on disk: a node that never had one deletes no slices.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Callable, Coroutine
+from typing import TYPE_CHECKING, Final
+
+from argosy import logs
+from argosy.client import Resource
+from argosy.host import Clock
+from argosy.node_agent.dra.health import DeviceHealth
+from argosy.node_agent.plugins.plugin import Plugin, PluginError
+from argosy.node_agent.pod.claim_interface import ClaimError
+from argosy.node_agent.pod.images.pull_records import Store
+from argosy.objects import field_selectors
+from argosy.objects.errors import ApiError
+from argosy.wire.histogram import Histogram
+from argosy.wire.rpc import Code, Network, RpcError
+
+if TYPE_CHECKING:
+    from argosy.node_agent.dra.connection import Connection
+
+log = logs.get("node_agent.dra.drivers")
+
+PLUGIN_TYPE: Final = "DRAPlugin"
+SERVICES: Final = ("v1.DRAPlugin", "v1beta1.DRAPlugin")
+KIND: Final = "drivers"
+WIPE_AFTER_S: Final = 30.0
+WATCH_AGAIN_S: Final = 5.0
+SILENCE_S: Final = 1.0
+"""A watch that has not failed by then has reached its driver."""
+
+
+class Drivers:
+    """The handler of plug-ins of the type DRAPlugin."""
+
+    def __init__(
+        self,
+        node_name: str,
+        network: Network,
+        slices: Resource,
+        store: Store,
+        clock: Clock,
+        calls: Histogram,
+        *,
+        health: DeviceHealth,
+        came: Callable[[], None],
+    ) -> None:
+        self._node_name, self._network, self._slices, self._store = node_name, network, slices, store
+        self._clock, self._calls, self._health, self._came = clock, calls, health, came
+        self._connections: dict[tuple[str, str], tuple[Connection, asyncio.Task[None]]] = {}
+        """By driver and endpoint, the newest last; each with its watch."""
+        self._wipes: dict[str, asyncio.Task[None]] = {}
+
+    async def run(self) -> None:
+        """Until cancelled."""
+        for kept in self._store.load(KIND).values():
+            if "name" in kept:
+                self._review(kept["name"])
+        try:
+            await asyncio.get_running_loop().create_future()
+        finally:
+            held = list(self._connections.values())
+            tasks = [*self._wipes.values(), *(watch for _, watch in held)]
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, *(each.channel.close() for each, _ in held), return_exceptions=True)
+
+    def get(self, driver: str) -> Connection:
+        """Raises ClaimError."""
+        own = self._of(driver)
+        if not own:
+            raise ClaimError(f"DRA driver {driver} is not registered")
+        return next((each for each in reversed(own) if each.is_reachable), own[-1])
+
+    def _of(self, driver: str) -> list[Connection]:
+        return [connection for (name, _), (connection, _) in self._connections.items() if name == driver]
+
+    def validate(self, plugin: Plugin) -> None:
+        where = f"DRA driver plugin {plugin.name} at endpoint {plugin.endpoint}"
+        if field_selectors.escape(plugin.name) != plugin.name or not plugin.name:
+            raise PluginError(f"{where}: that is no name of a driver")
+        if not set(plugin.versions) & set(SERVICES):
+            detail = f"none of services supported by the plugin ({', '.join(plugin.versions)}) are supported"
+            raise PluginError(f"invalid supported gRPC versions of {where}: {detail} here ({', '.join(SERVICES)})")
+
+    async def register(self, plugin: Plugin) -> None:
+        from argosy.node_agent.dra.connection import Connection  # with its messages, which most nodes never need
+
+        if (plugin.name, plugin.endpoint) in self._connections:
+            raise PluginError(f"endpoint {plugin.endpoint} already registered for DRA driver plugin {plugin.name}")
+        try:
+            self._store.keep(KIND, plugin.name, {"name": plugin.name})
+        except OSError as error:
+            raise PluginError(f"the node cannot note the driver: {error}") from None
+        service = next(name for name in plugin.versions if name in SERVICES)
+        channel = self._network.dial(f"unix:{plugin.endpoint}")
+        connection = Connection(plugin.name, service, channel, self._clock, self._calls)
+        self._connections[plugin.name, plugin.endpoint] = connection, _start(self._watch(connection), plugin.name)
+        self._review(plugin.name)
+        self._came()
+
+    async def deregister(self, plugin: Plugin) -> None:
+        connection, watch = self._connections.pop((plugin.name, plugin.endpoint))
+        watch.cancel()
+        self._review(plugin.name)
+        await asyncio.gather(watch, return_exceptions=True)
+        await connection.channel.close()
+
+    async def _watch(self, connection: Connection) -> None:
+        """For devices' health. Also of a driver that reports none, the answer tells that it lives."""
+        while True:
+            silence = asyncio.get_running_loop().call_later(SILENCE_S, self._reached, connection, True)
+            try:
+                async for reports in connection.health():
+                    for device, report, timeout_s in reports:
+                        self._health.put(device, report, timeout_s)
+            except RpcError as error:
+                self._reached(connection, error.code is not Code.UNAVAILABLE)
+            else:
+                self._reached(connection, True)
+            finally:
+                silence.cancel()
+            await asyncio.sleep(WATCH_AGAIN_S)
+
+    def _reached(self, connection: Connection, is_reachable: bool) -> None:
+        if connection.is_reachable != is_reachable:
+            connection.is_reachable = is_reachable
+            self._review(connection.driver)
+
+    def _review(self, driver: str) -> None:
+        if any(connection.is_reachable for connection in self._of(driver)):
+            if wipe := self._wipes.pop(driver, None):
+                wipe.cancel()
+        elif driver not in self._wipes:
+            self._health.forget_driver(driver)
+            self._wipes[driver] = _start(self._wipe(driver), driver)
+
+    async def _wipe(self, driver: str) -> None:
+        while True:
+            await asyncio.sleep(WIPE_AFTER_S)
+            try:
+                await self._slices.delete_collection(fields=f"spec.nodeName={self._node_name},spec.driver={driver}")
+                break
+            except ApiError as error:
+                log.warning("slices of a driver that is gone are left for now", driver=driver, error=error.message)
+        log.info("slices of a driver that is gone were deleted", driver=driver)
+        del self._wipes[driver]
+        if not self._of(driver):
+            with contextlib.suppress(OSError):  # then they are deleted once more
+                self._store.keep(KIND, driver, None)
+
+
+def _start(job: Coroutine[object, object, None], driver: str) -> asyncio.Task[None]:
+    return asyncio.get_running_loop().create_task(job, name=f"driver {driver}")

@@ -1,0 +1,56 @@
+"""What drivers last said of their devices' health. A report that is not renewed in time counts no longer."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import Final, NamedTuple
+
+from argosy.node_agent.pod.claim_interface import PreparedDevice
+from argosy.objects.types import JsonObject
+from argosy.scheduling.devices.pools import DeviceId
+
+TIMEOUT_S: Final = 30
+MAX_MESSAGE_BYTES: Final = 1024
+MAX_DEVICES: Final = 1 << 16
+UNKNOWN: Final = "Unknown"
+
+
+class Report(NamedTuple):
+    health: str
+    message: str = ""
+
+
+class DeviceHealth:
+    def __init__(self, changed: Callable[[DeviceId], None]) -> None:
+        self._changed = changed
+        self._reports: dict[DeviceId, tuple[Report, asyncio.TimerHandle]] = {}
+
+    def put(self, device: DeviceId, report: Report, timeout_s: int) -> None:
+        before = self._reports.get(device)
+        if before is not None:
+            before[1].cancel()
+        elif len(self._reports) >= MAX_DEVICES:
+            return
+        if len(data := report.message.encode()) > MAX_MESSAGE_BYTES:
+            report = Report(report.health, data[: MAX_MESSAGE_BYTES - 3].decode(errors="ignore") + "...")
+        expiry = asyncio.get_running_loop().call_later(timeout_s if timeout_s > 0 else TIMEOUT_S, self.forget, device)
+        self._reports[device] = report, expiry
+        if before is None or before[0] != report:
+            self._changed(device)
+
+    def forget(self, device: DeviceId) -> None:
+        if (before := self._reports.pop(device, None)) is not None:
+            before[1].cancel()
+            self._changed(device)
+
+    def forget_driver(self, driver: str) -> None:
+        for device in [device for device in self._reports if device[0] == driver]:
+            self.forget(device)
+
+    def status(self, device: PreparedDevice) -> JsonObject:
+        """As a ResourceHealth."""
+        own = (device.driver, device.pool, device.device)
+        report = self._reports[own][0] if own in self._reports else Report(UNKNOWN)
+        status = {"resourceID": device.cdi_ids[0] if device.cdi_ids else "/".join(own), "health": report.health}
+        return {**status, "message": report.message} if report.message else status

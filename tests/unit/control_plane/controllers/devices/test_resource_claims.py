@@ -1,0 +1,82 @@
+"""Claims that are made for pods, reserved for them, and counted by quotas."""
+
+import pytest
+
+from argosy.objects import meta
+from argosy.objects.errors import ApiError
+from argosy.scheduling.devices import claims
+from tests.scene import scene
+from tests.unit.argosy.scheduling.devices.makers import (
+    claim,
+    claiming,
+    device_class,
+    option,
+    resource_slice,
+    template,
+)
+from tests.unit.control_plane.controllers.cluster import Cluster, run
+from tests.unit.control_plane.scheduler.device_world import CLAIMS, Devices
+
+
+@scene(run)
+async def test_each_template_gives_one_claim_whenever_it_comes(cluster: Cluster) -> None:
+    first, long = template("first"), "p." * 100 + "p"
+    first["spec"]["metadata"] = {"labels": {"team": "a"}}
+    world = await Devices.start(cluster, first, claiming(long, "t:first", "t:second"))
+    [said] = await cluster.events("FailedResourceClaimCreation")
+    assert said.startswith('PodResourceClaim second: resource claim template "second": ')
+    await world.add(template("second"), settle_s=1)
+    made = {meta.annotations(each)[claims.ENTRY_ANNOTATION]: each for each in await cluster.list(CLAIMS)}
+    assert claims.claim_names(await world.pod(long)) == [meta.name(made["first"]), meta.name(made["second"])]
+    assert meta.labels(made["first"]) == {"team": "a"} and len(meta.name(made["first"])) <= 63
+    assert made["first"]["metadata"]["ownerReferences"] == claims.owned_by(await world.pod(long))
+    await cluster.delete(CLAIMS, meta.key(made["first"]))
+    await cluster.settle()
+    now = {meta.name(each) for each in await cluster.list(CLAIMS)}
+    assert set(claims.claim_names(await world.pod(long))) == now and len(now) == 2
+    await world.remove(long)
+    assert not await cluster.list(CLAIMS)
+
+
+@scene(run)
+async def test_a_pod_that_names_its_node_is_reserved_for_and_other_consumers_stay(cluster: Cluster) -> None:
+    pods = claiming("placed", "c", nodeName="a"), claiming("p", "c")
+    world = await Devices.start(cluster, resource_slice("a", "d"), claim("c"), *pods)
+    consumers = claims.consumers(await world.claim("c"))
+    assert [item["name"] for item in consumers] == ["p", "placed"]
+    other = {"apiGroup": "example.com", "resource": "jobs", "name": "j", "uid": "1"}
+    await cluster.patch(CLAIMS, "default/c", {"status": {"reservedFor": [*consumers, other]}}, "status")
+    await world.finish("p")
+    await world.remove("placed")
+    assert claims.consumers(await world.claim("c")) == [other]
+
+
+@scene(run)
+async def test_quotas_count_devices_by_class_and_as_its_extended_resources_once(cluster: Cluster) -> None:
+    names = [
+        "gpu.deviceclass.resource.k8s.io/devices",
+        "requests.deviceclass.resource.kubernetes.io/gpu",
+        "requests.example.com/gpu",
+    ]
+    quota = {"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "q", "namespace": "default"}}
+    quota["spec"] = {"hard": dict(zip(names, "995", strict=True))}
+    world = await Devices.start(
+        cluster, resource_slice("a", "d0", "d1"), device_class(extendedResourceName="example.com/gpu"), quota
+    )
+    await world.add(claim("c", [option(3), option(1)]), claiming("p", limits={"example.com/gpu": 2}))
+    assert await world.where("p") == "a"
+    assert meta.status(await cluster.get("resourcequotas", "default/q"))["used"] == dict.fromkeys(names, "5")
+    posing = claim("posing")
+    posing["metadata"] |= {
+        "annotations": {claims.EXTENDED_ANNOTATION: "true"},
+        "ownerReferences": claims.owned_by(await world.pod("p")),
+    }
+    for refused, complaint in (
+        (posing, "requested: requests.example.com/gpu=1,"),
+        (claim("all", option(None)), "devices=32"),
+    ):
+        with pytest.raises(ApiError, match=complaint):
+            await cluster.create(CLAIMS, refused)
+    await cluster.delete(CLAIMS, "default/c")
+    await cluster.settle()
+    assert meta.status(await cluster.get("resourcequotas", "default/q"))["used"] == dict.fromkeys(names, "2")

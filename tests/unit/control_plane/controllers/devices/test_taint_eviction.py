@@ -1,0 +1,44 @@
+"""Pods go when their devices get a taint that they do not tolerate."""
+
+from argosy.objects import conditions, meta
+from argosy.objects.types import JsonObject
+from tests.scene import scene
+from tests.unit.argosy.scheduling.devices.makers import claim, claiming, device, option, resource_slice
+from tests.unit.control_plane.controllers.cluster import Cluster, run
+from tests.unit.control_plane.scheduler.device_world import Devices
+
+TOLERATION = {"key": "hot", "operator": "Exists", "effect": "NoExecute"}
+TOLERATIONS = {
+    "never": [],
+    "briefly": [{**TOLERATION, "tolerationSeconds": 60}],
+    "long": [{**TOLERATION, "tolerationSeconds": 300}],
+    "always": [TOLERATION],
+}
+
+
+def offered(effect: str) -> JsonObject:
+    return resource_slice(
+        "a", *(device(f"d{at}", offer={"taints": [{"key": "hot", "effect": effect}]}) for at in range(4))
+    )
+
+
+@scene(run)
+async def test_pods_go_when_their_tolerations_end_unless_the_taint_went(cluster: Cluster) -> None:
+    wanted = [claim(name, option(tolerations=own)) for name, own in TOLERATIONS.items()]
+    world = await Devices.start(cluster, offered("None"), *wanted, *(claiming(name, name) for name in TOLERATIONS))
+
+    async def evicted() -> list[str]:
+        return [name for name in TOLERATIONS if meta.is_deleting(await world.pod(name))]
+
+    await world.add(offered("NoSchedule"))
+    assert await evicted() == []
+    await world.add(offered("NoExecute"))
+    assert await evicted() == ["never"]
+    assert conditions.get(await world.pod("never"), "DisruptionTarget")["reason"] == "DeletionByDeviceTaintManager"
+    await cluster.settle(60)
+    await world.add(offered("None"), settle_s=300)
+    assert await evicted() == ["never", "briefly"]
+    assert sorted(await cluster.events("DeviceTaintManagerEviction")) == [
+        "Cancelling deletion",
+        *["Marking for deletion"] * 2,
+    ]
