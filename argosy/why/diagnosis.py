@@ -10,7 +10,7 @@ from typing import Final
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Explanation, Finding, Reason
-from argosy.why.rules import claim, custom, deletion, ingress, node, pod, service, volume_snapshot, workload
+from argosy.why.rules import claim, custom, deletion, devices, ingress, node, pod, service, volume_snapshot, workload
 from argosy.why.rules.phrases import Verdict, count, hint, listed, named, nearest, subject
 from argosy.why.snapshot import EVERY_KIND, Snapshot, event_time, kind_name, kind_of
 
@@ -22,6 +22,7 @@ RULES: Final[Mapping[str, Callable[[Snapshot, JsonObject], Verdict]]] = {
     "Node": node.judge,
     "PersistentVolumeClaim": claim.judge,
     "VolumeSnapshot": volume_snapshot.judge,
+    "ResourceClaim": devices.judge,
     "Deployment": workload.judge,
     "StatefulSet": workload.judge,
     "DaemonSet": workload.judge,
@@ -112,9 +113,9 @@ def _troubles(snapshot: Snapshot, namespace: str, kinds: Sequence[str] = ()) -> 
 
 
 def _is_told_by_owner(snapshot: Snapshot, obj: JsonObject) -> bool:
-    """Workloads speak for their ReplicaSets, Jobs and pods, unless one of the two is being deleted."""
+    """Workloads speak for their ReplicaSets, Jobs and pods, and pods for their claims, unless one is going."""
     ref = meta.controller_of(obj)
-    if ref is None or kind_of(obj) not in ("Pod", "ReplicaSet", "Job"):
+    if ref is None or kind_of(obj) not in ("Pod", "ReplicaSet", "Job", "ResourceClaim"):
         return False
     kind = kind_name(ref.get("apiVersion", ""), ref.get("kind", ""))
     owner = snapshot.get(kind, meta.namespace(obj), ref.get("name", "")) if kind in RULES else None

@@ -12,7 +12,10 @@ from argosy.why.explanation import Finding, Reason
 from argosy.why.rules.phrases import about, change, count, listed, pairs, subject
 from argosy.why.snapshot import Snapshot
 
-_REFUSAL: Final = re.compile(r"0/(\d+) nodes are available: (.*?)\.?(?: no new claims.*| preemption: .*)?", re.DOTALL)
+_REFUSAL: Final = re.compile(
+    r"0/(\d+) nodes are available: (.*?)\.?(?: no new claims.*| preemption: .*| \w+ of ResourceClaim completed)?",
+    re.DOTALL,
+)
 _FILTER: Final = re.compile(r"(?:^|, )(\d+) (.*?)(?=, \d+ |$)")
 _NODES: Final = re.compile(r"^node\(s\) (?:were |had )?")
 _DEFAULT_SCHEDULER: Final = "default-scheduler"
@@ -78,6 +81,9 @@ def _detail(snapshot: Snapshot, pod: JsonObject, nodes: list[JsonObject], text: 
     if text == volume_binding.NO_ROOM:
         command = snapshot.kubectl("", "describe", "csistoragecapacities", "--all-namespaces")
         return "", ("ask for less in its claims, or give the driver more room", command)
+    if text in ("cannot allocate all claims", "resourceclaim not available on the node"):
+        command = snapshot.kubectl(meta.namespace(pod), "get", "resourceclaims")
+        return "", ("one node must have the devices of all its claims, and room: see where they are", command)
     if text == fit.TOO_MANY_PODS or "anti-affinity" in text:
         return "", ("add a node, or run fewer pods", snapshot.argosy("node", "add"))
     command = snapshot.kubectl("", "get", "nodes", "--show-labels")

@@ -9,14 +9,26 @@ from typing import Final
 from argosy.objects import conditions, meta, storage
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, Reason
-from argosy.why.rules import claim, deletion, drivers, image, node, placement, pod_network, policies, references
+from argosy.why.rules import (
+    claim,
+    deletion,
+    devices,
+    drivers,
+    image,
+    node,
+    placement,
+    pod_network,
+    policies,
+    references,
+)
 from argosy.why.rules.container import Container, bad_end, containers_of, exit_text, state_of
 from argosy.why.rules.phrases import Verdict, about, change, count, subject
 from argosy.why.snapshot import Snapshot
 
 _NOT_YET: Final = ("", "ContainerCreating", "PodInitializing")
 _MOUNT: Final = ("FailedMount", "FailedMapVolume")
-_SET_UP: Final = (*_MOUNT, "FailedCreatePodSandBox", "NetworkNotReady", "FailedSync", "PullStalled")
+_SANDBOX: Final = ("FailedPrepareDynamicResources", "FailedCreatePodSandBox")
+_SET_UP: Final = (*_MOUNT, *_SANDBOX, "NetworkNotReady", "FailedSync", "PullStalled")
 _OWN_SPEC: Final = ("name", "image", "command", "args", "env", "resources", "readinessProbe", "livenessProbe")
 
 
@@ -69,7 +81,7 @@ def _findings(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
     if status.get("phase") == "Failed" and status.get("reason"):
         return [_ended_by_node(snapshot, pod)]
     if not where:
-        blocking = claim.of_pod(snapshot, pod)
+        blocking = [*claim.of_pod(snapshot, pod), *devices.of_pod(snapshot, pod)]
         return [*(blocking or [placement.finding(snapshot, pod)]), *references.missing(snapshot, pod)]
     if beyond := pod_network.beyond_kernel(snapshot, pod):
         return beyond
@@ -151,7 +163,9 @@ def _likeness(snapshot: Snapshot, pod: JsonObject) -> Hashable:
     if not origin:
         containers = (*(spec.get("initContainers") or ()), *(spec.get("containers") or ()))
         own = [[each.get(field) for field in _OWN_SPEC] for each in containers]
-        origin = repr([own, spec.get("nodeSelector"), spec.get("affinity"), references.of(pod)])
+        origin = repr(
+            [own, spec.get("nodeSelector"), spec.get("affinity"), spec.get("resourceClaims"), references.of(pod)]
+        )
     where = spec.get("nodeName", "")
     return (
         (meta.namespace(pod), origin, meta.is_deleting(pod), tuple(meta.finalizers(pod)), status.get("reason")),
