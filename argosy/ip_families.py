@@ -5,6 +5,8 @@ These take addresses and ranges that were checked before, and tell the families 
 
 from __future__ import annotations
 
+import contextlib
+import ipaddress
 from collections.abc import Iterable, Sequence
 from typing import Final, Literal
 
@@ -36,3 +38,11 @@ def url_host(host: str) -> str:
 def host_port(host: str, port: int | str) -> str:
     """`10.0.0.1:80`, `[fd00::1]:80`."""
     return f"{url_host(host)}:{port}"
+
+
+def canonical(host: str) -> str:
+    """An IPv6 address in its one short spelling (RFC 5952); anything else as it is."""
+    if ":" in host:
+        with contextlib.suppress(ValueError):
+            return str(ipaddress.IPv6Address(host))
+    return host

@@ -26,6 +26,9 @@ _SOLICITATION: Final = 135
 _ADVERTISEMENT: Final = 136
 _OVERRIDE: Final = 0x20
 _TARGET: Final = slice(8, 24)
+_OF_SENDER: Final = b"\x01\x01"
+_OF_TARGET: Final = b"\x02\x01"
+"""These begin the option with a hardware address."""
 _ON_LINK: Final = 255
 """The hop limit without which neighbours do not listen."""
 
@@ -65,9 +68,9 @@ def announce(device: str, addresses: Iterable[str]) -> None:
 
 def is_taken(device: str, address: str) -> bool:
     """Whether another machine answers for it. Raises OSError."""
-    if ":" in address:
-        return _is_advertised(device, address)
     with _on(device) as (sock, hardware):
+        if ":" in address:
+            return _is_advertised(device, hardware, address)
         for _ in range(PROBES):
             sock.send(_request(hardware, "0.0.0.0", address))  # noqa: S104  # a probe has no sender
             for _ in range(_MOST_FRAMES):
@@ -81,17 +84,18 @@ def is_taken(device: str, address: str) -> bool:
 def _advertise(device: str, hardware: bytes, address: str) -> None:
     """To all neighbours, unasked."""
     target = socket.inet_pton(socket.AF_INET6, address)
-    message = bytes((_ADVERTISEMENT, 0, 0, 0, _OVERRIDE, 0, 0, 0)) + target + b"\x02\x01" + hardware
+    message = bytes((_ADVERTISEMENT, 0, 0, 0, _OVERRIDE, 0, 0, 0)) + target + _OF_TARGET + hardware
     with _discovery(device) as sock:
         sock.sendto(message, ("ff02::1", 0, 0, socket.if_nametoindex(device)))
 
 
-def _is_advertised(device: str, address: str) -> bool:
+def _is_advertised(device: str, hardware: bytes, address: str) -> bool:
     target = socket.inet_pton(socket.AF_INET6, address)
     group = socket.inet_ntop(socket.AF_INET6, bytes.fromhex("ff0200000000000000000001ff") + target[-3:])
+    question = bytes((_SOLICITATION, *bytes(7))) + target + _OF_SENDER + hardware
     with _discovery(device) as sock:
         for _ in range(PROBES):
-            sock.sendto(bytes((_SOLICITATION, *bytes(7))) + target, (group, 0, 0, socket.if_nametoindex(device)))
+            sock.sendto(question, (group, 0, 0, socket.if_nametoindex(device)))
             for _ in range(_MOST_FRAMES):
                 if not select.select([sock], [], [], PROBE_S)[0]:
                     break

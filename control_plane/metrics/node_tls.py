@@ -10,6 +10,7 @@ import ssl
 from collections.abc import Mapping
 from typing import Any
 
+from argosy.ip_families import canonical
 from argosy.objects.certificate_requests import NODE_PREFIX
 from argosy.wire.renewed_tls import RenewedContext
 
@@ -19,7 +20,7 @@ class _Session(ssl.SSLObject):
         super().do_handshake()
         shown: Mapping[str, Any] = self.getpeercert() or {}
         subject = {value for part in shown.get("subject", ()) for _, value in part}
-        names = {value for _, value in shown.get("subjectAltName", ())}
+        names = {canonical(value) for _, value in shown.get("subjectAltName", ())}
         if self.server_hostname not in names and not any(str(name).startswith(NODE_PREFIX) for name in subject):
             raise ssl.SSLError(f"the certificate is no node's, and not valid for {self.server_hostname}")
 

@@ -17,7 +17,7 @@ Probe = Callable[[str, int, float], Awaitable[bool]]
 
 async def accepts(host: str, port: int, timeout_s: float) -> bool:
     """The kernel answers, however busy the process is."""
-    with socket.socket() as sock:
+    with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET) as sock:
         sock.setblocking(False)
         try:
             async with asyncio.timeout(timeout_s):

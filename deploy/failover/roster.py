@@ -10,6 +10,7 @@ from argosy.deploy.lifecycle.store import planes
 from argosy.deploy.lifecycle.store.cluster_service import Store, StoreError
 from argosy.deploy.lifecycle.store.planes import Plane
 from argosy.deploy.spec.layout import ETCD_CLIENT_PORT, Layout
+from argosy.ip_families import host_port
 
 PERIOD_S: Final = 1.0
 
@@ -28,7 +29,7 @@ class Roster:
 
     async def run(self) -> None:
         """Until cancelled."""
-        async with Store(self._layout, [f"{self._address}:{ETCD_CLIENT_PORT}"]) as store:
+        async with Store(self._layout, [host_port(self._address, ETCD_CLIENT_PORT)]) as store:
             while True:
                 try:
                     found = planes.of_members(await store.members(0.0))

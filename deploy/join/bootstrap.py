@@ -21,8 +21,10 @@ from argosy.deploy.join.tokens import JoinToken
 from argosy.deploy.spec.layout import API_PORT, Layout
 from argosy.errors import UserError
 from argosy.host import Clock
+from argosy.ip_families import host_port
 from argosy.objects import certificate_requests as requests
 from argosy.objects import conditions
+from argosy.objects.names import check_ip
 from argosy.objects.types import JsonObject
 from argosy.wire.http import HttpClient, HttpError, Request
 
@@ -45,11 +47,19 @@ class Identity:
 
 
 def parse_server(text: str, usual_port: int = API_PORT) -> tuple[str, int]:
-    """`HOST[:PORT]`, a URL too. Raises JoinError."""
-    host, colon, port = text.removeprefix("https://").rstrip("/").rpartition(":")
-    if not colon:
-        host, port = port, str(usual_port)
-    if not host or not port.isdecimal() or not 0 < int(port) < 65_536 or "/" in host:
+    """`HOST[:PORT]`, a URL too; an IPv6 address is in brackets where a port follows. Raises JoinError."""
+    bare = text.removeprefix("https://").rstrip("/")
+    host, colon, port = bare.rpartition(":")
+    if not colon or (":" in host and not host.endswith("]")):
+        host, port = bare, str(usual_port)
+    host = host.removeprefix("[").removesuffix("]")
+    if (
+        not host
+        or not port.isdecimal()
+        or not 0 < int(port) < 65_536
+        or "/" in host
+        or (":" in host and check_ip(host))
+    ):
         raise JoinError(f"{text}: the server is given as HOST:PORT, such as 192.0.2.10:{API_PORT}")
     return host, int(port)
 
@@ -59,7 +69,7 @@ class _Api:
 
     def __init__(self, http: HttpClient, host: str, port: int, tls: ssl.SSLContext, token: JoinToken) -> None:
         self._http = http
-        self._base = f"https://{host}:{port}"
+        self._base = f"https://{host_port(host, port)}"
         self._tls = tls
         self._headers = {"authorization": f"Bearer {token.bearer}", "content-type": "application/json"}
 

@@ -16,6 +16,7 @@ from typing import Any, Final
 
 from argosy.deploy.join.tokens import GROUP
 from argosy.deploy.spec.cluster import ClusterConfig
+from argosy.deploy.spec.layout import SERVICE_CIDR
 from argosy.errors import UserError
 from argosy.objects.types import JsonObject
 
@@ -44,6 +45,8 @@ class ClusterInfo:
     cluster_cidr: str
     cluster_dns: str
     cluster_domain: str
+    service_cidr: str = SERVICE_CIDR
+    """A control plane that does not say has the usual one."""
     cni: str = "auto"
 
 
@@ -69,6 +72,7 @@ def config_map(info: ClusterInfo) -> JsonObject:
             "cluster-cidr": info.cluster_cidr,
             "cluster-dns": info.cluster_dns,
             "cluster-domain": info.cluster_domain,
+            "service-cidr": info.service_cidr,
             "cni": info.cni,
         },
     }
@@ -86,6 +90,7 @@ def read(obj: JsonObject) -> ClusterInfo:
             data["cluster-cidr"],
             data["cluster-dns"],
             data["cluster-domain"],
+            data.get("service-cidr", SERVICE_CIDR),
             cni=data.get("cni", "auto"),
         )
     except (KeyError, IndexError, TypeError, ValueError, binascii.Error) as error:

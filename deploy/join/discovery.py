@@ -12,6 +12,7 @@ from typing import BinaryIO, Final
 
 from argosy.deploy.join.tokens import pin_of
 from argosy.errors import UserError
+from argosy.ip_families import host_port
 
 TIMEOUT_S: Final = 5.0
 MAX_HANDSHAKE_BYTES: Final = 64 << 10
@@ -34,7 +35,9 @@ def authority(host: str, port: int, pin: str) -> bytes:
                 return pem
         except ValueError:
             continue
-    raise DiscoveryError(f"{host}:{port} is not of the cluster that made the token: its authority has another key")
+    raise DiscoveryError(
+        f"{host_port(host, port)} is not of the cluster that made the token: its authority has another key"
+    )
 
 
 def trusting(authority_pem: bytes) -> ssl.SSLContext:
@@ -56,11 +59,11 @@ def served_chain(host: str, port: int, timeout_s: float = TIMEOUT_S) -> list[byt
             with sock.makefile("rb") as stream:
                 return _certificates(stream)
     except TimeoutError:
-        raise DiscoveryError(f"{host}:{port} does not answer within {timeout_s:g} s") from None
+        raise DiscoveryError(f"{host_port(host, port)} does not answer within {timeout_s:g} s") from None
     except OSError as error:
-        raise DiscoveryError(f"{host}:{port} cannot be reached: {error.strerror or error}") from None
+        raise DiscoveryError(f"{host_port(host, port)} cannot be reached: {error.strerror or error}") from None
     except _NoTlsError as error:
-        raise DiscoveryError(f"{host}:{port} is no API server: {error}") from None
+        raise DiscoveryError(f"{host_port(host, port)} is no API server: {error}") from None
 
 
 class _NoTlsError(UserError):

@@ -212,6 +212,7 @@ async def ensure_objects(api: Client, layout: Layout, config: ClusterConfig, tim
             config.cluster_cidr,
             config.cluster_dns,
             config.cluster_domain,
+            config.service_cidr,
             cni=config.cni,
         )
         await until(partial(_publish, api, info), "what machines that join must know cannot be told", timeout_s)

@@ -11,11 +11,12 @@ from typing import Final
 from argosy import extra
 from argosy.deploy.linux import netns
 from argosy.deploy.machine import packages
-from argosy.deploy.network import pod_bridge, segments
+from argosy.deploy.network import machine_network, pod_bridge, segments
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import AGENT_PORT
 from argosy.deploy.spec.topology import MACHINE_DNS_PORT, Surroundings, on_machine
 from argosy.errors import UserError
+from argosy.ip_families import IPV6
 from argosy.places import POD_BRIDGE, STATE_ROOT
 
 PORTS_TRIED: Final = 100
@@ -52,6 +53,12 @@ def check_tunnel(config: ClusterConfig) -> None:
 def check_server() -> None:
     """For a control plane without nodes. Raises NotReady."""
     _check([] if packages.is_there("ip") else ["ip"])
+
+
+def check_families(config: ClusterConfig) -> None:
+    """Raises NotReady."""
+    if IPV6 in config.families and not machine_network.has_ipv6():
+        raise NotReady("this kernel has no IPv6 (ipv6.disable=1 switches it off): use --ip-family ipv4")
 
 
 def check_root() -> None:

@@ -22,7 +22,7 @@ from argosy.deploy.network import pod_bridge
 from argosy.deploy.spec.layout import CLUSTER_CIDR, SERVICE_CIDR, Layout
 from argosy.deploy.spec.topology import LOOPBACK, NetworkMember, Surroundings
 from argosy.errors import UserError
-from argosy.ip_families import IPV6, family_of, of_family
+from argosy.ip_families import IPV4, IPV6, family_of, of_family
 from argosy.places import POD_BRIDGE
 from argosy.pod_network import tunnel
 from argosy.pod_network.kernel import Kernel
@@ -60,6 +60,9 @@ still on its way to a Service's address after the proxy's rules, or before there
 default route."""
 KEPT_METRIC: Final = 8192
 """Of the route for all pods' addresses: those that nobody has are refused here. Every other route to pods wins."""
+_IPV6_ADDR_PREFERENCES: Final = 72
+_PREFER_LASTING: Final = 2
+"""IPV6_PREFER_SRC_PUBLIC: not a temporary address (RFC 8981)."""
 RESOLVERS: Final = ("/run/systemd/resolve/resolv.conf", "/etc/resolv.conf")
 """The first is what stands behind systemd's stub on loopback."""
 
@@ -210,10 +213,10 @@ def _write(name: str, value: str) -> None:
         file.write(value)
 
 
-def surroundings() -> Surroundings:
-    """What a node takes over from this machine."""
+def surroundings(*, ipv6: bool = False) -> Surroundings:
+    """What a node takes over from this machine; resolvers of IPv6 only with `ipv6`."""
     files = [_resolver(path) for path in RESOLVERS]
-    found = [_nameservers(file) for file in files]
+    found = [_nameservers(file, ipv6) for file in files]
     every = next((servers for servers in reversed(found) if servers), ())
     reachable = next((servers for servers in found if any(not _is_loopback(item) for item in servers)), ())
     # Where the servers are from, as kubeadm has the kubelet read it; else what the machine's own programs read.
@@ -242,13 +245,13 @@ def _resolver(path: str) -> Resolver:
     return []
 
 
-def _nameservers(file: Resolver) -> tuple[str, ...]:
-    """Addresses of the `nameserver` lines, IPv4 only."""
+def _nameservers(file: Resolver, ipv6: bool) -> tuple[str, ...]:
+    """Addresses of the `nameserver` lines, but for those of one link, which no pod is on."""
     found = []
     for words in file:
         with contextlib.suppress(ValueError, IndexError):
-            if words[0] == "nameserver":
-                found.append(str(ipaddress.IPv4Address(words[1])))
+            if words[0] == "nameserver" and "%" not in words[1] and (ipv6 or ":" not in words[1]):
+                found.append(str(ipaddress.ip_address(words[1])))
     return tuple(found)
 
 
@@ -261,31 +264,39 @@ def _is_loopback(address: str) -> bool:
     return ipaddress.ip_address(address).is_loopback
 
 
-def own_address(towards: str = "") -> str:
-    """This machine's address on the way to a host; without one, on its default route. Raises NoAddress."""
-    # TEST-NET-1: nothing is sent, the kernel only says which way it would go.
-    target = towards or "192.0.2.1"
+def own_address(towards: str = "", family: str = IPV4) -> str:
+    """This machine's address on the way to a host; without one, on its default route.
+
+    `family` is of that route, or of a host that is given by name. Raises NoAddress.
+    """
+    # Addresses for documentation: nothing is sent, the kernel only says which way it would go.
+    target = towards or ("2001:db8::1" if family == IPV6 else "192.0.2.1")
     try:
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
+        is_ipv6 = family_of(target) == IPV6 or (family == IPV6 and not target.replace(".", "").isdecimal())
+        with socket.socket(socket.AF_INET6 if is_ipv6 else socket.AF_INET, socket.SOCK_DGRAM) as sock:
+            if is_ipv6:
+                sock.setsockopt(socket.IPPROTO_IPV6, _IPV6_ADDR_PREFERENCES, _PREFER_LASTING)
             sock.connect((target, 9))
             found = str(sock.getsockname()[0])
     except OSError as error:
-        where = f"to {towards}" if towards else "by default"
+        where = f"to {towards}" if towards else "by default" if family == IPV4 else "of IPv6 by default"
         raise NoAddress(f"this machine has no route {where} ({error.strerror or error})") from None
     return found
 
 
 def check_address(address: str, flag: str) -> str:
-    """An address by which other machines can reach this one. Raises NoAddress naming the flag."""
+    """An address by which other machines can reach this one, as the kernel spells it. Raises NoAddress naming the
+    flag."""
     try:
-        parsed = ipaddress.IPv4Address(address)
+        parsed = ipaddress.ip_address(address)
     except ValueError:
-        raise NoAddress(f"{flag} {address}: not an IPv4 address") from None
-    if parsed.is_loopback or parsed.is_unspecified or parsed.is_multicast:
+        raise NoAddress(f"{flag} {address}: not an IP address") from None
+    is_of_one_link = parsed.version == 6 and (parsed.is_link_local or parsed.is_reserved)
+    if parsed.is_loopback or parsed.is_unspecified or parsed.is_multicast or is_of_one_link:
         raise NoAddress(f"{flag} {address}: other machines cannot reach this one by it")
-    with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as sock:
-        try:
+    try:
+        with netns.socket_for(address, socket.SOCK_STREAM) as sock:
             sock.bind((address, 0))
-        except OSError:
-            raise NoAddress(f"{flag} {address}: this machine does not have that address") from None
-    return address
+    except OSError:
+        raise NoAddress(f"{flag} {address}: this machine does not have that address") from None
+    return str(parsed)

@@ -15,6 +15,7 @@ from argosy.deploy.network.machine_network import MachineNetwork
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import NetworkMember, Topology, on_lan, on_machine
+from argosy.ip_families import IPV6
 
 
 class Network(Protocol):
@@ -63,4 +64,4 @@ def topology_of(layout: Layout, config: ClusterConfig) -> Topology:
     """Where everything is."""
     if config.is_on_lan:
         return on_lan(layout, config, machine_network.surroundings())
-    return on_machine(config, machine_network.surroundings())
+    return on_machine(config, machine_network.surroundings(ipv6=IPV6 in config.families))

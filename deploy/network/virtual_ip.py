@@ -1,7 +1,8 @@
 """The virtual IP of several control planes on this machine: a further address of the device that has its own.
 
 It is added with that address's prefix, which makes it a secondary one: the kernel never sends from it unasked, so
-nothing that this machine dials breaks when it goes.
+nothing that this machine dials breaks when it goes. IPv6 has no secondary addresses; a deprecated one is passed over
+in the same way.
 """
 
 from __future__ import annotations
@@ -29,7 +30,8 @@ class VirtualIp:
         self._address = address
         self._is_here = address in found
         self._named = f"{address}/{network.prefixlen} dev {self._device}"
-        if not network.network_address < ipaddress.IPv4Address(address) < network.broadcast_address:
+        ends = (network.network_address, network.broadcast_address)
+        if ipaddress.ip_address(address) not in network or ipaddress.ip_address(address) in ends:
             raise NoAddress(f"the virtual IP {address} is not of this machine's segment, {network}")
 
     def is_taken(self) -> bool:
@@ -38,7 +40,8 @@ class VirtualIp:
 
     def hold(self, life_s: int) -> None:
         """Take or keep it for so long, and say so: a neighbour may have missed it before. Raises CommandError."""
-        netns.batch([f"addr replace {self._named} valid_lft {life_s} preferred_lft {life_s}"])
+        preferred = "0 nodad noprefixroute" if ":" in self._address else life_s
+        netns.batch([f"addr replace {self._named} valid_lft {life_s} preferred_lft {preferred}"])
         floating.announce(self._device, [self._address])
 
     def drop(self) -> None:
@@ -47,11 +50,11 @@ class VirtualIp:
             netns.batch([f"addr del {self._named}"])
 
 
-def _interfaces() -> dict[str, tuple[str, ipaddress.IPv4Network]]:
+def _interfaces() -> dict[str, tuple[str, ipaddress.IPv4Network | ipaddress.IPv6Network]]:
     """Device and segment of each address of this machine."""
     return {
-        item["local"]: (link["ifname"], ipaddress.IPv4Network((item["local"], item["prefixlen"]), strict=False))
-        for link in json.loads(netns.tool(["ip", "-json", "-4", "addr", "show"]))
+        item["local"]: (link["ifname"], ipaddress.ip_network((item["local"], item["prefixlen"]), strict=False))
+        for link in json.loads(netns.tool(["ip", "-json", "addr", "show"]))
         if link["ifname"] != TUNNEL
         for item in link["addr_info"]
     }

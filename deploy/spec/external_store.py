@@ -80,7 +80,7 @@ def install(layout: Layout, files: Files) -> None:
 
 def _check_reachable(url: str, host: str, port: int, uplink: bool) -> None:
     if ":" in host:
-        raise ConfigError(f"--etcd-servers {url}: the cluster's network has IPv4 only")
+        raise ConfigError(f"--etcd-servers {url}: the store is reached by IPv4 only")
     if not is_loopback(host):
         try:
             if ipaddress.ip_address(host) in ipaddress.ip_network(LAN_CIDR):

@@ -7,10 +7,15 @@ their sandboxes are ended, and the pods' workers make them anew, as after any sa
 from __future__ import annotations
 
 import ipaddress
+import json
+import subprocess
 from collections.abc import Sequence
 
 from argosy import logs
+from argosy.ip_families import IPV6, of_family
+from argosy.node_agent.network.link import TIMEOUT_S
 from argosy.node_agent.runtime.interface import Runtime
+from argosy.places import POD_BRIDGE
 
 log = logs.get("node_agent.network.former_range")
 
@@ -23,7 +28,26 @@ async def end_sandboxes_outside(runtime: Runtime, cidrs: Sequence[str]) -> None:
             continue
         sandbox = await runtime.sandbox_status(listed.id)
         addresses = [ipaddress.ip_address(text) for text in sandbox.ips]
-        if sandbox.host_network or not addresses or any(item in own for item in addresses for own in networks):
+        if sandbox.host_network or all(any(item in each for each in networks) for item in addresses):
             continue
         await runtime.stop_sandbox(sandbox.id)
         log.info("sandbox ended: its address is not of this node", pod=f"{sandbox.namespace}/{sandbox.name}")
+
+
+def drop_former_gateways(cidrs: Sequence[str]) -> None:
+    """The bridge plugin replaces the bridge's IPv4 address, but adds to those of IPv6: the former range would stay on
+    this link, whichever node has it now."""
+    own = of_family(cidrs, IPV6)
+    if not own:
+        return
+    try:
+        for link in json.loads(_ip("-json", "-6", "addr", "show", "scope", "global") or "[]"):
+            for item in filter(None, link["addr_info"]) if link.get("ifname") == POD_BRIDGE else ():
+                if ipaddress.ip_address(item["local"]) not in ipaddress.ip_network(own):
+                    _ip("addr", "del", f"{item['local']}/{item['prefixlen']}", "dev", POD_BRIDGE)
+    except (OSError, subprocess.SubprocessError) as error:
+        log.warning("the pods' bridge may keep an address of a former range", error=error)
+
+
+def _ip(*arguments: str) -> bytes:
+    return subprocess.run(["ip", *arguments], capture_output=True, check=True, timeout=TIMEOUT_S).stdout

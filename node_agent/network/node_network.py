@@ -9,6 +9,7 @@ from collections.abc import Iterable, Sequence
 from argosy import logs
 from argosy.node_agent.config import Config
 from argosy.node_agent.network import cni
+from argosy.node_agent.network.former_range import drop_former_gateways
 from argosy.node_agent.network.link import link_mtu
 from argosy.pod_network import tunnel
 from argosy.pod_network.kernel import USUAL_MTU
@@ -32,7 +33,8 @@ class CniNetwork:
             raise OSError(f"pod CIDR: {error}") from None
         os.makedirs(self._config.cni_data_dir, exist_ok=True)
         os.chmod(self._config.cni_data_dir, 0o700)  # any user who can open host-local's lock can hold it
-        cni.write(self._config.cni_conf_dir, content)
+        if cni.write(self._config.cni_conf_dir, content):
+            drop_former_gateways(pod_cidrs)
         self._pod_cidrs, self._had_tunnel = pod_cidrs, has_tunnel
 
     def follow_tunnel(self) -> None:

@@ -8,7 +8,7 @@ the same input.
 from __future__ import annotations
 
 import shutil
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Final, Protocol
 
 from argosy import logs
@@ -107,18 +107,26 @@ class Iptables:
 
 
 class BothFamilies:
-    """Two appliers as one; IPv6 only where the cluster has it."""
+    """The appliers of the cluster's IP families as one. A family that fails does not hold up the other."""
 
     def __init__(self, appliers: Sequence[Applier]) -> None:
         self._appliers = appliers
 
     async def sync_all(self, services: Services, node: NodeFacts) -> None:
-        for applier in self._appliers:
-            await applier.sync_all(services, node)
+        await self._each(lambda applier: applier.sync_all(services, node))
 
     async def sync(self, changed: Services, node: NodeFacts) -> None:
+        await self._each(lambda applier: applier.sync(changed, node))
+
+    async def _each(self, write: Callable[[Applier], Awaitable[None]]) -> None:
+        failures: list[CommandError] = []
         for applier in self._appliers:
-            await applier.sync(changed, node)
+            try:
+                await write(applier)
+            except CommandError as error:
+                failures.append(error)
+        if failures:
+            raise failures[0]
 
     async def intact(self) -> bool:
         for applier in self._appliers:

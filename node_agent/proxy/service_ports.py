@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy.ip_families import Family as Family
-from argosy.ip_families import host_port
+from argosy.ip_families import canonical, host_port
 from argosy.objects import load_balancer
 from argosy.objects.endpoint_slice import is_ready
 from argosy.objects.types import JsonObject
@@ -172,11 +172,11 @@ def _service_port(
     family: Family,
 ) -> ServicePort:
     external_ips = tuple(
-        dict.fromkeys(_canonical(ip) for ip in spec.get("externalIPs") or () if family_of(ip) == family)
+        dict.fromkeys(canonical(ip) for ip in spec.get("externalIPs") or () if family_of(ip) == family)
     )
     ingress = ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
     balancer_ips = tuple(
-        _canonical(str(item["ip"]))
+        canonical(str(item["ip"]))
         for item in ingress
         if item.get("ip") and item.get("ipMode") != "Proxy" and family_of(str(item["ip"])) == family
     )
@@ -277,7 +277,7 @@ def _candidate(item: JsonObject, port: int, node: NodeFacts) -> Candidate | None
     serving = ready if serving is None else bool(serving)
     hints = item.get("hints") or {}
     return Candidate(
-        Endpoint(_canonical(str(addresses[0])), port, bool(node.name) and item.get("nodeName") == node.name),
+        Endpoint(canonical(str(addresses[0])), port, bool(node.name) and item.get("nodeName") == node.name),
         ready,
         serving and bool(conditions.get("terminating")),
         tuple(str(zone.get("name")) for zone in hints.get("forZones") or ()),
@@ -319,12 +319,7 @@ def _affinity_s(spec: JsonObject) -> int:
 
 def _cluster_ips(spec: JsonObject) -> list[str]:
     ips = spec.get("clusterIPs") or [spec.get("clusterIP")]
-    return [_canonical(str(ip)) for ip in ips if ip]
-
-
-def _canonical(address: str) -> str:
-    """The kernel knows one address by all its spellings, and refuses to be given it twice."""
-    return str(ipaddress.ip_address(address)) if ":" in address else address
+    return [canonical(str(ip)) for ip in ips if ip]
 
 
 def _port(value: object) -> int:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import itertools
 import json
+import shlex
 import ssl
 import threading
 from collections.abc import Callable, Iterator, Sequence
@@ -38,7 +39,7 @@ def cluster_of(plane: Machine) -> Cluster:
 
 def join_line(plane: Machine, *flags: str) -> list[str]:
     """What `argosy token create` says is to be typed, without `argosy`."""
-    return plane.argosy("token", "create", *flags).split()[1:]
+    return shlex.split(plane.argosy("token", "create", *flags))[1:]
 
 
 def start_web(plane: Machine) -> str:

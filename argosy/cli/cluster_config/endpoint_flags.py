@@ -11,6 +11,8 @@ from typing import Final
 from argosy.deploy.join import bootstrap
 from argosy.deploy.network.virtual_ip import VirtualIp
 from argosy.deploy.spec.cluster import ClusterConfig, Endpoint
+from argosy.ip_families import family_of
+from argosy.objects.names import check_ip
 from argosy.places import which
 from argosy.wire.loopback import is_loopback
 
@@ -39,6 +41,8 @@ def with_endpoint(config: ClusterConfig, virtual_ip: str, endpoint: str) -> Clus
         if wanted != config.endpoint:
             raise ValueError(f"{flag}: cluster {config.name!r} has its address, {config.endpoint}, and keeps it")
         return config
+    if not check_ip(wanted.host) and family_of(wanted.host) != config.families[0]:
+        raise ValueError(f"{flag}: the control planes are reached by {config.families[0]}")
     if config.etcd_servers:
         raise ValueError(f"{flag}: several control planes are not supported with --etcd-servers")
     if config.stores != 1:
@@ -53,16 +57,16 @@ def with_endpoint(config: ClusterConfig, virtual_ip: str, endpoint: str) -> Clus
 
 def _virtual(text: str, port: int, flag: str) -> Endpoint:
     try:
-        return Endpoint(str(ipaddress.IPv4Address(text.strip())), port, is_virtual=True)
+        return Endpoint(str(ipaddress.ip_address(text.strip())), port, is_virtual=True)
     except ValueError:
-        raise ValueError(f"{flag}: not an IPv4 address; a name is given as --endpoint") from None
+        raise ValueError(f"{flag}: not an IP address; a name is given as --endpoint") from None
 
 
 def _users(text: str, own_port: int, flag: str) -> Endpoint:
     host, port = bootstrap.parse_server(text.strip(), own_port)
     host = _host(host, flag)
-    if ":" in host or is_loopback(host) or port == 65_535:
-        raise ValueError(f"{flag}: other machines are to reach it by IPv4, at that port and the next")
+    if is_loopback(host) or port == 65_535:
+        raise ValueError(f"{flag}: other machines are to reach it at that port and the next")
     return Endpoint(host, port)
 
 

@@ -216,6 +216,7 @@ def _new_cluster(
     if options.demo and not config.has_own_cni and not config.manifests:
         raise ValueError("--demo: with --cni none its pods have no network; name a plug-in's file with --manifests")
     preflight.check_tunnel(config)
+    preflight.check_families(config)
     external_store.check(config.etcd_servers, files, uplink=uplink)
     if cleanup.exists(layout):
         # Of a cluster whose removal, or whose first start, was cut off: nothing says what it was to be.

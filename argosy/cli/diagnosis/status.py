@@ -130,7 +130,7 @@ def _machine(node: JsonObject) -> dict[str, Any]:
 
     status = node.get("status") or {}
     capacity = status.get("capacity") or {}
-    addresses = {item.get("type"): item.get("address") for item in status.get("addresses") or ()}
+    addresses = {item.get("type"): item.get("address") for item in reversed(status.get("addresses") or ())}
     return {
         "name": node["metadata"]["name"],
         "state": _state(node),

@@ -34,7 +34,10 @@ def join(
     ] = DEFAULT_NAME,
     node_name: Annotated[str, typer.Option(help="The node's name. [default: the host name]")] = "",
     node_ip: Annotated[
-        str, typer.Option(help="This machine's address for the others. [default: of its route to the server]")
+        str,
+        typer.Option(
+            help="This machine's address for the others; one a family. [default: of its route to the server]"
+        ),
     ] = "",
     node_cpus: Annotated[float, typer.Option(help="CPUs of the node; 0: the machine's.")] = 0.0,
     node_memory: Annotated[str, typer.Option(help="Memory of the node, such as 4Gi; empty: the machine's.")] = "",
@@ -53,7 +56,7 @@ def join(
     from argosy.deploy.join import bootstrap, tokens
     from argosy.deploy.lifecycle import cleanup, launch
     from argosy.deploy.machine import preflight
-    from argosy.deploy.network import machine_network
+    from argosy.deploy.network import own_addresses
     from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
     from argosy.deploy.spec.layout import Layout
 
@@ -78,11 +81,11 @@ def join(
         _check_new(layout)
         preflight.check(uplink=False)
         preflight.check_file_system(alone)
-        ip = machine_network.check_address(node_ip or machine_network.own_address(towards=address[0]), "--node-ip")
-        preflight.check_node_network(ip)
+        ips = own_addresses.known(node_ip, "--node-ip", towards=address[0])
+        preflight.check_node_network(ips[0])
         with progress.step(f"{server} admits node {own.name}"):
-            identity = _request_identity(address, parsed, own.name, ip)
-        config = _member_config(alone, ip, identity.info)
+            identity = _request_identity(address, parsed, own.name, ips[0])
+        config = own_addresses.placed(_member_config(alone, identity.info), ips, "--node-ip", are_given=bool(node_ip))
         try:
             preflight.check_tunnel(config)
             bootstrap.write(layout, own.name, identity)
@@ -199,13 +202,13 @@ def _request_identity(server: tuple[str, int], token: JoinToken, node: str, node
     return asyncio.run(bootstrap.join(StreamHttp(), real_host().clock, server, token, node, node_ip))
 
 
-def _member_config(alone: ClusterConfig, ip: str, cluster: ClusterInfo) -> ClusterConfig:
+def _member_config(alone: ClusterConfig, cluster: ClusterInfo) -> ClusterConfig:
     """With what only the control plane can say."""
     return replace(
         alone,
-        address=ip,
         api_servers=cluster.grpc_servers,
         cluster_cidr=cluster.cluster_cidr,
+        service_cidr=cluster.service_cidr,
         cluster_dns=cluster.cluster_dns,
         cluster_domain=cluster.cluster_domain,
         cni=cluster.cni,

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from argosy.cli.cluster_config import flag_values, scheduler_file
+from argosy.cli.cluster_config import address_ranges, flag_values, scheduler_file
+from argosy.cli.cluster_config.address_ranges import IpFamilyOption
 from argosy.cli.cluster_config.scheduler_file import SchedulerConfigOption
 from argosy.cli.options import DEFAULT_NAME, NameOption, command_of
 from argosy.cli.progress import Progress
@@ -26,8 +27,10 @@ class Options:
 
     name: NameOption = DEFAULT_NAME
     advertise_address: Annotated[
-        str, typer.Option(help="This machine's address for the others. [default: of its default route]")
+        str,
+        typer.Option(help="This machine's address for the others; one a family. [default: of its default route]"),
     ] = ""
+    ip_family: IpFamilyOption = ""
     stores: Annotated[int | None, typer.Option(help="Store members: 1, 3 or 5. [default: 1]")] = None
     etcd_servers: Annotated[str, typer.Option(help="URLs of an etcd cluster to use as the store.")] = ""
     etcd_ca: Annotated[str, typer.Option(help="PEM file: the authority of an https --etcd-servers.")] = ""
@@ -98,6 +101,7 @@ def _start(layout: Layout, options: Options, progress: Progress) -> ClusterConfi
         config = _new_config(
             options.name,
             options.advertise_address,
+            ip_family=options.ip_family,
             stores=1 if options.stores is None else options.stores,
             etcd_servers=options.etcd_servers,
             port=DEFAULT_PORT if options.port is None else options.port,
@@ -157,28 +161,30 @@ def _join(layout: Layout, options: Options, progress: Progress) -> None:
 
 
 def _new_config(
-    name: str, address: str, *, stores: int, etcd_servers: str, port: int, flags: dict[str, list[str]]
+    name: str, address: str, *, ip_family: str, stores: int, etcd_servers: str, port: int, flags: dict[str, list[str]]
 ) -> ClusterConfig:
     """Raises ValueError, NoAddress."""
-    from argosy.deploy.network import machine_network
+    from argosy.deploy.network import machine_network, own_addresses
     from argosy.deploy.spec.cluster import ClusterConfig
 
     external = tuple(url for url in etcd_servers.split(",") if url)
     flag_values.check_stores(stores, external)
     if not 0 < port < 65_535:
         raise ValueError(f"--port {port}: between 1 and 65534, as the port after it is taken too")
-    try:
-        address = address or machine_network.own_address()
-    except machine_network.NoAddress as error:
-        raise machine_network.NoAddress(f"{error}; give its address with --advertise-address") from None
-    return ClusterConfig(
+    config = ClusterConfig(
         name,
         stores=0 if external else stores,
         port=port,
         etcd_servers=external,
-        address=machine_network.check_address(address, "--advertise-address"),
         flags=flags,
     )
+    config = address_ranges.chosen(config, ip_family, {}, 0)
+    try:
+        addresses = own_addresses.known(address, "--advertise-address", family=config.families[0])
+    except machine_network.NoAddress as error:
+        advice = "" if address else "; give its address with --advertise-address"
+        raise machine_network.NoAddress(f"{error}{advice}") from None
+    return own_addresses.placed(config, addresses, "--advertise-address", are_given=bool(address))
 
 
 def _check_same(existing: ClusterConfig, options: Options) -> None:
@@ -193,8 +199,10 @@ def _check_same(existing: ClusterConfig, options: Options) -> None:
             f"this machine is node {existing.nodes[0].name} of a cluster that it calls {existing.name!r}; "
             f"another --name makes a new one, and `argosy down{its_flag}` makes it leave that one"
         )
+    flag_values.refuse_others(existing, address_ranges.asked_of(existing, options.ip_family))
+    others = [part for part in options.advertise_address.lower().split(",") if part.strip() not in existing.addresses]
     asked_and_there = {
-        "advertise-address": (options.advertise_address or None, existing.address),
+        "advertise-address": (options.advertise_address if any(others) else None, ",".join(existing.addresses)),
         "etcd-servers": (options.etcd_servers.strip(",") or None, ",".join(existing.etcd_servers) or "of its own"),
         "stores": (options.stores, existing.stores),
         "port": (options.port, existing.port),

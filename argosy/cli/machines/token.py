@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shlex
 from typing import TYPE_CHECKING, Annotated
 
 import typer
@@ -74,7 +75,7 @@ def create(
         print(script.text(lines, install_from), end="")
     elif server:
         token = _make_for_servers(layout, config, _seconds(ttl or "2h"), description)
-        print(f"argosy server --join {config.api_address} --token {token}")
+        print(f"argosy server --join {shlex.quote(config.api_address)} --token {token}")
     else:
         print(join_command(config, make(layout, config, ttl_s=_seconds(ttl or "24h"), description=description)))
 
@@ -190,7 +191,7 @@ def _make_for_servers(layout: Layout, config: ClusterConfig, ttl_s: float, descr
 
 def join_command(config: ClusterConfig, token: JoinToken) -> str:
     """What is typed on a machine that joins."""
-    return f"argosy join {config.api_address} --token {token}"
+    return f"argosy join {shlex.quote(config.api_address)} --token {token}"
 
 
 def _server(name: str) -> tuple[Layout, ClusterConfig]:

@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from argosy.cli.cluster_config import process_flags
@@ -21,13 +22,14 @@ from argosy.deploy.lifecycle import cleanup, launch
 from argosy.deploy.lifecycle.credentials import certificates, handover, user_kubeconfigs
 from argosy.deploy.lifecycle.store import planes, store_members
 from argosy.deploy.machine import preflight
-from argosy.deploy.network import machine_network
+from argosy.deploy.network import own_addresses
 from argosy.deploy.network.network import topology_of
 from argosy.deploy.network.virtual_ip import VirtualIp
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.errors import UserError
 from argosy.host import real_host
+from argosy.ip_families import host_port
 from argosy.places import which
 from argosy.wire.http import StreamHttp
 
@@ -56,12 +58,11 @@ def join(layout: Layout, wanted: Wanted, progress: Progress) -> None:
                 f"`argosy down{its_flag}` removes it, and another --name is for a control plane beside it"
             )
         preflight.check_server()
-        address = wanted.address or machine_network.own_address(towards=host)
-        machine_network.check_address(address, "--advertise-address")
-        with progress.step(f"{host}:{port} hands over the cluster's keys"):
+        addresses = own_addresses.known(wanted.address, "--advertise-address", towards=host)
+        with progress.step(f"{host_port(host, port)} hands over the cluster's keys"):
             bundle = asyncio.run(bootstrap.ask_bundle(StreamHttp(), wanted.server, wanted.token))
         try:
-            config = _configuration(layout, bundle, address, wanted)
+            config = _configuration(layout, bundle, addresses, wanted)
         except BaseException:
             cleanup.remove(layout)
             raise
@@ -71,13 +72,14 @@ def join(layout: Layout, wanted: Wanted, progress: Progress) -> None:
     print(f"The cluster has {store_members.tolerance(count)}.")
 
 
-def _configuration(layout: Layout, bundle: Bundle, address: str, wanted: Wanted) -> ClusterConfig:
+def _configuration(layout: Layout, bundle: Bundle, addresses: Sequence[str], wanted: Wanted) -> ClusterConfig:
     """With the files that asking the store takes."""
-    config = handover.unpack(bundle, layout, address)
+    config = handover.unpack(bundle, layout, addresses[0])
+    config = own_addresses.placed(config, addresses, "--advertise-address", are_given=bool(wanted.address))
     flags = process_flags.merged(config.flags, wanted.flags)
     config = replace(config, flags=flags, api_names=(*config.api_names, *wanted.names))
     if config.endpoint is not None and config.endpoint.is_virtual:
-        VirtualIp(config.endpoint.host, address)
+        VirtualIp(config.endpoint.host, config.address)
     preflight.check_server_ports(config)
     certificates.ensure_store_client(layout, config, real_host())
     return planes.with_member(layout, config)

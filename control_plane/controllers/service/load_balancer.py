@@ -10,13 +10,12 @@ and touches nothing else, so that a cloud's controller can do the work.
 from __future__ import annotations
 
 import hashlib
-import ipaddress
 from collections.abc import Sequence
 from typing import Final
 
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.service import pods
-from argosy.ip_families import family_of, of_family
+from argosy.ip_families import canonical, family_of, of_family
 from argosy.objects import booleans, load_balancer, meta
 from argosy.objects.endpoint_slice import by_service
 from argosy.objects.errors import ApiError
@@ -163,7 +162,7 @@ class ServiceLbController(Controller):
         key, present = meta.key(service), of_family(load_balancer.addresses(service), family)
         pools = [pool for pool in self._pools if pool.family == family]
         if asked:
-            asked = str(ipaddress.ip_address(asked))
+            asked = canonical(asked)
             if self._is_free(asked, key):
                 return asked
             self._failed(service, f"address {asked} is already allocated")

@@ -21,7 +21,7 @@ from argosy.deploy.lifecycle.backup import archive, cluster_files
 from argosy.deploy.lifecycle.backup.archive import BackupError, Reader
 from argosy.deploy.linux import netns
 from argosy.deploy.machine import preflight
-from argosy.deploy.network import machine_network
+from argosy.deploy.network import machine_network, own_addresses
 from argosy.deploy.network.network import topology_of
 from argosy.deploy.network.virtual_ip import VirtualIp
 from argosy.deploy.nodes import disks
@@ -95,7 +95,9 @@ def _configuration(backup: Reader, layout: Layout) -> ClusterConfig:
     config = replace(cluster_files.moved(found, Layout(about.cluster), layout), name=layout.name, in_memory=False)
     config = replace(config, store_members=(), store_peers=())  # they are new ones, whoever came and went before
     if config.endpoint is not None:
-        config = replace(config, address=_address_behind(config.endpoint, config.address))
+        address = _address_behind(config.endpoint, config.address)
+        if address != config.address:
+            config = own_addresses.placed(config, [address], "`argosy server --advertise-address`", are_given=False)
     if not config.is_on_lan and not config.api_only:
         # Machines that joined look for it where it was.
         preflight.check_server_ports(config)

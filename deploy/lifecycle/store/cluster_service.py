@@ -12,6 +12,7 @@ from argosy.deploy.lifecycle import control_socket
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import StorePlace
 from argosy.errors import UserError
+from argosy.ip_families import host_port
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Code, RpcError, Tls
@@ -32,7 +33,7 @@ class StoreError(UserError):
 
 
 def peer_url(member: StorePlace) -> str:
-    return f"https://{member.ip}:{member.peer_port}"
+    return f"https://{host_port(member.ip, member.peer_port)}"
 
 
 class Store:

@@ -23,6 +23,7 @@ from argosy.deploy.network.network import topology_of
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, StoreConfig
 from argosy.deploy.spec.layout import ETCD_CLIENT_PORT, ETCD_PEER_PORT, Layout, store_name
 from argosy.deploy.spec.topology import StorePlace
+from argosy.ip_families import host_port
 from argosy.pb import etcd_pb2 as pb
 from argosy.places import which
 
@@ -41,11 +42,11 @@ class Plane:
 
     @property
     def client_address(self) -> str:
-        return f"{self.address}:{ETCD_CLIENT_PORT}"
+        return host_port(self.address, ETCD_CLIENT_PORT)
 
     @property
     def peer_url(self) -> str:
-        return f"https://{self.address}:{ETCD_PEER_PORT}"
+        return f"https://{host_port(self.address, ETCD_PEER_PORT)}"
 
 
 def of_members(members: Sequence[pb.Member]) -> list[Plane]:
@@ -101,7 +102,7 @@ def with_member(layout: Layout, config: ClusterConfig) -> ClusterConfig:
         raise StoreError(f"a cluster has at most {MOST} control planes")
     names = {item.member for item in planes}
     number = next(one for one in range(1, MOST + 1) if store_name(one) not in names)
-    peers = tuple(f"{item.member}={item.address}:{ETCD_PEER_PORT}" for item in planes)
+    peers = tuple(f"{item.member}={host_port(item.address, ETCD_PEER_PORT)}" for item in planes)
     return replace(config.with_stores([StoreConfig(number, (number,), joins=True, serves=False)]), store_peers=peers)
 
 
@@ -127,7 +128,7 @@ def settle(layout: Layout, config: ClusterConfig) -> None:
             await store.take_in(own)
 
     async def leave_loopback() -> None:
-        async with Store(layout, [f"{own.ip}:{own.client_port}"]) as store:
+        async with Store(layout, [host_port(own.ip, own.client_port)]) as store:
             first, *others = await store.members(agreed=False)
             if not others and peer_url(own) not in first.peerURLs:
                 moved = pb.MemberUpdateRequest(ID=first.ID, peerURLs=[peer_url(own)])

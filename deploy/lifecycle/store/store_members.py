@@ -27,6 +27,7 @@ from argosy.deploy.nodes import disks
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, StoreConfig
 from argosy.deploy.spec.layout import Layout, store_name
 from argosy.deploy.spec.topology import StorePlace, Topology
+from argosy.ip_families import host_port
 from argosy.objects.errors import ApiError
 from argosy.places import which
 from argosy.wire.http2.network import Http2Network
@@ -150,7 +151,7 @@ def _ask(layout: Layout, topology: Topology, body: Callable[[Store], Awaitable[o
     """Talk to the store where it is: inside the cluster's network."""
 
     async def main() -> None:
-        serving = [f"{item.ip}:{item.client_port}" for item in topology.stores if item.serves]
+        serving = [host_port(item.ip, item.client_port) for item in topology.stores if item.serves]
         async with Store(layout, serving) as store:
             await body(store)
 

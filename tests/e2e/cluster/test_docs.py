@@ -32,7 +32,9 @@ from tests.root import ROOT
 
 SCALE = ROOT / "docs" / "scale.md"
 """Typed on a cluster of its own (`test_scale.py`)."""
-PAGES = sorted(page for page in (ROOT / "docs").glob("*.md") if page != SCALE)
+IPV6 = ROOT / "docs" / "ipv6.md"
+"""So is this (`test_ipv6.py`)."""
+PAGES = sorted(page for page in (ROOT / "docs").glob("*.md") if page not in (SCALE, IPV6))
 WITH_FAULTS = ("faults", "tour")
 """They also need a store of three members."""
 

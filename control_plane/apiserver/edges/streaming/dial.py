@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, Final
 
+from argosy.ip_families import canonical
 from argosy.objects import errors as status
 from argosy.objects.certificate_requests import NODE_PREFIX, node_user
 from argosy.objects.types import JsonObject
@@ -97,4 +98,4 @@ def checker(node: JsonObject, host: str) -> NodeCheck:
 def names_of(certificate: Mapping[str, Any]) -> set[str]:
     """Everybody whom a certificate, as ssl gives it, stands for."""
     subject = {value for part in certificate.get("subject", ()) for name, value in part if name == "commonName"}
-    return subject | {value for _, value in certificate.get("subjectAltName", ())}
+    return subject | {canonical(value) for _, value in certificate.get("subjectAltName", ())}

@@ -24,13 +24,18 @@ IP_PREFIX: Final = f"{ROOT}{ip_address.GROUP}/{ip_address.IP_ADDRESS.plural}/"
 
 
 class Addresses:
-    """`configured`: the ranges that the server was started with, one a family, the first family preferred."""
+    """`configured`: the ranges that the server was started with, one a family, the first family preferred.
+
+    Raises ValueError for others.
+    """
 
     def __init__(self, configured: Sequence[str], resources: Resources, host: Host) -> None:
         self._host = host
         self._taken = resources.require(ip_address.GROUP, ip_address.IP_ADDRESS.plural).cache
         self._cidrs = resources.require(service_cidr.GROUP, service_cidr.SERVICE_CIDR.plural).cache
         self._configured = {str(ipaddress.ip_network(cidr)): AddressRange(cidr, host.rng) for cidr in configured}
+        if len({item.family for item in self._configured.values()}) < len(configured):
+            raise ValueError(f"the range of Services, {','.join(configured)}: one for each IP family is wanted")
         self._made = dict(self._configured)
         self._usable: list[AddressRange] = list(self._configured.values())
         self._seen = (0, 0)

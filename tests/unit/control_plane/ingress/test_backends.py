@@ -38,3 +38,10 @@ def test_ports_and_addresses_behind_a_service() -> None:
             addresses(web, slices, port)
     with pytest.raises(BackendError, match="ExternalName"):
         addresses(service(type="ExternalName", externalName="x.test"), [], {"number": 80})
+
+
+def test_a_pod_with_two_addresses_counts_once() -> None:
+    slices = [endpoints(("10.0.0.1", {})), endpoints(("fd00::1", {}), kind="IPv6")]
+    web = service({"name": "http", "port": 80}, ipFamilies=["IPv6", "IPv4"])
+    assert addresses(web, slices, {}) == ("[fd00::1]:8080",)
+    assert addresses(web, slices[:1], {}) == ("10.0.0.1:8080",)

@@ -295,3 +295,14 @@ def test_what_a_patch_for_all_nodes_lacks_is_said_once(skip: bool) -> None:
 def test_a_name_that_cannot_be_is_not_blamed_on_the_file(name: str) -> None:
     with pytest.raises(ValueError, match=r"^'[^']*': a name has 1 to 38 lower-case letters, digits, dashes and dots"):
         read("", name)
+
+
+def test_ipv6_is_taken_with_its_ranges_and_addresses() -> None:
+    wanted = read(
+        """
+        networking: {ipFamily: dual, podSubnet: "fd01::/56,10.1.0.0/16", apiServerAddress: "::1"}
+        nodes: [{extraPortMappings: [{containerPort: 80, hostPort: 8080, listenAddress: "::"}]}]
+        """
+    )
+    assert wanted.flags["ip_family"] == "dual" and wanted.flags["publish"][0].startswith("[::]:8080:80/TCP@")
+    assert wanted.cluster == {"cluster_cidr": "fd01::/56,10.1.0.0/16", "listen_address": "::1"}

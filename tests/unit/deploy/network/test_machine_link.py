@@ -16,7 +16,7 @@ from argosy.deploy.linux import netns
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.network import machine_link, ranges
 from argosy.deploy.network.lan import BRIDGE, Lan
-from argosy.deploy.spec.layout import GATEWAY, LAN_CIDR, MACHINE_IP, Layout, node_ip
+from argosy.deploy.spec.layout import GATEWAY, LAN_CIDR, MACHINE_IP, Layout, node_ip, twin
 from argosy.deploy.spec.topology import NetworkMember
 
 PORT = 8099
@@ -97,3 +97,33 @@ def test_a_range_that_is_in_use_stays_as_it_is(layout: Layout, machine: str) -> 
     assert netns.accepts(machine, GATEWAY, PORT) is False and netns.inside(
         machine, lambda: machine_link.is_there(layout)
     )
+
+
+def test_in_ipv6_too_only_the_machine_gets_in_and_nobody_out(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Even where the machine forwards for a neighbour under the very address that it has on the cable."""
+    monkeypatch.setattr(machine_link, "make", lambda *_, **__: None)
+    Lan(layout, pods=["fd00:1::/56"]).ensure([NetworkMember("node-1", node_ip(1), is_node=True)])
+    monkeypatch.undo()
+    own, neighbour = (layout.namespace(name) for name in ("cp-8", "cp-9"))
+    machine, node = layout.namespace_path("cp-8"), layout.namespace_path("node-1")
+    machine_ip, target = twin(MACHINE_IP, "IPv6"), twin(node_ip(1), "IPv6")
+    netns.batch([f"netns add {own}", f"netns add {neighbour}"])
+    netns.set_sysctls(machine, {"ipv6/conf/all/forwarding": "1", "ipv6/conf/default/accept_dad": "0"})
+    cable = f"link add out type veth peer name eth0 netns {neighbour}"
+    netns.batch(["link set lo up", cable, "addr add fd31::1/64 dev out", "link set out up"], own)
+    netns.batch(
+        ["addr add fd31::2/64 dev eth0 nodad", "link set eth0 up", "route add default via fd31::1"], neighbour
+    )
+    hook = f"type nat hook postrouting priority srcnat; ip6 saddr fd31::2 snat to {machine_ip};"
+    netns.tool(
+        ["nsenter", f"--net={machine}", "--", "nft", "-f", "-"],
+        stdin=f"table ip6 world {{ chain out {{ {hook} }}; }}",
+    )
+    netns.inside(machine, lambda: machine_link.make(layout, LAN_CIDR, BRIDGE, ipv6=True))
+    with netns.listening(node, target, PORT) as server, netns.listening(machine, "::", PORT):
+        found = seen(server)
+        assert wait_until(lambda: netns.accepts(machine, target, PORT), 10.0)
+        assert wait_until(lambda: found == [machine_ip], 5.0)
+        assert wait_until(lambda: netns.accepts(layout.namespace_path("cp-9"), "fd31::1", PORT), 10.0)
+        assert not netns.accepts(layout.namespace_path("cp-9"), target, PORT)
+        assert netns.accepts(machine, machine_ip, PORT) and not netns.accepts(node, machine_ip, PORT)

@@ -60,3 +60,26 @@ def test_a_kernel_that_has_neither_is_refused_by_name(layout: Layout, monkeypatc
     monkeypatch.setattr(pod_bridge, "BR_NETFILTER", f"{layout.run}/none")
     with pytest.raises(preflight.NotReady, match="CONFIG_NF_TABLES_BRIDGE"):
         preflight.check(uplink=False)
+
+
+@pytest.mark.parametrize("br_netfilter", ["0", "1"])
+def test_pods_find_each_other_in_ipv6_and_no_address_goes_round_the_rules(layout: Layout, br_netfilter: str) -> None:
+    Lan(layout, pods=["fd00:1::/56"], services=["fd00:2::/112"]).ensure(
+        [NetworkMember("node-1", node_ip(1), is_node=True)]
+    )
+    node, path = layout.namespace("node-1"), layout.namespace_path("node-1")
+    netns.set_sysctls(path, {"bridge/bridge-nf-call-ip6tables": br_netfilter})
+    netns.batch([f"netns add {layout.namespace(pod)}" for pod in PODS])
+    netns.batch([f"addr add fd00:1::1/64 dev {POD_BRIDGE}", f"link set {POD_BRIDGE} up"], node)
+    for number, pod in enumerate(PODS, start=2):
+        cable = [f"link add {pod} type veth peer name eth0 netns {layout.namespace(pod)}"]
+        netns.batch([*cable, f"link set {pod} master {POD_BRIDGE} up"], node)
+        own = [f"addr add {prefix}::{number}/64 dev eth0 nodad" for prefix in ("fd00:1", "fe80")]
+        netns.batch([*own, "link set eth0 up"], layout.namespace(pod))
+    assert wait_until(lambda: answers(layout, "cp-8", "fd00:1::3"), 10.0)
+    assert not answers(layout, "cp-8", "fe80::3%eth0")
+    rules = DROP.replace("ip daddr", "ip6 daddr").format("fd00:1::3")
+    netns.tool(["nsenter", f"--net={path}", "--", "nft", "-f", "-"], stdin=rules)
+    assert not answers(layout, "cp-8", "fd00:1::3")
+    netns.inside(path, pod_bridge.remove)
+    assert wait_until(lambda: answers(layout, "cp-8", "fe80::3%eth0"), 10.0), "nothing else was in the way"

@@ -106,8 +106,9 @@ class Lan:
 
     def serve(self, namespace: str, address: str, port: int) -> None:
         """A TCP and a UDP server that say their address and their peer's."""
-        tcp = inside(namespace, lambda: socket.create_server((address, port), backlog=64))
-        udp = inside(namespace, lambda: socket.socket(socket.AF_INET, socket.SOCK_DGRAM))
+        family = socket.AF_INET6 if ":" in address else socket.AF_INET
+        tcp = inside(namespace, lambda: socket.create_server((address, port), family=family, backlog=64))
+        udp = inside(namespace, lambda: socket.socket(family, socket.SOCK_DGRAM))
         udp.bind((address, port))
         self._sockets += [tcp, udp]
 

@@ -20,9 +20,11 @@ from argosy.deploy.lifecycle import cleanup, launch
 from argosy.deploy.lifecycle.addons import AddonError
 from argosy.deploy.lifecycle.store import store_members
 from argosy.deploy.machine import preflight
+from argosy.deploy.network import machine_network
 from argosy.deploy.spec import cluster, external_store
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import CLUSTER_CIDR, WIDE_CLUSTER_CIDR
+from argosy.errors import UserError
 from tests.ports import free_ports
 
 GIB = 1 << 30
@@ -326,3 +328,63 @@ def test_settings_of_nodes_come_from_files_and_the_nearest_wins(
     existing(config)
     with pytest.raises(ValueError, match="is there with another --kubelet-config"):
         up(f"--kubelet-config {tmp_path}/kubelet.yaml")
+
+
+def networking(folder: Path, text: str) -> str:
+    file = folder / "cluster.yaml"
+    file.write_text(f"{{kind: Cluster, apiVersion: argosy.dev/v1, {text}}}")
+    return f"--config {file}"
+
+
+@pytest.mark.parametrize(
+    ("text", "pods", "services", "dns"),
+    [
+        ("ipFamily: ipv6", "fd00:10:244::/56", "fd00:10:96::/112", "fd00:10:96::a"),
+        ("ipFamily: dual", "10.244.0.0/16,fd00:10:244::/56", "10.96.0.0/16,fd00:10:96::/112", "10.96.0.10"),
+        ("podSubnet: 'FD01:0::1/48'", "fd01::/48", "fd00:10:96::/112", "fd00:10:96::a"),
+        (
+            "ipFamily: dual, serviceSubnet: 'fd02::/108, 10.2.0.0/16'",
+            *("10.244.0.0/16,fd00:10:244::/56", "fd02::/108,10.2.0.0/16", "fd02::a"),
+        ),
+    ],
+)
+def test_ranges_follow_the_ip_family_and_the_same_file_fits_again(
+    up: Up, existing: Callable[[ClusterConfig], None], tmp_path: Path, text: str, pods: str, services: str, dns: str
+) -> None:
+    config = up(networking(tmp_path, text))
+    assert (config.cluster_cidr, config.service_cidr, config.cluster_dns) == (pods, services, dns)
+    existing(config)
+    assert up(networking(tmp_path, text)) == config
+    with pytest.raises(ValueError, match="--ip-family"):
+        up("--ip-family ipv4")
+
+
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [
+        (
+            "ipFamily: dual, podSubnet: 10.1.0.0/16",
+            "the IP family is dual, which takes an IPv4 range and an IPv6 range",
+        ),
+        ("ipFamily: ipv4, serviceSubnet: 'fd00::/112'", "the IP family is ipv4, which takes an IPv4 range$"),
+        ("podSubnet: 'fd01::/48', serviceSubnet: 10.2.0.0/16", "serviceSubnet 10.2.0.0/16: the IP family is ipv6"),
+        ("podSubnet: '10.1.0.0/16,10.2.0.0/16'", "one range for each IP family"),
+        ("podSubnet: '10.1.0.0/16,'", "a range such as"),
+        ("podSubnet: 'fe80::/48'", "fe80::/48 is not routed"),
+        ("podSubnet: 'fd01::/80'", "too small for 3 nodes, of which each has a /64"),
+        ("serviceSubnet: 'fd01::/48'", "between /64 and /124"),
+        ("podSubnet: 'fd01::/48', serviceSubnet: 'fd01::/112'", "overlaps"),
+    ],
+)
+def test_ranges_that_cannot_be_are_refused(up: Up, tmp_path: Path, text: str, said: str) -> None:
+    with pytest.raises((ValueError, UserError), match=said):
+        up(networking(tmp_path, text))
+
+
+def test_an_ip_family_is_one_of_three_that_the_kernel_has(up: Up, monkeypatch: pytest.MonkeyPatch) -> None:
+    assert up("--ip-family IPv6 --hollow-nodes 3000").cluster_cidr == "fd00:10:240::/48"
+    with pytest.raises(ValueError, match="--ip-family both: ipv4, ipv6 or dual"):
+        up("--ip-family both")
+    monkeypatch.setattr(machine_network, "has_ipv6", lambda: False)
+    with pytest.raises(preflight.NotReady, match="this kernel has no IPv6"):
+        up("--ip-family dual")

@@ -31,3 +31,16 @@ async def test_a_default_range_that_is_not_the_configured_one_gets_an_event(api)
     (event,) = (await api.client().events.list(namespace="default")).items
     assert event["reason"] == "KubernetesDefaultServiceCIDRInconsistent"
     assert "[10.97.0.0/24] does not match" in event["message"]
+
+
+@scene("with_api", service_cidr=("10.96.0.0/16", "fd00:10:96::/112"))
+async def test_the_default_range_gains_the_family_that_the_server_was_given_since(api) -> None:
+    parts, key = api.server.parts, "/registry/networking.k8s.io/servicecidrs/kubernetes"
+    ranges = api.client().servicecidrs
+    before = {**await ranges.get("kubernetes"), "spec": {"cidrs": ["10.96.0.0/16"]}}
+    await parts.store.remove(key, (await parts.store.read(key)).revision)
+    await ranges.create({**before, "metadata": {"name": "kubernetes"}})
+    await parts.feeder.consistent()
+    await service_addresses.ensure(parts)
+    assert (await ranges.get("kubernetes"))["spec"]["cidrs"] == ["10.96.0.0/16", "fd00:10:96::/112"]
+    assert len((await services_of(api).create(service(ipFamilyPolicy="RequireDualStack")))["spec"]["clusterIPs"]) == 2

@@ -352,3 +352,18 @@ async def test_a_pods_change_costs_nothing_for_services_that_share_only_a_label(
     await world.settle()
     assert {meta.name(each) for each in world.api.all("endpoints") if each.get("subsets")} == {"all", "part-7"}
     assert set(looked_at) == {"all", "part-7"}
+
+
+@pytest.mark.parametrize(("cluster_ip", "wanted"), [("10.96.0.7", "10.244.0.1"), ("fd00:96::7", "fd00::1")])
+@scene(run)
+async def test_a_service_that_names_no_families_has_that_of_its_address(
+    world: World, *, cluster_ip: str, wanted: str
+) -> None:
+    controllers(world)
+    world.api.put("services", service(ipFamilies=[], clusterIP=cluster_ip))
+    made = web_pod(world, "a", "10.244.0.1")
+    made["status"]["podIPs"] = [{"ip": "10.244.0.1"}, {"ip": "fd00::1"}]
+    world.api.put("pods", made)
+    await world.settle()
+    (endpoints,) = world.api.all("endpoints")
+    assert [item["ip"] for item in endpoints["subsets"][0]["addresses"]] == list(shown(world)) == [wanted]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import functools
 from collections.abc import Sequence
 from typing import Any
 
@@ -352,3 +353,35 @@ def test_the_announcement_is_an_arp_request_for_itself() -> None:
     assert frame.hex() == (
         "ffffffffffff0200000000010806" "0001080006040001" "020000000001" "0a4dc801" "000000000000" "0a4dc801"
     )  # fmt: skip
+
+
+BOTH = {"ipFamilies": ["IPv6", "IPv4"], "ipFamilyPolicy": "RequireDualStack"}
+
+
+@scene(functools.partial(on_lan, pool=(*POOL, "fd00::/64")))
+async def test_each_family_has_its_address_and_one_node_has_both(world: World, lan: Lan) -> None:
+    world.api.put("services", service(**BOTH, loadBalancerIP="FD00::0:7"))
+    await world.settle(4.0)
+    assert address_of(found(world)) == "fd00::7,10.77.200.1"
+    (before,) = lan.holders("fd00::7")
+    assert lan.holders("10.77.200.1") == [before]
+    lan.hang(before)
+    await world.settle(12.0)
+    assert [before] != lan.holders("fd00::7") == lan.holders("10.77.200.1") != []
+    world.api.change("services", "default/web", {"spec": {"ipFamilies": ["IPv6"], "ipFamilyPolicy": "SingleStack"}})
+    await world.settle(6.0)
+    assert (address_of(found(world)), lan.holders("10.77.200.1")) == ("fd00::7", [])
+    assert len(lan.holders("fd00::7")) == 1
+
+
+@scene(on_lan)
+async def test_a_family_without_a_pool_is_named_unless_it_is_only_preferred(world: World, lan: Lan) -> None:
+    world.api.put("services", service("needs", **BOTH))
+    world.api.put("services", service("other", ipFamilies=["IPv6"], loadBalancerIP="10.77.200.2"))
+    world.api.put("services", service("prefers", **{**BOTH, "ipFamilyPolicy": "PreferDualStack"}))
+    await world.settle(4.0)
+    assert [address_of(found(world, name)) for name in ("needs", "other", "prefers")] == ["", "", "10.77.200.1"]
+    assert {text.rpartition(": ")[2] for text in world.events("SyncLoadBalancerFailed")} == {
+        "the load balancer pool has no IPv6 addresses",
+        "address 10.77.200.2 is not of the Service's IP family, IPv6",
+    }

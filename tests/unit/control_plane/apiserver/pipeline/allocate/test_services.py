@@ -295,3 +295,15 @@ async def test_a_finalizer_that_goes_by_the_status_frees_address_and_ports(api) 
     await services.delete("s", namespace="default")
     await services.patch("s", {"metadata": {"finalizers": None}}, namespace="default", subresource="status")
     assert (await services.create(asked))["spec"]["clusterIP"] == "10.96.0.77"
+
+
+@scene("with_api", service_cidr=("fd00:10:96::/64", "10.96.0.0/16"))
+async def test_with_ipv6_first_every_address_is_in_its_range_however_wide(api):
+    services = services_of(api)
+    for number in range(20):
+        spec = (await services.create(service(f"s{number}", ipFamilyPolicy="RequireDualStack")))["spec"]
+        six, four = spec["clusterIPs"]
+        assert spec["ipFamilies"] == ["IPv6", "IPv4"] and six.startswith("fd00:10:96::") and four.startswith("10.96.")
+    assert (await services.create(service("second", clusterIP="10.96.0.9")))["spec"]["ipFamilies"] == ["IPv4"]
+    await services.create(service("spelled", clusterIP="fd00:10:96::9"))
+    await refused(services.create(service("again", clusterIP="FD00:10:96:0::9")), 422)

@@ -1,0 +1,64 @@
+"""This machine's addresses in a cluster of several machines: one for each of the cluster's IP families."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Final
+
+from argosy.deploy.linux import netns
+from argosy.deploy.network import machine_network
+from argosy.deploy.network.machine_network import NoAddress
+from argosy.deploy.spec.cluster import ClusterConfig
+from argosy.ip_families import IPV4, IPV6, family_of, of_family
+from argosy.places import TUNNEL
+
+_PASSING: Final = ("temporary", "deprecated", "tentative", "secondary")
+"""Flags of addresses that a node is not known by."""
+
+
+def known(given: str, flag: str, towards: str = "", family: str = IPV4) -> tuple[str, ...]:
+    """Those of a flag, with a comma between two; without any, the one on the way to a host, or of the default route
+    of `family`. Raises NoAddress."""
+    parts = [part.strip() for part in given.split(",") if part.strip()] or [_routed(towards, family)]
+    found = tuple(machine_network.check_address(part, flag) for part in parts)
+    if len(set(map(family_of, found))) < len(found):
+        raise NoAddress(f"{flag} {given}: one address for each IP family is wanted")
+    return found
+
+
+def placed(config: ClusterConfig, addresses: Sequence[str], flag: str, *, are_given: bool) -> ClusterConfig:
+    """With this machine's addresses: those that are `known`, and for a family that they lack, one of the same link.
+
+    Raises NoAddress, CommandError.
+    """
+    for address in addresses:
+        if are_given and family_of(address) not in config.families:
+            raise NoAddress(f"{flag} {address}: the cluster has {config.families[0]} only")
+    found = [of_family(addresses, family) or _beside(addresses[0], family, flag) for family in config.families]
+    return replace(config, address=found[0], second_address="".join(found[1:]))
+
+
+def _routed(towards: str, family: str) -> str:
+    """By the other family where there is no way by this one."""
+    try:
+        return machine_network.own_address(towards, family)
+    except NoAddress as error:
+        try:
+            return machine_network.own_address(towards, IPV4 if family == IPV6 else IPV6)
+        except NoAddress:
+            raise error from None
+
+
+def _beside(address: str, family: str, flag: str) -> str:
+    for link in json.loads(netns.tool(["ip", "-json", "addr", "show", "scope", "global"])):
+        items = [item for item in link.get("addr_info", ()) if item]
+        if link.get("ifname") != TUNNEL and any(item["local"] == address for item in items):
+            lasting = [item["local"] for item in items if not any(item.get(name) for name in _PASSING)]
+            if found := of_family(lasting, family):
+                return found
+    raise NoAddress(
+        f"the cluster has {family}, and this machine has no such address on the link of {address}; "
+        f"{flag} takes one for each family, with a comma between"
+    )

@@ -1,0 +1,19 @@
+"""A node that comes back with other ranges keeps nothing of the former ones."""
+
+from __future__ import annotations
+
+import pytest
+
+from argosy.node_agent.network.former_range import drop_former_gateways
+from argosy.places import POD_BRIDGE
+from tests.unit.node_agent.proxy.conftest import Lan, inside, lan  # noqa: F401
+
+
+@pytest.mark.root
+def test_the_bridge_loses_the_ipv6_address_of_a_former_range(lan: Lan) -> None:  # noqa: F811
+    lan.run("ip", "link", "add", POD_BRIDGE, "type", "bridge")
+    for address, device in (("fd00:0:0:1::1", POD_BRIDGE), ("fd00:0:0:2::1", POD_BRIDGE), ("fd31::1", "lan")):
+        lan.run("ip", "addr", "add", f"{address}/64", "dev", device, "nodad")
+    inside(lan.node, lambda: drop_former_gateways(["10.244.2.0/24", "fd00:0:0:2::/64"]))
+    shown = lan.run("ip", "-6", "addr")
+    assert [address in shown for address in ("fd00:0:0:1::1", "fd00:0:0:2::1", "fd31::1")] == [False, True, True]
