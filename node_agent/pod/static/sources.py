@@ -189,8 +189,7 @@ class Url:
             try:
                 data = await self._fetch()
             except HttpError as error:
-                log.warning("static pods cannot be fetched", url=self._origin, error=error)
-                yield [_kept(good, f"{self._origin}: {error}")]
+                yield [_kept(good, f"{self._origin}: {str(error).removeprefix(f'{self._request.url}: ')}")]
             else:
                 if data != last:
                     good, last = await asyncio.to_thread(_renewed, good, data, "http", self._config.node_name), data

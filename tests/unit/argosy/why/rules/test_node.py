@@ -30,7 +30,7 @@ def test_a_manifest_that_is_at_fault_is_named() -> None:
 def test_a_static_pod_is_changed_on_its_node_and_has_events_by_its_own_uid() -> None:
     static = {"annotations": {meta.MIRROR: "abc"}}
     (finding,) = told(pod(state=waiting("CreateContainerError"), metadata=static), node()).findings
-    assert finding.command == "argosy node exec node-1 --name argosy -- ls /etc/kubernetes/manifests"
+    assert finding.command == "argosy node exec node-1 -- ls /etc/kubernetes/manifests"
     mirror = pod(state=waiting("ContainerCreating"), metadata=static)
     mirror["status"]["phase"] = "Pending"
     failed = event(pod(metadata={"uid": "abc"}), "FailedMount", "no such folder")

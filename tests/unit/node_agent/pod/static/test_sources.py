@@ -82,7 +82,7 @@ class Server:
     async def send(self, request: Request, **_: object) -> Response:
         assert (request.url, request.headers) == ("http://pods.test/all?key=secret", {"X-Node": "a:b"})
         if self.answer is None:
-            raise HttpError("connection refused")
+            raise HttpError(f"{request.url}: connection refused")
         return self.answer
 
 
