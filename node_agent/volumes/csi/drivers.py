@@ -66,13 +66,13 @@ class Drivers:
 
     async def register(self, plugin: Plugin) -> None:
         driver = Driver(plugin.name, plugin.endpoint, self._network, self._links.host.clock, self._metrics)
+        # First: the scheduler sends pods as soon as the node has the driver's labels.
+        self._registered[plugin.name] = plugin, driver
         try:
             await self.tell_of(driver)
         except CsiError as error:
-            if plugin.name not in self._registered:
-                await self._withdraw(plugin.name)
+            await self.deregister(plugin)
             raise PluginError(str(error)) from None
-        self._registered[plugin.name] = plugin, driver
         self._look.set()
         self._changed(plugin.name)
 
@@ -125,7 +125,9 @@ class Drivers:
         now_s = self._links.host.clock.monotonic()
         if name in self._untold:
             return self._untold[name] + RETRY_S - now_s
-        uid, told_s = self._told.get(name, ("", now_s))
+        if name not in self._told:
+            return None
+        uid, told_s = self._told[name]
         if self._node_uid() not in ("", uid):
             return 0.0
         period_s = meta.spec(self._objects.get(name) or {}).get("nodeAllocatableUpdatePeriodSeconds")

@@ -1,5 +1,7 @@
 """What the cluster is told of a node's drivers."""
 
+import asyncio
+
 import pytest
 
 from argosy.node_agent.plugins.plugin import Plugin, PluginError
@@ -64,6 +66,18 @@ async def test_a_driver_that_contradicts_the_nodes_labels_is_refused(world):
     with pytest.raises(PluginError, match="detected topology value collision"):
         await world.register()
     assert not listed(world)
+
+
+@scene(with_driver, registered=False)
+async def test_a_pod_that_comes_for_the_drivers_label_finds_the_driver(world):
+    held = world.driver.held["GetInfo"] = asyncio.Event()
+    registering = asyncio.create_task(world.register())
+    await world.until(lambda: world.driver.asked("GetInfo"))
+    world.claim()
+    await world.run_pod()
+    held.set()
+    await registering
+    assert (world.events("FailedMount"), len(world.driver.asked("GetInfo"))) == ([], 1)
 
 
 @scene(with_driver)
