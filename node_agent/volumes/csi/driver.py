@@ -47,6 +47,15 @@ class Driver:
         answer = await self.call(pb.NodeGetCapabilitiesRequest(), pb.NodeGetCapabilitiesResponse)
         return frozenset(item.rpc.type for item in answer.capabilities)
 
+    async def undo(self, request: Message, answer: type[Message]) -> None:
+        """A volume that it does not know any more needs no undoing, though upstream would ask for ever. The caller
+        finds out whether something is still mounted. Raises CsiError."""
+        try:
+            await self.call(request, answer)
+        except CsiError as error:
+            if error.code is not Code.NOT_FOUND:
+                raise
+
     async def call(self, request: Message, answer: type[M]) -> M:
         """The method that `request` is named after, on a connection of its own. Raises CsiError."""
         method = SERVICE + type(request).__name__.removesuffix("Request")

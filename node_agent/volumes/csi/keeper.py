@@ -225,7 +225,7 @@ class Keeper:
         if publication.is_touched:
             with _step("unpublish", place, "FailedUnMount"), self._timed("volume_unmount"):
                 request = pb.NodeUnpublishVolumeRequest(volume_id=place.handle, target_path=place.target)
-                await self._shared.drivers.get(self.driver).call(request, pb.NodeUnpublishVolumeResponse)
+                await self._shared.drivers.get(self.driver).undo(request, pb.NodeUnpublishVolumeResponse)
                 await asyncio.to_thread(place.after_unpublishing)
             publication.is_touched = False
         if not publication.is_wanted:
@@ -239,7 +239,7 @@ class Keeper:
             driver = self._shared.drivers.get(self.driver)
             if Can.STAGE_UNSTAGE_VOLUME in await driver.abilities():
                 request = pb.NodeUnstageVolumeRequest(volume_id=place.handle, staging_target_path=place.staging)
-                await driver.call(request, pb.NodeUnstageVolumeResponse)
+                await driver.undo(request, pb.NodeUnstageVolumeResponse)
             await asyncio.to_thread(place.after_unstaging)
         self.staged, self._expansion = None, Expansion(self._links)
 

@@ -129,6 +129,18 @@ async def test_a_pod_stays_until_it_is_unpublished_and_the_data_is_never_touched
     await world.until(lambda: world.pod("default/web") is None)
 
 
+@scene(with_driver)
+async def test_a_volume_that_its_driver_has_forgotten_is_given_up_once_its_folder_is_empty(world):
+    world.claim()
+    await world.run_pod()
+    (data := world.root / next(iter(world.driver.published)) / "data").touch()
+    world.driver.failing = dict.fromkeys(("UnpublishVolume", "UnstageVolume"), Code.NOT_FOUND)
+    await world.delete("web", 1)
+    await world.told("FailedUnMount", "Directory not empty")
+    data.unlink()
+    await world.until(lambda: world.pod("default/web") is None and not world.left())
+
+
 @pytest.mark.parametrize("code", [Code.INVALID_ARGUMENT, Code.DEADLINE_EXCEEDED])
 @scene(with_driver)
 async def test_after_unstaging_has_failed_the_next_pod_has_it_staged_again(world, *, code):
