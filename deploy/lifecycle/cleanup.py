@@ -15,7 +15,7 @@ import signal
 from argosy.deploy.linux import cgroups, children, netns
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.network.network import every_network
-from argosy.deploy.nodes import mount_leftovers
+from argosy.deploy.nodes import loop_devices, mount_leftovers
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import is_supervisor
 from argosy.errors import UserError
@@ -93,6 +93,7 @@ def _remove_surroundings(layout: Layout) -> None:
     if not wait_until(lambda: cgroups.remove(layout.cgroup), KILL_TIMEOUT_S):
         raise CleanupError(f"control group {layout.cgroup} is still in use")
     mount_leftovers.remove(layout)
+    loop_devices.detach(layout.state)
     for path in mounts_below((layout.state, layout.run)):
         with contextlib.suppress(netns.CommandError):
             netns.tool(["umount", "--lazy", path])

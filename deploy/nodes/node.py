@@ -23,7 +23,7 @@ from argosy.deploy.config import checks, loopback_registries
 from argosy.deploy.images import builtin as builtin_images
 from argosy.deploy.linux import cgroups, children, netns, programs
 from argosy.deploy.linux.files import write_private
-from argosy.deploy.nodes import containerd, disks
+from argosy.deploy.nodes import containerd, disks, loop_devices
 from argosy.deploy.spec import node_stop
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import AGENT_PORT, Layout
@@ -302,6 +302,7 @@ def start(
         for service in CONTROLLED:
             fault_controls.ensure(layout.controls_file(f"{node.name}/{service}"))
         cgroups.empty(group)
+        loop_devices.detach(disks.of_node(layout, node.name))
         folders = cgroups.make(group, cpus=node.cpus, memory_bytes=node.memory_bytes)
         if not config.has_own_cni and config.is_on_lan:
             folders += cgroups.make_for_bpf(group)

@@ -15,7 +15,7 @@ from typing import Final
 
 from argosy import logs
 from argosy.deploy.linux import cgroups, netns
-from argosy.deploy.nodes import disks
+from argosy.deploy.nodes import disks, loop_devices
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.supervisor import config_change
@@ -80,6 +80,7 @@ class NodeRemovals:
         """Raises CommandError, OSError while something of the node is still in use."""
         # Again, for a node whose end the supervisor before this one did not live to see.
         self._clear(name)
+        loop_devices.detach(disks.of_node(self._layout, name))
         disks.release(disks.of_node(self._layout, name))
         with contextlib.suppress(FileNotFoundError):
             shutil.rmtree(self._layout.node(name))

@@ -1,0 +1,40 @@
+"""Loop devices that a node's storage drivers have set up. They are the machine's and outlive the node, which a reboot
+would not let them: they would hold on to their files' space for ever, even once those are deleted.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import glob
+import os
+import struct
+from typing import Final
+
+LOOP_CLR_FD: Final = 0x4C01
+LOOP_GET_STATUS64: Final = 0x4C05
+STATUS_BYTES: Final = 232
+
+
+def detach(folder: str) -> None:
+    """Those whose files are in `folder`, of a node on which nothing runs. One that is open goes when it is closed."""
+    devices = _of_other_namespaces()
+    for parent, _, names in os.walk(folder) if devices else ():
+        for name in names:
+            with contextlib.suppress(OSError):
+                found = os.lstat(os.path.join(parent, name))
+                for device in devices.get((found.st_dev, found.st_ino), ()):
+                    with open(device, "rb", buffering=0) as file:
+                        fcntl.ioctl(file, LOOP_CLR_FD)
+
+
+def _of_other_namespaces() -> dict[tuple[int, int], list[str]]:
+    """By their files' device and inode: the path that the kernel names is one that only a container had."""
+    found: dict[tuple[int, int], list[str]] = {}
+    for note in glob.glob("/sys/block/loop*/loop/backing_file"):
+        device = "/dev/" + note.split("/")[3]
+        with contextlib.suppress(OSError), open(note, "rb") as named, open(device, "rb", buffering=0) as file:
+            if not os.path.exists(named.read().rstrip(b"\n")):
+                status = fcntl.ioctl(file, LOOP_GET_STATUS64, bytes(STATUS_BYTES))
+                found.setdefault(struct.unpack_from("QQ", status), []).append(device)
+    return found
