@@ -76,7 +76,9 @@ class NodeAgent:
         self.recorder = EventRecorder(client, host, "kubelet", node=name)
         self.objects = ReferencedObjects(client, informers.single, self._wake, self._labels)
         self.relister = Relister(machine.runtime, host, config.runtime_relist_s, self._wake, machine.metrics)
-        sources = StatusSources(machine.runtime, self.relister, machine.facts, self._network_problem)
+        sources = StatusSources(
+            machine.runtime, self.relister, machine.facts, self._network_problem, machine.plugins is not None
+        )
         self.registration = Registration(config, host, client, self._node_informer, self.recorder, sources)
         self.registration.on_deleted = self._forget_range
         self._dra: DraManager | None = None

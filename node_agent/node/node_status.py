@@ -11,7 +11,7 @@ from typing import Protocol
 
 from argosy.node_agent.config import Config
 from argosy.node_agent.runtime.interface import Image, RuntimeHealth
-from argosy.objects import conditions, meta, quantity
+from argosy.objects import conditions, meta, quantity, storage
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 from argosy.places import RELEASE
@@ -133,7 +133,7 @@ def node_labels(config: Config, arch: str) -> dict[str, str]:
     return labels
 
 
-def new_node(config: Config, arch: str) -> JsonObject:
+def new_node(config: Config, arch: str, *, takes_drivers: bool) -> JsonObject:
     """Raises ValueError for malformed --node-labels or --register-with-taints."""
     try:
         taints = [parse_taint(text) for text in config.register_with_taints]
@@ -146,7 +146,7 @@ def new_node(config: Config, arch: str) -> JsonObject:
             "name": config.node_name,
             "labels": node_labels(config, arch),
             "annotations": {
-                "volumes.kubernetes.io/controller-managed-attach-detach": "true",
+                **({storage.CONTROLLER_ATTACHES: "true"} if takes_drivers else {}),
                 **({KERNEL_LACKS: ",".join(config.kernel_lacks)} if config.kernel_lacks else {}),
             },
         },

@@ -60,6 +60,8 @@ class StatusSources:
     facts: Facts
     network_problem: Callable[[], str]
     """Why pods cannot have addresses, or nothing."""
+    takes_drivers: bool = True
+    """False for a hollow node: no driver is to attach a real volume to it."""
 
 
 class Registration:
@@ -90,6 +92,7 @@ class Registration:
         self.pressure = Pressure()
         """What the node says that it runs short of."""
         self._network_problem = sources.network_problem
+        self._takes_drivers = sources.takes_drivers
         self._recorder = recorder
         self.capacity = capacity_list(config, sources.facts.capacity())
         self.ready = False
@@ -158,7 +161,7 @@ class Registration:
         return node
 
     async def _register(self) -> JsonObject:
-        wanted = new_node(self._config, self._facts.system().architecture)
+        wanted = new_node(self._config, self._facts.system().architecture, takes_drivers=self._takes_drivers)
         present = await self._present()
         wanted["status"] = node_status(self._config, {}, self.capacity, self._facts.system(), present)
         pause_s = RETRY_MIN_S

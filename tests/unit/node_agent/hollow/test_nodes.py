@@ -8,7 +8,7 @@ import pytest
 
 from argosy.host import SeededRng
 from argosy.node_agent.hollow.nodes import Config, lifetime_s, run
-from argosy.objects import conditions, meta
+from argosy.objects import conditions, meta, storage
 from argosy.wire.memory import MemoryNetwork
 from tests.scene import scene
 from tests.sim import virtual
@@ -121,3 +121,8 @@ async def test_an_annotation_that_makes_no_sense_is_named(api: NodeApi) -> None:
 async def test_a_job_ends(api: NodeApi) -> None:
     api.put("pods", make_pod("sums", nodeName="hollow-2", restartPolicy="Never"))
     await until(lambda: phase(api, "sums") == "Succeeded")
+
+
+@scene(play)
+async def test_no_driver_is_asked_to_attach_volumes_to_a_hollow_node(api: NodeApi) -> None:
+    assert not any(storage.CONTROLLER_ATTACHES in meta.annotations(node) for node in api.all("nodes"))
