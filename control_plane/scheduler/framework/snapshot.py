@@ -61,6 +61,8 @@ class Snapshot:
         self.nodes: dict[str, JsonObject] = {}
         self.models: dict[str, str] = {}
         """Of nodes that have a MODEL."""
+        self.volume_counts: dict[str, tuple[int, int]] = {}
+        """What `VolumeLimits` has worked out of a node, until a pod with claims comes or goes there."""
         self.namespace_labels: dict[str, Mapping[str, str]] = {}
         self.labels = LabelColumns(self.columns, self._all_labels)
         self.ports: dict[tuple[str, int], dict[int, dict[str, str]]] = {}
@@ -102,11 +104,6 @@ class Snapshot:
     @property
     def pod_counts(self) -> Ints:
         return self.columns.ints("pods")
-
-    @property
-    def claim_counts(self) -> Ints:
-        """Per row how many claims its pods name; one that several share counts for each."""
-        return self.columns.ints("claims")
 
     def rows_with_taint(self, taint: Taint) -> Mask:
         return self.columns.mask(("taint", taint))
@@ -174,6 +171,7 @@ class Snapshot:
         self._set_images(row, {})
         del self.nodes[name]
         self.models.pop(name, None)
+        self.volume_counts.pop(name, None)
         self.names[row] = ""
         self.columns.clear_row(row)
         self._free.append(row)
@@ -243,7 +241,7 @@ class Snapshot:
     def _count(self, row: int, info: PodInfo, by: int) -> None:
         self.pod_counts[row] += by
         if info.claim_keys:
-            self.claim_counts[row] += by * len(info.claim_keys)
+            self.volume_counts.pop(self.names[row], None)
         for resource, amount in info.requests.items():
             self.requested_column(resource)[row] += by * amount
         cpu, memory = info.score_requests

@@ -6,7 +6,7 @@ moment that a pod with its claim is placed until its VolumeAttachment is gone.
 
 from __future__ import annotations
 
-from collections import Counter
+import itertools
 from collections.abc import Callable, Iterator
 from typing import Final
 
@@ -44,20 +44,24 @@ class VolumeLimits:
         self._attachments = factory.of(client.volumeattachments)
         self._limits: dict[str, dict[str, int]] = {}
         """By driver and node."""
-        self._attached: Counter[str] = Counter()
-        """By node, of all drivers."""
+        self._versions: dict[str, int] = {}
+        """By node a number that changes with its attachments."""
+        self._numbers = itertools.count(1)
         self._attachments.add_index(NODE_INDEX, lambda attachment: (_node(attachment),))
-        self._attachments.add_handler(added=lambda new: self._attached.update([_node(new)]), deleted=self._detached)
+        self._attachments.add_handler(added=self._attached, deleted=self._detached)
         factory.of(client.csinodes).add_handler(
             added=lambda new: self._replace({}, new),
             updated=self._replace,
             deleted=lambda old: self._replace(old, {}),
         )
 
+    def _attached(self, attachment: JsonObject) -> None:
+        self._versions[_node(attachment)] = next(self._numbers)
+
     def _detached(self, attachment: JsonObject) -> None:
-        self._attached[_node(attachment)] -= 1
-        if self._attached[_node(attachment)] <= 0:
-            del self._attached[_node(attachment)]
+        self._attached(attachment)
+        if not self._attachments.is_indexed(NODE_INDEX, _node(attachment)):
+            del self._versions[_node(attachment)]
         self._changed()
 
     def _replace(self, old: JsonObject, new: JsonObject) -> None:
@@ -77,16 +81,29 @@ class VolumeLimits:
         found: list[int] = []
         for driver in sorted({driver for driver, _ in wanted} & self._limits.keys()):
             own = {volume for volume in wanted if volume[0] == driver}
-            claims = snapshot.claim_counts.tolist()
             for name, limit in self._limited(driver, snapshot):
                 row = snapshot.rows.get(name)
-                # Most nodes have room by the crudest count, which needs no look at their pods.
-                if row is None or claims[row] + self._attached[name] + len(own) <= limit:
+                if row is None or self._at_most(name, snapshot) + len(own) <= limit:
                     continue
                 held = {volume for volume in self._on_node(name, snapshot) if volume[0] == driver}
                 if own - held and len(own | held) > limit:
                     found.append(row)
         return found
+
+    def _at_most(self, name: str, snapshot: Snapshot) -> int:
+        """How many volumes of all drivers a node may have. It spares a look at the pods of nodes that have room."""
+        version, known = self._versions.get(name, 0), snapshot.volume_counts.get(name)
+        if known is None or known[0] != version:
+            claims = {key for other in snapshot.pods_on(name) for key in other.claim_keys}
+            unclaimed = [volume for volume in self._attached_to(name) if storage.volume_claim(volume) not in claims]
+            known = snapshot.volume_counts[name] = (version, len(claims) + len(unclaimed))
+        return known[1]
+
+    def _attached_to(self, name: str) -> Iterator[JsonObject]:
+        """PersistentVolumes; an empty object for one that is not known."""
+        for attachment in self._attachments.by_index(NODE_INDEX, name):
+            source = meta.spec(attachment).get("source") or {}
+            yield self._volumes.get(source.get("persistentVolumeName") or "") or {}
 
     def _limited(self, driver: str, snapshot: Snapshot) -> Iterator[tuple[str, int]]:
         limits = self._limits[driver]
@@ -96,9 +113,8 @@ class VolumeLimits:
     def _on_node(self, name: str, snapshot: Snapshot) -> Iterator[Volume]:
         for other in snapshot.pods_on(name):
             yield from self._of_pod(other)
-        for attachment in self._attachments.by_index(NODE_INDEX, name):
-            volume = self._volumes.get((meta.spec(attachment).get("source") or {}).get("persistentVolumeName") or "")
-            if source := storage.csi_source(volume or {}):
+        for volume in self._attached_to(name):
+            if source := storage.csi_source(volume):
                 yield source["driver"], source["volumeHandle"]
 
     def _of_pod(self, info: PodInfo) -> set[Volume]:

@@ -1,6 +1,7 @@
 """Nodes take no more volumes of a CSI driver than their CSINode says."""
 
 import asyncio
+from unittest import mock
 
 from argosy.control_plane.autoscaler.nodes.simulation import Simulation, fresh_node
 from argosy.control_plane.scheduler.framework.plugins import default_profile
@@ -26,7 +27,8 @@ def limited(api: FakeApi, count: int, *claims: str) -> None:
     api.put("nodes", node("a"))
     limit(api, count)
     for name in claims:
-        api.put("persistentvolumes", volume(name, spec={"csi": {"driver": DRIVER, "volumeHandle": name}}))
+        spec = {"csi": {"driver": DRIVER, "volumeHandle": name}, "claimRef": {"namespace": "default", "name": name}}
+        api.put("persistentvolumes", volume(name, spec=spec))
         api.put("persistentvolumeclaims", claim(name, volume=name))
 
 
@@ -91,3 +93,17 @@ async def test_an_imagined_node_has_the_limits_of_its_model(api: FakeApi, schedu
     await asyncio.sleep(1)
     simulation = Simulation([fresh_node(node("a"), "new")], [], profile=default_profile(claims=scheduler._volumes))
     assert [simulation.place(PodInfo.of(using(name, name))) for name in "xy"] == ["new", ""]
+
+
+@scene(run)
+async def test_the_pods_of_nodes_with_room_are_not_looked_at(api: FakeApi, scheduler: Scheduler, _h: Host) -> None:
+    limited(api, 3, "x", "y", "z")
+    for name in "xy":
+        api.put("pods", using(name, name, nodeName="a"))
+        spec = {"attacher": DRIVER, "nodeName": "a", "source": {"persistentVolumeName": name}}
+        api.put("volumeattachments", {"metadata": {"name": name}, "spec": spec})
+    await asyncio.sleep(1)
+    limits, snapshot, info = scheduler._volumes.limits, scheduler.snapshot, PodInfo.of(using("z", "z"))
+    assert limits.full_rows(info, snapshot) == []
+    with mock.patch.object(snapshot, "pods_on", side_effect=AssertionError):
+        assert limits.full_rows(info, snapshot) == []
