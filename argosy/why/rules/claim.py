@@ -60,7 +60,7 @@ def judge(snapshot: Snapshot, claim: JsonObject) -> Verdict:
     provisioner = (class_ or {}).get("provisioner")
     if volume or not name or provisioner == storage.NO_PROVISIONER:
         return _by_hand(snapshot, claim, class_)
-    if finding := drivers.of_source(snapshot, claim):
+    if finding := drivers.of_populated(snapshot, claim):
         return Verdict(phase, [finding])
     events = [each for each in snapshot.events(claim) if each.get("type") == "Warning"]
     if events:

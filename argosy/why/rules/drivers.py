@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from argosy.objects import conditions, meta, storage
+from argosy.objects import conditions, meta, snapshots, storage
 from argosy.objects.types import JsonObject
 from argosy.scheduling.taints import OUT_OF_SERVICE
 from argosy.why.explanation import Finding, Reason
 from argosy.why.rules import node
-from argosy.why.rules.phrases import about, anew, hint, last_message, listed, merge_patch, named, subject
+from argosy.why.rules.phrases import about, anew, hint, listed, merge_patch, named, subject
 from argosy.why.snapshot import Snapshot, kind_name
 
 CLAIM = "PersistentVolumeClaim"
@@ -134,7 +134,7 @@ def _growth(snapshot: Snapshot, claim: JsonObject) -> Finding:
         return Finding(
             Reason.IN_PROGRESS, subject(claim), cause, (sizes,), advice, about(snapshot, "get", claim, "-w")
         )
-    if error := error or last_message(snapshot, claim, "VolumeResizeFailed"):
+    if error:
         next_step = "correct what the message names", about(snapshot, "describe", claim)
         return Finding(Reason.STORAGE, subject(claim), "its volume fails to grow", (sizes, error), *next_step)
     if state or conditions.is_true(claim, "Resizing"):
@@ -162,28 +162,21 @@ def _modification(snapshot: Snapshot, claim: JsonObject, wanted: str) -> Finding
     return Finding(Reason.STORAGE, subject(claim), cause, ("nothing has begun to change it",), *next_step)
 
 
-def of_source(snapshot: Snapshot, claim: JsonObject) -> Finding | None:
-    """Of a claim without a volume that is to be filled from another object."""
-    source = meta.spec(claim).get("dataSourceRef") or meta.spec(claim).get("dataSource")
-    if not source:
-        return None
+def of_populated(snapshot: Snapshot, claim: JsonObject) -> Finding | None:
+    """Of a claim without a volume that is to be filled from neither a claim nor a snapshot."""
+    source = meta.spec(claim).get("dataSourceRef") or {}
     group, name, namespace = source.get("apiGroup") or "", source.get("name", ""), meta.namespace(claim)
+    if not source or (group, source.get("kind")) in (snapshots.FROM_CLAIM, snapshots.FROM_SNAPSHOT):
+        return None
     kind = kind_name(f"{group}/v1", source.get("kind", ""))
     if snapshot.lacks(kind, namespace, name):
         cause = f"it is to be filled from {named(kind, name)}, which does not exist"
         evidence = (hint(name, snapshot.names(kind, namespace)),)
-        next_step = anew(snapshot, claim, "create that, or else correct dataSource")
+        next_step = anew(snapshot, claim, "create that, or else correct dataSourceRef")
         return Finding(Reason.MISSING, subject(claim), cause, evidence, *next_step)
-    found = snapshot.get(kind, namespace, name)
-    if found is None or kind == CLAIM or meta.status(found).get("readyToUse"):
-        return None
-    if kind == "VolumeSnapshot":
-        said = (str((meta.status(found).get("error") or {}).get("message") or ""),)
-        cause = f"it is to be filled from {subject(found)}, which is not ready"
-        return Finding(Reason.STORAGE, subject(claim), cause, said, "see why", about(snapshot, "describe", found))
     storage_class = snapshot.get("StorageClass", "", storage.claim_class(claim)) or {}
     if storage.waits_for_consumer(storage_class) and not storage.selected_node(claim):
         return None
-    cause = f"no populator has filled it from {subject(found)} yet"
+    cause = f"no populator has filled it from {named(kind, name)} yet"
     advice = f"see whether a populator for {source.get('kind')} runs: provisioners leave such claims alone"
     return Finding(Reason.STORAGE, subject(claim), cause, (), advice, _all_pods(snapshot))

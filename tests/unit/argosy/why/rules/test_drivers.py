@@ -108,12 +108,11 @@ def test_a_claim_that_is_to_get_other_attributes() -> None:
 @pytest.mark.parametrize(
     ("source", "name", "cause"),
     [
-        (make("VolumeSnapshot", "s"), "t", "it is to be filled from volumesnapshot/t, which does not exist"),
-        (make("VolumeSnapshot", "s"), "s", "it is to be filled from volumesnapshot/s, which is not ready"),
+        (make("Database", "s"), "t", "it is to be filled from database.example.com/t, which does not exist"),
         (make("Database", "s"), "s", "no populator has filled it from database.example.com/s yet"),
     ],
 )
-def test_a_claim_that_waits_for_its_data(source: dict, name: str, cause: str) -> None:
+def test_a_claim_that_waits_for_a_populator(source: dict, name: str, cause: str) -> None:
     reference = {"apiGroup": source["apiVersion"].partition("/")[0], "kind": source["kind"], "name": name}
     claim = make("PersistentVolumeClaim", "data", spec={"storageClassName": "c", "dataSourceRef": reference})
     assert told(claim, source, make("StorageClass", "c", provisioner=DRIVER)).findings[0].cause == cause
