@@ -12,7 +12,6 @@ VERSIONS = {
     **dict.fromkeys(("Job", "CronJob"), "batch/v1"),
     **dict.fromkeys(("Ingress", "IngressClass", "NetworkPolicy"), "networking.k8s.io/v1"),
     **dict.fromkeys(STORAGE, "storage.k8s.io/v1"),
-    "VolumeSnapshot": "snapshot.storage.k8s.io/v1",
     "EndpointSlice": "discovery.k8s.io/v1",
     "ValidatingWebhookConfiguration": "admissionregistration.k8s.io/v1",
     "Database": "example.com/v1",

@@ -264,3 +264,27 @@ async def test_a_driver_that_needs_no_attachment_gets_none_even_if_it_says_so_la
     await cluster.delete(DRIVERS, DRIVER)
     await cluster.settle(1)
     assert await states(cluster) == {"a": "attaching"}
+
+
+@scene(run)
+async def test_a_volume_that_failed_to_detach_is_not_taken_for_attached(cluster: Cluster) -> None:
+    await begin(cluster)
+    await start(cluster, "p", "a")
+    await attacher_says(cluster, "a", attached=True)
+    await stop(cluster, "p")
+    await attacher_says(cluster, "a", attached=True, detachError={"message": "busy"})
+    await start(cluster, "q", "a")
+    assert await listed(cluster, "a") == []
+
+
+@scene(run)
+async def test_a_volume_is_detached_when_its_claim_goes_before_its_pod(cluster: Cluster) -> None:
+    await begin(cluster)
+    await mounted(cluster)
+    await cluster.delete(PVCS, "default/c")
+    await cluster.patch(PVCS, "default/c", {"metadata": {"finalizers": None}})
+    await cluster.settle(1)
+    assert await states(cluster) == {"a": "attached"}
+    await stop(cluster, "p")
+    await report(cluster, "a", volumesInUse=None)
+    assert await states(cluster) == {"a": "detaching"}
