@@ -161,4 +161,6 @@ if __name__ == "__main__":
     try:
         uvloop.run(main(settings))
     except (OSError, ValueError) as error:
+        if settings.log_file:
+            log.error("the agent cannot run", error=error)
         sys.exit(f"node_agent: {error}")

@@ -59,6 +59,13 @@ def program() -> str:
     return programs.find("containerd") or "/usr/bin/containerd"
 
 
+def search_path() -> str:
+    """PATH in a node. containerd takes the first shim and runc on it, which must not be those of an older one."""
+    folder = os.path.dirname(program())
+    is_usual = os.path.realpath(folder) in programs.SYSTEM.split(":")
+    return programs.SYSTEM if is_usual else f"{folder}:{programs.SYSTEM}"
+
+
 def release() -> tuple[int, ...]:
     """(1, 6); empty where it does not say. Raises OSError."""
     said = subprocess.run([program(), "--version"], capture_output=True, text=True, check=False).stdout

@@ -202,7 +202,7 @@ def services(config: ClusterConfig, topology: Topology, node: NodeConfig, cni_bi
         ],
         "environment": {
             **children.inherit_environment(("PYTHONPATH",)),
-            "PATH": f"{programs.SYSTEM}:{cni_bin}",
+            "PATH": f"{containerd.search_path()}:{cni_bin}",
             "HOME": "/root",
             "LANG": "C.UTF-8",
             **children.FRUGAL,

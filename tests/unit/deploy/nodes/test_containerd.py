@@ -56,3 +56,10 @@ def test_a_containerd_without_passwords_in_its_configuration_gets_headers(layout
     assert "configs" not in files[containerd.CONFIG]
     hosts = tomllib.loads(files[f"{registry_hosts.CERTS}/a.example/hosts.toml"])
     assert hosts["header"] == {"Authorization": "Basic bWU6cHc="}
+
+
+def test_a_containerd_from_elsewhere_has_its_own_shim(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(containerd, "program", lambda: "/opt/new/bin/containerd")
+    assert containerd.search_path().startswith("/opt/new/bin:/usr/local/sbin:")
+    monkeypatch.setattr(containerd, "program", lambda: "/usr/bin/containerd")
+    assert containerd.search_path().startswith("/usr/local/sbin:")
