@@ -5,6 +5,7 @@ Go's decoding is the model: null is absence, a field that the API lacks is dropp
 
 from __future__ import annotations
 
+import re
 from typing import Any, Final
 
 from argosy.api_types import messages
@@ -24,6 +25,7 @@ _WANTED: Final[dict[Form, tuple[tuple[type, ...], str]]] = {
     Form.RAW: ((dict,), "a table of fields"),
 }
 _TEXT: Final = ((str,), "text, perhaps in quotes,")
+_SURROGATE: Final = re.compile("[\ud800-\udfff]")
 _BITS: Final = {Form.INT32: 31, Form.INT_OR_STRING: 31, Form.INT64: 63}
 
 
@@ -69,6 +71,8 @@ def _one(found: Findings, field: ProtoField, value: Any, path: Path) -> Any:
             return quantity.canonical(value)
         except ValueError:
             found.mistake(path, f"{wanted} is wanted, not {value!r}")
+    elif isinstance(value, str) and _SURROGATE.search(value):
+        found.mistake(path, "has half of a surrogate pair, which is no text")
     elif isinstance(value, int) and value.bit_length() > _BITS.get(field.form, 1):
         found.mistake(path, f"{value} is too large")
     else:

@@ -93,6 +93,8 @@ class Mirrors:
                     return False
                 await pods.create(_mirror_of(reporter.pod, node))
         except ApiError as error:
+            if mirror is not None and error.code == 404:
+                return True
             log.warning("a mirror pod is not as it should be", pod=key, code=error.code, error=error.message)
             if mirror is None and node is not None and reporter is not None and self._pause_s >= TOLD_AFTER_S:
                 message = f"Static pod {key} runs, but the API does not show it: {error.message}"

@@ -36,6 +36,8 @@ _LEFTOVER: Final = re.compile(
 
 Signature = tuple[int, int, int]
 """A file's inode, size and time of change."""
+NO_FILE: Final = (0, 0, 0)
+"""Of a folder, a pipe, or a link that leads nowhere."""
 
 
 @dataclass(frozen=True)
@@ -134,10 +136,12 @@ class Files:
             paths = [os.path.join(self._path, name) for name in sorted(os.listdir(self._path)) if name[0] != "."]
         found = {}
         for path in paths:
-            with contextlib.suppress(FileNotFoundError):
+            if os.path.lexists(path):
+                found[path] = NO_FILE
+            with contextlib.suppress(OSError):
                 about = os.stat(path)
-                is_file = stat.S_ISREG(about.st_mode)
-                found[path] = (about.st_ino, about.st_size, about.st_ctime_ns) if is_file else (0, 0, 0)
+                if stat.S_ISREG(about.st_mode):
+                    found[path] = about.st_ino, about.st_size, about.st_ctime_ns
         return found
 
     async def _current(self, path: str, signature: Signature) -> tuple[Signature, Manifest]:
@@ -150,7 +154,7 @@ class Files:
             log.info("a copy among the manifests is passed over", file=path)
             return Manifest(path)
         if not os.path.isfile(path):
-            return Manifest(path, (), [f"{path}: is no file; folders within the manifests' folder are not read"])
+            return Manifest(path, (), [f"{path}: is no file, nor a link to one; folders are not searched"])
         try:
             with open(path, "rb") as file:
                 data = file.read(MAX_BODY_BYTES + 1)

@@ -32,6 +32,7 @@ SEEN: Final = "kubernetes.io/config.seen"
 API_WAIT_S: Final = 3.0
 """So long an agent that starts waits to hear of mirrors, which have its pods' last status, and of the other pods."""
 RETRY_S: Final = 1.0
+COMPLAINT_CHARS: Final = 1000
 
 
 class StaticPods:
@@ -57,6 +58,12 @@ class StaticPods:
 
     async def run(self, sources: Sequence[Source]) -> None:
         """Until cancelled."""
+        try:
+            await self._run(sources)
+        except Exception:  # the node's other pods go on
+            log.exception("static pods are not looked after any more")
+
+    async def _run(self, sources: Sequence[Source]) -> None:
         self._manifests = [None] * len(sources)
         self._found = await self._sandboxes()
         async with asyncio.TaskGroup() as group:
@@ -84,6 +91,8 @@ class StaticPods:
         async for manifests in source.follow():
             self._manifests[at] = manifests
             self._wanted, complaints = _chosen([item for each in self._manifests for item in each or ()])
+            # A file's name may be any bytes.
+            complaints = [text.encode(errors="replace").decode()[:COMPLAINT_CHARS] for text in complaints]
             for complaint in complaints:
                 if complaint not in self._told:
                     log.warning("a static pod's manifest is at fault", fault=complaint)

@@ -85,6 +85,7 @@ def test_numbers_are_quantities_and_unknown_fields_are_told() -> None:
         (written(main={"ports": [{"containerPort": "80"}]}), "a whole number is wanted, not '80'"),
         (written(main={"ports": [None]}), "a table of fields is wanted"),
         (written(main={"resources": {"limits": {"memory": "1 GB"}}}), "a quantity such as"),
+        (WEB + '    args: ["\\ud800"]\n', "args[0]: has half of a surrogate pair"),
         (written(priority=1 << 40), "is too large"),
         (written(serviceAccountName="a"), "static pods may not reference serviceaccounts"),
         (written(imagePullSecrets=[{"name": "a"}]), "may not reference secrets"),

@@ -47,6 +47,9 @@ async def test_a_folder_is_followed_from_before_it_is_there(*, tmp_path: Path) -
         (folder / "more").mkdir()
         await until(following, ["new-n1"], "more: is no file")
         (folder / "more").rmdir()
+        (folder / "loop").symlink_to("loop")
+        await until(following, ["new-n1"], "loop: is no file")
+        (folder / "loop").unlink()
         (folder / "web").rename(tmp_path / "web")
         await until(following, [])
 
