@@ -30,6 +30,18 @@ _MOUNT: Final = ("FailedMount", "FailedMapVolume")
 _SANDBOX: Final = ("FailedPrepareDynamicResources", "FailedCreatePodSandBox")
 _SET_UP: Final = (*_MOUNT, *_SANDBOX, "NetworkNotReady", "FailedSync", "PullStalled")
 _OWN_SPEC: Final = ("name", "image", "command", "args", "env", "resources", "readinessProbe", "livenessProbe")
+_NOT_SERVED: Final = {
+    "UnexpectedAdmissionError": (
+        "its node could not give it its devices, CPUs or memory",
+        "see that the node's device plug-in runs and has enough healthy devices, or ask for less",
+    ),
+    "TopologyAffinityError": (
+        "its devices, CPUs and memory are not free on the same NUMA nodes, which the scheduler does not know",
+        "ask for less, or for another node",
+    ),
+    "SMTAlignmentError": ("its node gives out whole cores only", "ask for as many CPUs as free cores have threads"),
+}
+"""Refusals of a node's resource managers, each with its cause and what helps."""
 
 
 def is_ready(pod: JsonObject) -> bool:
@@ -123,6 +135,9 @@ def _ended_by_node(snapshot: Snapshot, pod: JsonObject) -> Finding:
     if reason == "Evicted":
         next_step = change(snapshot, pod, "have it use less, or ask for more in its resources")
         return Finding(Reason.EVICTED, subject(pod), "its node evicted it", said, *next_step)
+    if reason in _NOT_SERVED:
+        cause, advice = _NOT_SERVED[reason]
+        return Finding(Reason.FAILED, subject(pod), f"{cause}: {reason}", said, *change(snapshot, pod, advice))
     next_step = "a pod that failed never starts again: see what led to it", about(snapshot, "describe", pod)
     return Finding(Reason.FAILED, subject(pod), f"its node ended it: {reason}", said, *next_step)
 

@@ -141,6 +141,13 @@ def test_an_evicted_pod_and_a_readiness_gate() -> None:
     assert told(gated).findings[0].cause == "its readiness gate lb.test/in is not True"
 
 
+def test_a_pod_that_the_nodes_managers_refused() -> None:
+    said = "Pod was rejected: Resources cannot be allocated with Topology locality"
+    status = {"phase": "Failed", "reason": "TopologyAffinityError", "message": said}
+    (finding,) = told(pod(state={"state": ended(137)}, status=status)).findings
+    assert "are not free on the same NUMA nodes" in finding.cause and finding.evidence == (said,)
+
+
 def test_a_pod_that_hangs_in_deletion_on_a_dead_node_blames_the_node() -> None:
     hanging = pod(metadata={"deletionTimestamp": ago(60)})
     (finding,) = told(hanging, node(ready="Unknown")).findings
