@@ -10,6 +10,8 @@ import asyncio
 import os
 import signal
 import sys
+from collections.abc import Coroutine, Sequence
+from dataclasses import replace
 
 import aiohttp.web  # noqa: F401  # by the server, at once: what is loaded here is shared (deploy/supervisor/zygote.py)
 import uvloop
@@ -22,6 +24,7 @@ from argosy.daemon.fork import be_known_as
 from argosy.host import Host, real_host
 from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.config import Config
+from argosy.node_agent.devices import plugins as device_plugins
 from argosy.node_agent.kubelet_api.healthz import Healthz
 from argosy.node_agent.kubelet_api.server import KubeletServer
 from argosy.node_agent.kubelet_api.statistics import MachineStats, OwnStats, Statistics
@@ -38,9 +41,14 @@ from argosy.node_agent.pod.images.docker_config import DockerConfig
 from argosy.node_agent.pod.images.pull_records import FileStore
 from argosy.node_agent.pod.probes.prober import NodeProber
 from argosy.node_agent.pod.static import sources
+from argosy.node_agent.resource_managers import metrics as manager_metrics
+from argosy.node_agent.resource_managers import policies
+from argosy.node_agent.resource_managers.managers import ResourceManagers
+from argosy.node_agent.resource_managers.pod_resources_server import PodResourcesServer
 from argosy.node_agent.runtime.agent_metrics import AgentMetrics
 from argosy.node_agent.runtime.cri import CriRuntime
 from argosy.node_agent.runtime.instrumented import instrumented
+from argosy.node_agent.topology import settings as reservations
 from argosy.node_agent.volumes.csi.source import CsiOnDemand
 from argosy.node_agent.volumes.node_volumes import NodeVolumes
 from argosy.wire.http import StreamHttp
@@ -90,14 +98,28 @@ def real_machine(config: Config, host: Host, network: Http2Network) -> tuple[Mac
     return machine, runtime, cgroups
 
 
+def _managers(
+    config: Config, host: Host, network: Http2Network, machine: Machine, cgroups: NodeCgroups
+) -> ResourceManagers:
+    """Raises ValueError for settings that the machine cannot meet, OSError."""
+    managers = ResourceManagers(config.root_dir, policies.of_machine(config), machine.runtime, network, host.clock)
+    if machine.plugins is not None:
+        machine.plugins.handle(device_plugins.TYPE, lambda: managers.devices.plugins)
+    if reserved := reservations.read(config).reserved.get("memory"):
+        cgroups.limit_pods((config.node_memory_bytes or machine.facts.capacity().memory_bytes) - reserved.value)
+    return managers
+
+
 async def main(config: Config) -> None:
     host, network = real_host(), Http2Network()
     tls = Tls.load(config.ca, config.certificate, config.key) if config.ca else None
     calls = ApiCalls(host.clock)
     client = Client(calls.network(network), config.api_servers, tls, field_manager="kubelet")
     machine, runtime, cgroups = real_machine(config, host, network)
-    agent = NodeAgent(config, host, client, machine)
-    jobs = [agent.run()]
+    managers = _managers(config, host, network, machine, cgroups)
+    agent = NodeAgent(config, host, client, replace(machine, assignments=managers))
+    pod_resources = PodResourcesServer(managers, agent.context.claims, agent.pods.active)
+    jobs = [agent.run(), pod_resources.run(config.root_dir, network)]
     certificates: NodeCertificates | None = None
     if config.rotate_certificates:
         certificates = NodeCertificates(config, host, client, agent.registration.registered)
@@ -109,7 +131,12 @@ async def main(config: Config) -> None:
         told = MachineStats(
             cgroups, machine.facts.capacity(), machine.facts.system(), booted_at(), runtime.image_bytes
         )
-        own = OwnStats(agent.relister, calls, certificates.errors if certificates else {})
+        own = OwnStats(
+            agent.relister,
+            calls,
+            certificates.errors if certificates else {},
+            lambda: (*manager_metrics.families(managers), *pod_resources.families()),
+        )
         found = Statistics(config, agent.context, agent.pods, told, own)
         streams = CriStreams(runtime)
         server = KubeletServer(
@@ -124,6 +151,14 @@ async def main(config: Config) -> None:
             health=health,
         )
         jobs.append(_serve(server, certificates))
+    try:
+        await _run(agent, jobs)
+    finally:
+        await client.close()
+
+
+async def _run(agent: NodeAgent, jobs: Sequence[Coroutine[object, object, None]]) -> None:
+    """Until a signal ends the agent, or a job fails."""
     loop = asyncio.get_running_loop()
     tasks = [loop.create_task(job) for job in jobs]
     whole = asyncio.gather(*tasks)
@@ -145,7 +180,6 @@ async def main(config: Config) -> None:
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
-        await client.close()
 
 
 async def _serve(server: KubeletServer, certificates: NodeCertificates | None) -> None:

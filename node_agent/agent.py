@@ -26,6 +26,7 @@ from argosy.node_agent.node.node_status import pod_cidrs
 from argosy.node_agent.node.registration import Registration, StatusSources
 from argosy.node_agent.plugins.registry import PluginRegistry
 from argosy.node_agent.pod import shutdown
+from argosy.node_agent.pod.assignments import AgentHooks
 from argosy.node_agent.pod.claim_interface import Claims
 from argosy.node_agent.pod.context import PodContext, PodSettings
 from argosy.node_agent.pod.images.image_manager import ImageManager
@@ -77,7 +78,12 @@ class NodeAgent:
         self.objects = ReferencedObjects(client, informers.single, self._wake, self._labels)
         self.relister = Relister(machine.runtime, host, config.runtime_relist_s, self._wake, machine.metrics)
         sources = StatusSources(
-            machine.runtime, self.relister, machine.facts, self._network_problem, machine.plugins is not None
+            machine.runtime,
+            self.relister,
+            machine.facts,
+            self._network_problem,
+            machine.plugins is not None,
+            machine.assignments.offer,
         )
         self.registration = Registration(config, host, client, self._node_informer, self.recorder, sources)
         self.registration.on_deleted = self._forget_range
@@ -86,6 +92,9 @@ class NodeAgent:
             self._dra = DraManager(name, client, host.clock, plugins, machine.claims, machine.metrics, self._wake)
         self.context = self._pod_context()
         self.pods = PodManager(self.context, self._pod_informer, self.registration, config.shutdown_hands_over)
+        machine.assignments.attach(
+            AgentHooks(self.pods.holders, self._wake, self.pods.fail, self.registration.look_now)
+        )
         self.evictions = EvictionManager(config, self.context, self.registration, machine.facts)
         self._pod_cidrs: list[str] = []
         self._network_error = ""
@@ -102,6 +111,7 @@ class NodeAgent:
             ("lease", self._run_lease()),
             ("pods", self._run_pods()),
             ("volumes", self.context.volumes.run()),
+            ("resource managers", self.machine.assignments.run()),
             ("upkeep", self._run_upkeep()),
             ("former addresses", self._run_range()),
             ("left addresses", free_leaked_addresses(self.machine.runtime, self.machine.network)),
@@ -161,7 +171,7 @@ class NodeAgent:
             cluster_dns=config.cluster_dns,
             cluster_domain=config.cluster_domain,
             memory_bytes=config.node_memory_bytes or machine.facts.capacity().memory_bytes,
-            allocatable=self.registration.capacity,
+            allocatable=self.registration.allocatable,
             allowed_sysctls=allowlist(config.allowed_unsafe_sysctls),
             masked_paths=machine.facts.masked_paths(),
         )
@@ -188,6 +198,7 @@ class NodeAgent:
             lookup=lookup,
             services=self._services,
             network_problem=self._network_problem,
+            assignments=machine.assignments,
             has_apparmor=machine.facts.has_apparmor,
             claims=self._dra or Claims(),
             metrics=machine.metrics,
@@ -289,6 +300,7 @@ class NodeAgent:
             # At once only now: later an address without a sandbox may be one whose sandbox is being made.
             network = self.machine.network
             network.free(await leaked_addresses(runtime, network))
+            self.machine.assignments.node_restarted()
             self.machine.boots.remember()
         else:
             await runtime.version()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from argosy.daemon.flags import option, seconds
+from argosy.daemon.flags import one_of, option, seconds
 
 EVICTION_HARD = (
     "memory.available<100Mi",
@@ -56,6 +56,22 @@ class Config:
     node_cpus: float = option(0.0, "CPUs that the node offers; 0: the machine's")
     node_memory_bytes: int = option(0, "memory that the node offers; 0: the machine's")
     max_pods: int = option(110, "how many pods the node takes")
+    kube_reserved: tuple[str, ...] = option((), "kept from pods for the node's own parts: cpu=100m,memory=1Gi,…")
+    system_reserved: tuple[str, ...] = option((), "the same for the system; both add up")
+    reserved_cpus: str = option("", "CPUs that are kept for both, such as 0-1, in the place of an amount")
+    reserved_memory: str = option("", "where the memory is that pods cannot have: NUMA_NODE:memory=AMOUNT;…")
+    cpu_manager_policy: str = option("none", "static: exclusive CPUs for some pods", read=one_of("none", "static"))
+    cpu_manager_policy_options: tuple[str, ...] = option((), "of that policy: NAME=true,…")
+    memory_manager_policy: str = option(
+        "None", "Static: Guaranteed pods' memory is of certain NUMA nodes", read=one_of("None", "Static")
+    )
+    topology_manager_policy: str = option(
+        "none",
+        "how strictly devices, CPUs and memory are kept on the same NUMA nodes",
+        read=one_of("none", "best-effort", "restricted", "single-numa-node"),
+    )
+    topology_manager_scope: str = option("container", "whose they are", read=one_of("container", "pod"))
+    topology_manager_policy_options: tuple[str, ...] = option((), "of that policy: NAME=VALUE,…")
     node_labels: tuple[str, ...] = option((), "further labels of the Node, KEY=VALUE,…")
     register_with_taints: tuple[str, ...] = option((), "taints of the Node when it registers, KEY=VALUE:EFFECT,…")
     provider_id: str = option("", "spec.providerID of the Node: what its cloud calls the machine")

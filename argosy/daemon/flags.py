@@ -54,6 +54,18 @@ def seconds(text: str) -> float:
     return found
 
 
+def one_of(*choices: str) -> Callable[[str], str]:
+    """A `read` for one of a few words, in any letter case; it gives the word as it is written here."""
+
+    def read(text: str) -> str:
+        for choice in choices:
+            if choice.lower() == text.strip().lower():
+                return choice
+        raise ValueError(f"{text!r} is not one of {', '.join(choices)}")
+
+    return read
+
+
 def _telling(read: Callable[[str], object]) -> Callable[[str], object]:
     """argparse passes on the message of its own error only."""
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from argosy.config_file.documents import Document, Path
-from argosy.config_file.schema import Findings, suggestion
+from argosy.config_file.schema import Anything, Field, Findings, Many, Number, Record, Table, check, suggestion
 from argosy.deploy.config import checks, features
 
 KIND: Final = "KubeletConfiguration"
@@ -40,11 +40,24 @@ FIELDS: Final = {
     "staticPodURLHeader": "manifest-url-header",
     "fileCheckFrequency": "file-check-frequency",
     "httpCheckFrequency": "http-check-frequency",
+    "kubeReserved": "kube-reserved",
+    "systemReserved": "system-reserved",
+    "reservedSystemCPUs": "reserved-cpus",
+    "reservedMemory": "reserved-memory",
+    "cpuManagerPolicy": "cpu-manager-policy",
+    "cpuManagerPolicyOptions": "cpu-manager-policy-options",
+    "memoryManagerPolicy": "memory-manager-policy",
+    "topologyManagerPolicy": "topology-manager-policy",
+    "topologyManagerScope": "topology-manager-scope",
+    "topologyManagerPolicyOptions": "topology-manager-policy-options",
     "featureGates": "feature-gates",
 }
 """Each with its flag, which the kubelet and the agent call by the same name."""
 FLAGS_ONLY: Final = ("image-credential-provider-config", "image-credential-provider-bin-dir")
 """Those of both that no field is for."""
+_RESERVED_MEMORY: Final = Many(
+    Record((Field("numaNode", Number(0, 1023), ""), Field("limits", Table(Anything()), "", needed=True)))
+)
 _TUNING_FIELDS: Final = """
     syncFrequency cgroupDriver cgroupRoot failSwapOn authentication authorization tlsCipherSuites tlsMinVersion
     serializeImagePulls maxParallelImagePulls registryPullQPS registryBurst eventRecordQPS eventBurst kubeAPIQPS
@@ -109,6 +122,10 @@ def take_fields(found: Findings, path: Path, body: Mapping[str, Any], node: Node
             for name, texts in value.items():
                 text = ", ".join(map(str, texts)) if isinstance(texts, list) else texts
                 take_flag(found, here, FIELDS[key], f"{name}:{text}", node)
+        elif key == "reservedMemory" and value is not None:
+            items = check(found, _RESERVED_MEMORY, value, here) or ()
+            parts = (f"{item.get('numaNode', 0)}:{_as_flag_value(key, item.get('limits', {}))}" for item in items)
+            take_flag(found, here, FIELDS[key], ";".join(parts), node)
         elif value is not None:
             take_flag(found, here, FIELDS[key], _as_flag_value(key, value), node)
 

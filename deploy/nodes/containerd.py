@@ -106,6 +106,7 @@ disabled_plugins = [{unused}]
   max_concurrent_downloads = 8
   stats_collect_period = 10
   restrict_oom_score_adj = true
+  disable_hugetlb_controller = false
   enable_unprivileged_ports = true
   enable_unprivileged_icmp = true
 

@@ -9,6 +9,8 @@ from collections.abc import Sequence
 
 from argosy.node_agent.config import Config
 from argosy.node_agent.kubelet_api.access import ALLOWED_S, DENIED_S, TOKEN_S
+from argosy.node_agent.topology import settings
+from argosy.objects import quantity
 from argosy.objects.types import JsonObject
 
 
@@ -18,7 +20,7 @@ def document(config: Config) -> JsonObject:
         "kubeletconfig": {
             "apiVersion": "kubelet.config.k8s.io/v1beta1",
             "kind": "KubeletConfiguration",
-            "address": address.strip("[]").strip("[]"),
+            "address": address.strip("[]"),
             "port": int(port or 0),
             "authentication": {
                 "x509": {"clientCAFile": config.client_ca},
@@ -46,6 +48,7 @@ def document(config: Config) -> JsonObject:
             "fileCheckFrequency": duration(config.file_check_frequency),
             "httpCheckFrequency": duration(config.http_check_frequency),
             "maxPods": config.max_pods,
+            **_managers(config),
             "cgroupDriver": "cgroupfs",
             "cgroupRoot": config.cgroup_root,
             "containerRuntimeEndpoint": config.runtime_endpoint,
@@ -65,6 +68,26 @@ def document(config: Config) -> JsonObject:
             "enableSystemLogHandler": True,
         }
     }
+
+
+def _managers(config: Config) -> JsonObject:
+    by_node = settings.read(config).reserved_memory
+    fields = {
+        "kubeReserved": _signals(config.kube_reserved, "="),
+        "systemReserved": _signals(config.system_reserved, "="),
+        "reservedSystemCPUs": config.reserved_cpus,
+        "reservedMemory": [
+            {"numaNode": node, "limits": {name: quantity.of_bytes(size) for name, size in amounts.items()}}
+            for node, amounts in by_node.items()
+        ],
+        "cpuManagerPolicy": config.cpu_manager_policy,
+        "cpuManagerPolicyOptions": _signals(config.cpu_manager_policy_options, "="),
+        "memoryManagerPolicy": config.memory_manager_policy,
+        "topologyManagerPolicy": config.topology_manager_policy,
+        "topologyManagerScope": config.topology_manager_scope,
+        "topologyManagerPolicyOptions": _signals(config.topology_manager_policy_options, "="),
+    }
+    return {name: value for name, value in fields.items() if value}
 
 
 def duration(seconds: float) -> str:

@@ -7,7 +7,7 @@ the processor time that it said, from which the next one has its rates.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -55,6 +55,8 @@ class OwnStats:
     calls: ApiCalls
     renew_errors: Mapping[str, int]
     """How often certificates were not renewed, by `client` and `server`."""
+    further: Callable[[], Iterable[Lines]] = tuple
+    """Metrics of parts that only a real node has."""
 
 
 class Statistics:
@@ -106,7 +108,7 @@ class Statistics:
         await self._context.volumes.measure()
         slowly = await asyncio.to_thread(slow)
         quickly = [*metrics.state(config.node_name, self._own.relister), *metrics.work(self._context.metrics)]
-        return text([*quickly, *slowly, *self._own.calls.families(), *process()])
+        return text([*quickly, *slowly, *self._own.calls.families(), *self._own.further(), *process()])
 
     def probes(self) -> bytes:
         return text(metrics.probes(self._context.probes.metrics))

@@ -29,7 +29,7 @@ MOUNTINFO = "/proc/self/mountinfo"
 _QOS_FOLDERS = {GUARANTEED: "", BURSTABLE: "burstable", BEST_EFFORT: "besteffort"}
 HOLDERS = ("containerd-shim", "conmon")
 """containerd's and CRI-O's, as far as the kernel keeps their names."""
-_CONTROLLERS = ("cpu", "memory", "pids", "cpuset", "io")
+_CONTROLLERS = ("cpu", "memory", "pids", "cpuset", "io", "hugetlb")
 
 
 def hierarchies(mountinfo: str) -> tuple[dict[str, str], bool]:
@@ -81,6 +81,7 @@ class NodeCgroups:
         self.reader = GroupReader(self._mounts, is_v2=self.is_v2)
         self._made: dict[str, PodLimits] = {}
         self._weights: dict[str, int] = {}
+        self._pods_limit_bytes = 0
 
     @property
     def root(self) -> str:
@@ -106,7 +107,27 @@ class NodeCgroups:
                 self._make_v2(path, limits)
             else:
                 self._make_v1(path, limits)
+            self._limit_huge_pages(path, limits)
         self._made[pod_uid] = limits
+
+    def limit_pods(self, memory_bytes: int) -> None:
+        """All of them together, so that what is reserved stays for others. Raises OSError."""
+        mount, file = ("unified", "memory.max") if self.is_v2 else ("memory", "memory.limit_in_bytes")
+        os.makedirs(self._mounts[mount] + self._base, exist_ok=True)
+        if self.is_v2:
+            self._enable(self._mounts[mount], self._root)
+        _write(self._mounts[mount] + self._base, file, memory_bytes)
+        self._pods_limit_bytes = memory_bytes
+
+    def pods_room_bytes(self) -> int | None:
+        """What that limit still leaves them; None without one. Raises OSError, ValueError."""
+        if not self._pods_limit_bytes:
+            return None
+        if self.is_v2:
+            used = _working_set(self._mounts["unified"] + self._base, "memory.current", "inactive_file")
+        else:
+            used = _working_set(self._mounts["memory"] + self._base, "memory.usage_in_bytes", "total_inactive_file")
+        return self._pods_limit_bytes - used
 
     def memory_bytes(self, pod_uid: str, qos: str, container_id: str = "") -> int:
         """What a pod, or one of its containers, uses now, caches too. Raises OSError, ValueError."""
@@ -212,6 +233,17 @@ class NodeCgroups:
         _write(folder, "cpu.weight", _weight(limits.cpu_shares))
         _write(folder, "cpu.max", f"{limits.cpu_quota_us or 'max'} {PERIOD_US}")
         _write(folder, "memory.max", limits.memory_limit_bytes or "max")
+
+    def _limit_huge_pages(self, path: str, limits: PodLimits) -> None:
+        mount, file = ("unified", "max") if self.is_v2 else ("hugetlb", "limit_in_bytes")
+        for size, limit in limits.huge_pages:
+            folder = self._mounts.get(mount, "") + path
+            if mount in self._mounts:
+                os.makedirs(folder, exist_ok=True)
+            if mount in self._mounts and os.path.exists(f"{folder}/hugetlb.{size}.{file}"):
+                _write(folder, f"hugetlb.{size}.{file}", limit)
+            else:
+                log.warning("huge pages are not limited: the controller hugetlb is not mounted", group=path)
 
     def _enable(self, mount: str, path: str) -> None:
         """Hand the controllers down to where pods are."""

@@ -8,6 +8,7 @@ import platform
 
 from argosy.host import architecture
 from argosy.node_agent.config import Config
+from argosy.node_agent.machine import hardware
 from argosy.node_agent.machine.cgroups import NodeCgroups
 from argosy.node_agent.node.node_status import Capacity, Level, SystemInfo
 from argosy.node_agent.node.pressure import IMAGEFS, IMAGEFS_INODES, MEMORY, NODEFS, NODEFS_INODES, PIDS
@@ -74,7 +75,7 @@ class MachineFacts:
     def capacity(self) -> Capacity:
         cpus = float(len(os.sched_getaffinity(0)))
         stat = os.statvfs(self._existing(self._config.root_dir))
-        return Capacity(cpus, meminfo().get("MemTotal", 0), stat.f_blocks * stat.f_frsize)
+        return Capacity(cpus, meminfo().get("MemTotal", 0), stat.f_blocks * stat.f_frsize, hardware.pools())
 
     def signals(self) -> dict[str, Level]:
         root, images = self._existing(self._config.root_dir), self._existing(self._config.image_dir)
@@ -91,8 +92,11 @@ class MachineFacts:
         """What the node's group may still take; of a machine without groups, what the kernel says."""
         machine = meminfo()
         whole = self._config.node_memory_bytes or machine.get("MemTotal", 0)
+        # Huge pages count in no group's memory, and are nobody else's to have.
+        huge = machine.get("Hugetlb", 0) * whole // machine.get("MemTotal", whole)
         try:
-            return Level(max(0, whole - self._cgroups.usage().working_set_bytes), whole)
+            room, of_pods = whole - huge - self._cgroups.usage().working_set_bytes, self._cgroups.pods_room_bytes()
+            return Level(max(0, room if of_pods is None else min(room, of_pods)), whole)
         except (OSError, ValueError, KeyError):
             return Level(machine.get("MemAvailable", whole), whole)
 

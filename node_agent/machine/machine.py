@@ -12,6 +12,7 @@ from argosy.host import Host
 from argosy.node_agent.node.informers import AnyInformer
 from argosy.node_agent.node.node_status import Facts
 from argosy.node_agent.plugins.registry import PluginRegistry
+from argosy.node_agent.pod.assignments import Assignments
 from argosy.node_agent.pod.images.keyring import Keyring
 from argosy.node_agent.pod.images.pull_records import MemoryStore, Store
 from argosy.node_agent.pod.machine_interfaces import Cgroups, PodFiles, Volumes
@@ -67,6 +68,8 @@ class Machine:
     claims: Store = field(default_factory=MemoryStore)
     """Remembers which ResourceClaims are prepared, and their drivers."""
     metrics: AgentMetrics = field(default_factory=AgentMetrics)
+    assignments: Assignments = field(default_factory=Assignments)
+    """Devices, CPUs and memory that containers have to themselves."""
     logs: Logs | None = None
     manifests: Sequence[Source] | None = None
     """Of static pods. None: the node knows nothing of such pods, and takes a mirror for a pod like others."""

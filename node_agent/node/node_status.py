@@ -10,7 +10,9 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from argosy.node_agent.config import Config
+from argosy.node_agent.pod_spec import huge_pages
 from argosy.node_agent.runtime.interface import Image, RuntimeHealth
+from argosy.node_agent.topology import settings
 from argosy.objects import conditions, meta, quantity, storage
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
@@ -73,6 +75,8 @@ class Capacity:
     cpus: float
     memory_bytes: int
     storage_bytes: int
+    huge_pages: Mapping[str, int] = field(default_factory=dict)
+    """Bytes by resource, such as `hugepages-2Mi`; they are part of the memory."""
 
 
 class Facts(Protocol):
@@ -107,13 +111,44 @@ class Present:
 
 
 def capacity_list(config: Config, capacity: Capacity) -> dict[str, str]:
-    """Capacity, and allocatable too: what the node declares is enforced by the cgroup that it lives in."""
+    """What the node declares is enforced by the cgroup that it lives in."""
     return {
         "cpu": quantity.of_milli(round((config.node_cpus or capacity.cpus) * 1000)),
         "memory": quantity.of_bytes(config.node_memory_bytes or capacity.memory_bytes),
         "pods": str(config.max_pods),
         "ephemeral-storage": quantity.of_bytes(capacity.storage_bytes // 1024 * 1024),
+        **{name: quantity.of_bytes(size_bytes) for name, size_bytes in capacity.huge_pages.items()},
     }
+
+
+def allocatable_list(config: Config, capacity: Capacity) -> dict[str, str]:
+    """The capacity less reservations and huge pages. Raises ValueError where a reservation leaves nothing.
+
+    A node that has a share of its machine loses that share of the huge pages to its memory, and of reserved CPUs
+    only as many as leave it fewer than it offers."""
+    given, found = settings.read(config), capacity_list(config, capacity)
+    reserved = dict(given.reserved)
+    if given.reserved_cpus:
+        left_milli = round(capacity.cpus * 1000) - 1000 * len(given.reserved_cpus)
+        reserved["cpu"] = quantity.parse(quantity.of_milli(max(0, quantity.milli(found["cpu"]) - left_milli)))
+    if given.reserved_memory:
+        reserved["memory"] = quantity.parse(given.reserved_memory_bytes)
+    for name, amount in reserved.items():
+        if quantity.parse(found[name]) <= amount:
+            raise ValueError(f"{amount} of {name} are reserved, and the node has {found[name]}: pods get nothing")
+        found[name] = str(quantity.parse(found[name]) - amount)
+    if huge_bytes := sum(capacity.huge_pages.values()):
+        share = min(1.0, (config.node_memory_bytes or capacity.memory_bytes) / capacity.memory_bytes)
+        found["memory"] = quantity.of_bytes(max(0, quantity.value(found["memory"]) - int(huge_bytes * share)))
+    return found
+
+
+@dataclass(frozen=True)
+class Offer:
+    """Amounts by resource."""
+
+    capacity: Mapping[str, str]
+    allocatable: Mapping[str, str]
 
 
 def node_labels(config: Config, arch: str) -> dict[str, str]:
@@ -154,16 +189,17 @@ def new_node(config: Config, arch: str, *, takes_drivers: bool) -> JsonObject:
     }
 
 
-def node_status(
-    config: Config, old: JsonObject, capacity: Mapping[str, str], system: SystemInfo, present: Present
-) -> JsonObject:
+def node_status(config: Config, old: JsonObject, offer: Offer, system: SystemInfo, present: Present) -> JsonObject:
     """The whole status; `old` is the last one, for transition times and for resources that others wrote into it."""
-    extended = {name: value for name, value in (old.get("capacity") or {}).items() if name not in capacity}
+    extended = dict(old.get("capacity") or {})
+    if any(map(huge_pages.page_bytes, offer.capacity)):
+        # Sizes that the machine has no more.
+        extended = {name: value for name, value in extended.items() if not huge_pages.page_bytes(name)}
     addresses = [{"type": "InternalIP", "address": ip} for ip in config.node_ips]
     status: JsonObject = {
         "addresses": [*addresses, {"type": "Hostname", "address": config.node_name}],
-        "capacity": {**extended, **capacity},
-        "allocatable": {**extended, **capacity},
+        "capacity": {**extended, **offer.capacity},
+        "allocatable": {**extended, **offer.allocatable},
         "nodeInfo": {
             "machineID": system.machine_id,
             "systemUUID": system.system_uuid,

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
 
 from argosy import logs
 from argosy.client import Client
@@ -16,8 +16,10 @@ from argosy.node_agent.node.informers import AnyInformer
 from argosy.node_agent.node.node_status import (
     Facts,
     Lasting,
+    Offer,
     Present,
     Pressure,
+    allocatable_list,
     capacity_list,
     new_node,
     node_labels,
@@ -26,7 +28,7 @@ from argosy.node_agent.node.node_status import (
 )
 from argosy.node_agent.runtime.interface import Image, Runtime, RuntimeFailure, RuntimeHealth, image_names
 from argosy.node_agent.runtime.relister import Relister
-from argosy.objects import conditions, meta
+from argosy.objects import conditions, meta, quantity
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339_micro
 from argosy.objects.types import JsonObject
@@ -62,6 +64,8 @@ class StatusSources:
     """Why pods cannot have addresses, or nothing."""
     takes_drivers: bool = True
     """False for a hollow node: no driver is to attach a real volume to it."""
+    devices: Callable[[Mapping[str, str]], Mapping[str, tuple[int, int]]] = lambda _told: {}
+    """Capacity and allocatable of plug-ins' resources, given the capacity that the Node has."""
 
 
 class Registration:
@@ -94,7 +98,11 @@ class Registration:
         self._network_problem = sources.network_problem
         self._takes_drivers = sources.takes_drivers
         self._recorder = recorder
-        self.capacity = capacity_list(config, sources.facts.capacity())
+        self._devices = sources.devices
+        self._size = sources.facts.capacity()
+        self.capacity = capacity_list(config, self._size)
+        self.allocatable = allocatable_list(config, self._size)
+        """Without devices. It is changed in place, as huge pages come and go."""
         self.ready = False
         self.runtime_network_problem = "container runtime status check may not have completed yet"
         """What the runtime last had against its CNI configuration, or nothing."""
@@ -163,7 +171,7 @@ class Registration:
     async def _register(self) -> JsonObject:
         wanted = new_node(self._config, self._facts.system().architecture, takes_drivers=self._takes_drivers)
         present = await self._present()
-        wanted["status"] = node_status(self._config, {}, self.capacity, self._facts.system(), present)
+        wanted["status"] = node_status(self._config, {}, self._offer({}), self._facts.system(), present)
         pause_s = RETRY_MIN_S
         while True:
             try:
@@ -228,15 +236,27 @@ class Registration:
         self.ready = present.ready
         node = self._newest()
         old = meta.status(node) if node else {}
-        status = node_status(self._config, old, self.capacity, self._facts.system(), present)
+        status = node_status(self._config, old, self._offer(old), self._facts.system(), present)
         now = self._host.clock.monotonic()
         fresh = self._written_at is not None and now - self._written_at < self._config.node_status_report_s
         if fresh and same_but_heartbeats(status, self._written) and (node is None or self._kept(old, status)):
             return
-        gone = {name: None for name in old.get("allocatable") or {} if name not in status["allocatable"]}
-        change = {**status, "allocatable": {**gone, **status["allocatable"]}}
+        change = dict(status)
+        for side in ("capacity", "allocatable"):
+            change[side] = {**dict.fromkeys(old.get(side) or {}), **status[side]}
         self._answered = await self._nodes.patch(self._config.node_name, {"status": change}, subresource="status")
         self._written, self._written_at = status, now
+
+    def _offer(self, old: JsonObject) -> Offer:
+        if (pages := self._facts.capacity().huge_pages) != self._size.huge_pages:
+            self._size = replace(self._size, huge_pages=pages)
+            self.capacity = capacity_list(self._config, self._size)
+            self.allocatable.update(allocatable_list(self._config, self._size))
+        devices = self._devices(old.get("capacity") or {}).items()
+        return Offer(
+            {**self.capacity, **{name: quantity.canonical(whole) for name, (whole, _) in devices}},
+            {**self.allocatable, **{name: quantity.canonical(usable) for name, (_, usable) in devices}},
+        )
 
     def _newest(self) -> JsonObject | None:
         """The informer may still have what was there before our last write. To go on from that would take the write

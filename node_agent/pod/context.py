@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from argosy.client import Resource
 from argosy.events import EventRecorder
 from argosy.host import Host
+from argosy.node_agent.pod.assignments import Assignments
 from argosy.node_agent.pod.claim_interface import Claims
 from argosy.node_agent.pod.images.image_manager import ImageManager
 from argosy.node_agent.pod.machine_interfaces import Cgroups, PodFiles, Volumes
@@ -65,6 +66,7 @@ class PodContext:
     network_problem: Callable[[], str]
     """Why pods cannot get an address yet; empty when they can."""
     has_apparmor: Callable[[], bool]
+    assignments: Assignments = field(default_factory=Assignments)
     claims: Claims = field(default_factory=Claims)
     metrics: AgentMetrics = field(default_factory=AgentMetrics)
     sandbox_slots: asyncio.Semaphore = field(default_factory=lambda: asyncio.Semaphore(PARALLEL_SANDBOXES))

@@ -27,7 +27,7 @@ from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.pod_qos import GUARANTEED, qos_class
 from argosy.objects.types import JsonObject
-from argosy.scheduling.resources import RESIZE_PENDING
+from argosy.scheduling.resources import INFEASIBLE, RESIZE_PENDING
 
 log = logs.get("node_agent.pod.manager")
 
@@ -85,7 +85,21 @@ class PodManager:
             node = await self._registration.fresh_node()
         if pressure.is_critical(pod):
             await self._make_room(pod, node)
-        return self._refusal(pod, node, self._others(pod))
+        refused = await self._context.assignments.assign(pod)
+        if refused is None and (refused := self._refusal(pod, node, self._others(pod))):
+            self._context.assignments.release(meta.uid(pod))
+        return refused
+
+    def holders(self) -> set[str] | None:
+        """Uids of the pods that run or are being judged; None while not all are known."""
+        if not self._known.is_set():
+            return None
+        return {uid for uid, each in self._workers.items() if each.has_object and not each.is_over and not each.ended}
+
+    def fail(self, uid: str, reason: str, message: str) -> None:
+        """End a pod that the node has taken and cannot run after all."""
+        if uid in self._workers:
+            self._workers[uid].evict(Failure(reason, message))
 
     async def _make_room(self, pod: JsonObject, node: JsonObject | None) -> None:
         """End others while resources are all that a critical pod lacks, and their end would help."""
@@ -114,7 +128,8 @@ class PodManager:
         if security.needs_apparmor(pod) and not self._context.has_apparmor():
             return admission.NO_APPARMOR
         settings = self._context.settings
-        return admission.admit(pod, others, settings.allocatable, node, settings.allowed_sysctls)
+        allocatable = {**settings.allocatable, **self._context.assignments.decided()}
+        return admission.admit(pod, others, allocatable, node, settings.allowed_sysctls)
 
     def _others(self, pod: JsonObject) -> list[JsonObject]:
         """Pods that the node has taken and that still run, as they were granted.
@@ -129,11 +144,16 @@ class PodManager:
 
     def judge_resize(self, pod: JsonObject, granted: JsonObject) -> tuple[str, str] | None:
         """(Deferred or Infeasible, message), or None when the node has what a running pod asks for."""
+        assignments = self._context.assignments
+        if never := assignments.resize_refusal(pod, granted):
+            return INFEASIBLE, never
         allocatable = with_extended(self._context.settings.allocatable, self._registration.node())
+        allocatable.update(assignments.decided())
         return allocation.refusal(pod, granted, self._others(pod), allocatable)
 
     def retry_resizes(self) -> None:
         """Room may have come: waiting resizes are looked at in upstream's order (`sortPendingResizes`)."""
+        self._context.assignments.collect()
         waiting = [worker for worker in self._workers.values() if worker.resizer.pending is not None]
         for worker in sorted(waiting, key=_resize_rank):
             try:
@@ -149,6 +169,7 @@ class PodManager:
             await self._informer.wait_synced()
             self._known.set()
             while True:
+                self._context.assignments.collect()
                 await relister.relist()
                 await self._clear(relister)
                 await asyncio.sleep(HOUSEKEEPING_S if self._cleared else 1.0)
@@ -254,6 +275,11 @@ class PodManager:
     async def wait_known(self) -> None:
         """An agent that has just started does not know yet what runs here."""
         await self._known.wait()
+
+    async def active(self) -> Sequence[JsonObject]:
+        """Those that the node has taken and that are not over, as they run."""
+        await self._known.wait()
+        return [worker.pod for worker in self._workers.values() if worker.has_object and worker.is_active]
 
     def list(self) -> list[JsonObject]:
         """Every pod here, with its newest status."""

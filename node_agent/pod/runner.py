@@ -71,7 +71,8 @@ class PodRunner:
             if missing and seen.ready_sandbox is None:
                 local.warn("NetworkNotReady", f"network is not ready: {missing}")
                 return RETRY_MIN_S
-        context.cgroups.make(local.uid, qos_class(pod), local.resizer.limits(pod, seen))
+        limits = context.assignments.pod_limits(local.uid, local.resizer.limits(pod, seen))
+        context.cgroups.make(local.uid, qos_class(pod), limits)
         log_directory = context.files.prepare(pod)
         try:
             await context.volumes.set_up(pod, self._starter.surroundings(pod, seen.ips), local.warn)

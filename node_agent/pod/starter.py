@@ -7,16 +7,19 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Sequence
+from dataclasses import replace
 
 from argosy import logs
 from argosy.node_agent.pod import runtime_support
 from argosy.node_agent.pod.actions import container_hash
+from argosy.node_agent.pod.assignments import AssignmentError
 from argosy.node_agent.pod.claim_interface import ClaimError
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.hooks import HookError, run_handler
 from argosy.node_agent.pod.images.image_manager import ImageError
 from argosy.node_agent.pod.machine_interfaces import VolumeError
 from argosy.node_agent.pod.status.pod_status import restart_count
+from argosy.node_agent.pod_spec import huge_pages
 from argosy.node_agent.pod_spec.containers import all_containers, field_path
 from argosy.node_agent.pod_spec.dns import pod_dns, sandbox_hostname
 from argosy.node_agent.pod_spec.environment import RUNTIME_CLASS, ConfigError, Surroundings, environment, expand
@@ -128,9 +131,11 @@ class Starter:
             raise StartError(error.reason, error.message, error.retry_s) from None
         attempt = self._attempt(pod, container, seen)
         try:
+            await self._context.assignments.prepare(pod, container)
             config = await self._config(pod, container, attempt, image, seen)
+            config = self._context.assignments.equip(meta.uid(pod), config)
             config = await runtime_support.fitted(self._context, container, config, sandbox)
-        except (ConfigError, ApiError, ClaimError, VolumeError, OSError) as error:
+        except (AssignmentError, ConfigError, ApiError, ClaimError, VolumeError, OSError) as error:
             self._warn(pod, "Failed", f"Error: {error}", path)
             raise StartError("CreateContainerConfigError", str(error)) from None
         container_id = await self._launch(pod, config, sandbox_id, sandbox, path)
@@ -153,6 +158,7 @@ class Starter:
                 raise
             self._warn(pod, "Failed", f"Error: {failure.message}", path)
             raise StartError(step, failure.message) from None
+        self._context.assignments.started(container_id, config)
         self._context.files.link_log(pod, config.name, container_id, f"{sandbox.log_directory}/{config.log_path}")
         self._context.recorder.event(pod, "Normal", "Started", "Container started", field_path=path)
         return container_id
@@ -201,7 +207,7 @@ class Starter:
             raise ConfigError("lifecycle.stopSignal is not supported on this node")
         files = functools.partial(self._context.volumes.read, pod)
         env = await environment(pod, container, self.surroundings(pod, pod_ips), self._context.lookup, files)
-        values = dict(env)
+        values = {**self._context.assignments.environment(meta.uid(pod), name), **dict(env)}
         mounts = self._context.volumes.mounts(pod, container, values)
         mounted = {mount.container_path for mount in mounts}
         for mount in self._context.files.container_mounts(pod, container, attempt, pod_ips):
@@ -219,7 +225,7 @@ class Starter:
             command=[expand(str(word), values) for word in container.get("command") or []],
             args=[expand(str(word), values) for word in container.get("args") or []],
             working_dir=str(container.get("workingDir") or ""),
-            env=env,
+            env=list(values.items()),
             mounts=mounts,
             devices=self._context.volumes.devices(pod, container),
             cdi_devices=self._context.claims.cdi_devices(pod, container),
@@ -242,9 +248,14 @@ class Starter:
             stdin=bool(container.get("stdin")),
             stdin_once=bool(container.get("stdinOnce")),
             tty=bool(container.get("tty")),
-            resources=container_resources(pod, container, self._context.settings.memory_bytes),
+            resources=self._resources(pod, container),
             security=share_target(security, container, seen),
         )
+
+    def _resources(self, pod: JsonObject, container: JsonObject) -> rt.Resources:
+        settings = self._context.settings
+        pages = huge_pages.container_limits(pod, container, settings.allocatable)
+        return replace(container_resources(pod, container, settings.memory_bytes), huge_pages=pages)
 
     async def _post_start(
         self, pod: JsonObject, container: JsonObject, container_id: str, pod_ips: Sequence[str], path: str

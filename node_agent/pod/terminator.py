@@ -96,6 +96,8 @@ class PodTerminator:
         """A pod that is over and still an object keeps its dead containers and logs, and nothing else."""
         local = self._local
         if self._cleared:
+            if self._context.assignments.health(local.uid):
+                local.status.update(seen, terminal=True)
             return
         if seen.running() or any(sandbox.ready for sandbox in seen.sandboxes):
             await self.stop_all(seen, local.grace_s)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
+from argosy.node_agent.pod_spec import huge_pages
 from argosy.node_agent.pod_spec.containers import all_containers, is_sidecar
 from argosy.node_agent.runtime.interface import Resources
 from argosy.objects import meta, quantity
@@ -29,6 +30,8 @@ class PodLimits:
     cpu_shares: int
     cpu_quota_us: int
     memory_limit_bytes: int
+    huge_pages: tuple[tuple[str, int], ...] = ()
+    """Bytes by the kernel's name for the size of a page, of the sizes that the pod asks for."""
 
 
 def amount(container: JsonObject, which: str, resource: str) -> quantity.Quantity | None:
@@ -62,7 +65,7 @@ def pod_amount(pod: JsonObject, resource: str, which: str = "requests") -> int:
 def resource_names(pods: Iterable[JsonObject]) -> list[str]:
     names: dict[str, None] = {}
     for pod in pods:
-        for container in all_containers(pod):
+        for container in (*all_containers(pod), meta.spec(pod)):
             for values in (container.get("resources") or {}).values():
                 if isinstance(values, dict):
                     names.update(dict.fromkeys(values))
@@ -138,7 +141,12 @@ def pod_limits(pod: JsonObject) -> PodLimits:
     milli = whole(pod_amount(pod, "cpu"), 10**6)
     quota = cpu_quota_us(whole(pod_amount(pod, "cpu", "limits"), 10**6)) if limited("cpu") else 0
     memory = whole(pod_amount(pod, "memory", "limits"), 10**9) if limited("memory") else 0
-    return PodLimits(cpu_shares(milli), quota, memory)
+    pages = tuple(
+        (huge_pages.kernel_name(size), whole(pod_amount(pod, name, "limits"), 10**9))
+        for name in resource_names([pod])
+        if (size := huge_pages.page_bytes(name))
+    )
+    return PodLimits(cpu_shares(milli), quota, memory, pages)
 
 
 def is_cluster_wide(resource: str, allocatable: Mapping[str, str]) -> bool:

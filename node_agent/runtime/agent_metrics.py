@@ -21,7 +21,7 @@ DRA_BOUNDS: Final = tuple(round(0.1 * 400 ** (step / 14), 9) for step in range(1
 REJECTIONS: Final = (
     *("OutOfcpu", "OutOfmemory", "OutOfephemeral-storage", "OutOfpods", "Evicted", "NodeShutdown", "AppArmor"),
     *("PodOSNotSupported", "PodOSSelectorNodeLabelDoesNotMatch", "SupplementalGroupsPolicyNotSupported"),
-    *("SysctlForbidden", "UnexpectedAdmissionError", "VolumeAttachmentLimitExceeded"),
+    *("SysctlForbidden", "UnexpectedAdmissionError", "TopologyAffinityError", "VolumeAttachmentLimitExceeded"),
 )
 """Reasons that are counted by their own name (upstream `admissionRejectionReasons`)."""
 

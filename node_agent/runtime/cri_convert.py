@@ -137,6 +137,9 @@ def resources_message(resources: rt.Resources) -> pb.LinuxContainerResources:
         cpu_shares=resources.cpu_shares,
         memory_limit_in_bytes=resources.memory_limit_bytes,
         oom_score_adj=resources.oom_score_adj,
+        cpuset_cpus=resources.cpuset_cpus,
+        cpuset_mems=resources.cpuset_mems,
+        hugepage_limits=[pb.HugepageLimit(page_size=size, limit=limit) for size, limit in resources.huge_pages],
     )
 
 

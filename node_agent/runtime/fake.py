@@ -286,7 +286,8 @@ class FakeRuntime:
         container = self._container(container_id)
         if self.refuse_update or container.row.state is not rt.State.RUNNING:
             raise rt.RuntimeFailure(self.refuse_update or "container is not running")
-        container.config = replace(container.config, resources=resources)
+        said = {name: value for name, value in vars(resources).items() if value}
+        container.config = replace(container.config, resources=replace(container.config.resources, **said))
 
     def resources(self, container_id: str) -> rt.Resources:
         """What a container has now, for tests."""

@@ -126,6 +126,12 @@ class Resources:
     cpu_period_us: int = 0
     memory_limit_bytes: int = 0
     oom_score_adj: int = 0
+    cpuset_cpus: str = ""
+    """Such as `0-2,5`."""
+    cpuset_mems: str = ""
+    """NUMA nodes."""
+    huge_pages: tuple[tuple[str, int], ...] = ()
+    """Bytes by the size of a page, such as `2MB`; here 0 allows none."""
 
 
 @dataclass(frozen=True)

@@ -1,9 +1,10 @@
-"""emptyDir: a folder that lives as long as the pod, on disk or in memory."""
+"""emptyDir: a folder that lives as long as the pod, on disk, in memory or in huge pages."""
 
 from __future__ import annotations
 
 import os
 
+from argosy.node_agent.pod_spec import huge_pages
 from argosy.node_agent.pod_spec.resources import pod_limits
 from argosy.node_agent.volumes import mounts
 from argosy.node_agent.volumes.source import Setting
@@ -18,12 +19,28 @@ class EmptyDirVolume:
         """`sizeLimit`, and what the pod may have, bound a Memory volume; on disk `StorageLimits` watches over it."""
         source = setting.volume.get(self.field) or {}
         medium = str(source.get("medium") or "")
+        if huge_pages.is_medium(medium):
+            return _in_huge_pages(setting, medium)
         if medium not in ("", "Memory"):
             raise setting.error(f"emptyDir medium {medium!r} is not supported on this node", final=True)
         in_memory = medium == "Memory"
         if setting.is_new or not _is_there(setting.path, in_memory=in_memory):
             make(setting.path, setting.fs_group, in_memory=in_memory, size_bytes=_most_bytes(setting))
         return setting.path
+
+
+def _in_huge_pages(setting: Setting, medium: str) -> str:
+    """The pod's limit of huge pages bounds it, and `sizeLimit` does."""
+    if not os.path.ismount(setting.path):
+        try:
+            page_bytes = huge_pages.medium_page_bytes(setting.pod, medium)
+        except ValueError as error:
+            raise setting.error(str(error), final=True) from None
+        os.makedirs(setting.path, exist_ok=True)
+        size_bytes = quantity.value(setting.volume[EmptyDirVolume.field].get("sizeLimit") or 0)
+        mounts.hugetlbfs(setting.path, page_bytes, size_bytes)
+        own(setting.path, setting.fs_group)
+    return setting.path
 
 
 def _is_there(path: str, *, in_memory: bool) -> bool:

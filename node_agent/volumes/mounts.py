@@ -31,6 +31,12 @@ def tmpfs(path: str, *, size_bytes: int = 0, mode: int = 0o777) -> None:
     _check(_libc.mount(b"tmpfs", os.fsencode(path), b"tmpfs", MS_NOSUID | MS_NODEV, options.encode()), path)
 
 
+def hugetlbfs(path: str, page_bytes: int, size_bytes: int = 0) -> None:
+    """Mount an empty file system of huge pages on a folder. Raises OSError."""
+    options = f"pagesize={page_bytes}" + (f",size={size_bytes}" if size_bytes else "")
+    _check(_libc.mount(b"nodev", os.fsencode(path), b"hugetlbfs", MS_NOSUID | MS_NODEV, options.encode()), path)
+
+
 def bind(source: str, target: str) -> None:
     """Raises OSError."""
     _check(_libc.mount(os.fsencode(source), os.fsencode(target), None, MS_BIND | MS_REC, None), target)

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 import typer
+
+if TYPE_CHECKING:
+    from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 
 KubeletConfigOption = Annotated[str, typer.Option(help="File with a KubeletConfiguration: settings of nodes.")]
 
@@ -25,14 +27,17 @@ def read(path: str) -> tuple[str, ...]:
     return flags
 
 
-def check(flags: Sequence[str], node: str) -> None:
-    """Raises ValueError where the agent of `node` would end with these."""
+def check(config: ClusterConfig, node: NodeConfig) -> None:
+    """Raises ValueError where the node's agent would end with its settings, on this machine."""
+    flags = config.agent_flags(node)
     if not flags:
         return
     from argosy.daemon.flags import read_some
     from argosy.node_agent.config import Config
+    from argosy.node_agent.resource_managers import policies
 
+    size = [f"--node-cpus={node.cpus}", f"--node-memory-bytes={node.memory_bytes}"]
     try:
-        read_some(Config, flags)
+        policies.of_machine(Config(**read_some(Config, [*size, *flags])))
     except ValueError as error:
-        raise ValueError(f"settings of {node}: {error}") from None
+        raise ValueError(f"settings of {node.name}: {error}") from None

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 def config(options: Options, wanted: FileSettings, *, uplink: bool) -> ClusterConfig:
     """Raises ValueError naming the flag that cannot be."""
     from argosy.deploy.spec import port_mapping
-    from argosy.deploy.spec.cluster import ClusterConfig
+    from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
     from argosy.deploy.spec.layout import MAX_HOLLOW_NODES, MAX_MEMBERS
 
     nodes = node_list(options, wanted)
@@ -73,12 +73,13 @@ def config(options: Options, wanted: FileSettings, *, uplink: bool) -> ClusterCo
         disk_bytes = flag_values.disk_size(options.node_disk or node.disk, "--node-disk")
         made = result.next_node(node.name, cpus=cpus, memory_bytes=memory_bytes, disk_bytes=disk_bytes)
         made = replace(made, labels=node.labels, taints=node.taints, mounts=node.mounts, flags=node.flags)
-        kubelet_file.check(result.agent_flags(made), made.name)
+        kubelet_file.check(result, made)
         result = result.with_node(made)
-    if options.node_group:
-        kubelet_file.check([*result.kubelet, *result.flags.get("agent", ())], "node groups")
     _check_named(result)
-    return replace(result, node_groups=node_groups.node_groups(options.node_group or [], len(nodes)))
+    groups = node_groups.node_groups(options.node_group or [], len(nodes))
+    for group in groups:
+        kubelet_file.check(result, NodeConfig(f"the group {group.name}", 0, group.cpus, group.memory_bytes))
+    return replace(result, node_groups=groups)
 
 
 def _check_named(config: ClusterConfig) -> None:

@@ -51,6 +51,7 @@ def add(
     """Add a node and wait until it is Ready."""
     from argosy.cli.cluster_config.flag_values import disk_size, node_size
     from argosy.deploy.lifecycle import cluster_nodes, image_loading, launch
+    from argosy.deploy.spec.cluster import NodeConfig
     from argosy.deploy.spec.layout import Layout
 
     layout, progress = Layout(name), Progress()
@@ -59,7 +60,7 @@ def add(
         cpus, memory_bytes = node_size(node_cpus, node_memory, len(config.nodes) + 1)
         disk_bytes = disk_size(node_disk, "--node-disk")
         flags = kubelet_file.read(kubelet_config)
-        kubelet_file.check([*config.kubelet, *flags, *config.flags.get("agent", ())], node or "the new node")
+        kubelet_file.check(config, NodeConfig(node or "the new node", 0, cpus, memory_bytes, flags=flags))
         node = cluster_nodes.add_node(
             layout, node, cpus=cpus, memory_bytes=memory_bytes, disk_bytes=disk_bytes, flags=flags
         )

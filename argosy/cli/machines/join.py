@@ -74,7 +74,7 @@ def join(
     own = _in_cloud(own, cloud, metadata_url) if cloud or metadata_url else replace(own, name=_node_name(node_name))
     alone = ClusterConfig(name, stores=0, apiservers=0, nodes=(own,), proxy_mode=proxy_mode, registries=registries)
     alone = replace(alone, flags=further, kubelet=kubelet_file.read(kubelet_config))
-    kubelet_file.check(alone.agent_flags(own), own.name)
+    kubelet_file.check(alone, own)
     with launch.changing(layout):
         if _follows(layout, address, parsed, progress):
             return

@@ -125,6 +125,7 @@ def ceiling(before: PodLimits, after: PodLimits) -> PodLimits:
         after.cpu_shares,
         wider(before.cpu_quota_us, after.cpu_quota_us),
         wider(before.memory_limit_bytes, after.memory_limit_bytes),
+        after.huge_pages,
     )
 
 

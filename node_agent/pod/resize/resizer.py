@@ -183,7 +183,8 @@ class Resizer:
                 await self._update(granted, container, status)
             if restarting:
                 return None
-            self._context.cgroups.make(self._uid, qos_class(granted), pod_limits(granted))
+            limits = self._context.assignments.pod_limits(self._uid, pod_limits(granted))
+            self._context.cgroups.make(self._uid, qos_class(granted), limits)
         except (RuntimeFailure, MemoryInUse, OSError) as error:
             self._failed(pod, str(error))
             return RETRY_S
@@ -209,6 +210,7 @@ class Resizer:
     async def _update(self, granted: JsonObject, container: JsonObject, status: ContainerStatus) -> None:
         """Raises RuntimeFailure, OSError."""
         resources = container_resources(granted, container, self._context.settings.memory_bytes)
+        resources = self._context.assignments.resources(self._uid, container["name"], resources)
         await self._context.runtime.update_container(status.id, resources)
         self._actual[status.id] = container.get("resources") or {}
         self._keep()

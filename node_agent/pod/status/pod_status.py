@@ -82,6 +82,8 @@ class Inputs:
     """Resources of running containers, by id."""
     resize: Sequence[JsonObject] = ()
     """Conditions of a resize that waits or is under way; none: those that stand are over."""
+    devices: Mapping[str, list[JsonObject]] = field(default_factory=dict)
+    """The health of plug-ins' devices, by container name."""
     terminal: bool = False
     """The pod has ended for good: its phase is Succeeded or Failed."""
     restarting: bool = False
@@ -202,6 +204,8 @@ def _resources(result: JsonObject, container: JsonObject, latest: ContainerStatu
     if allocated.get("requests"):
         result["allocatedResources"] = allocated["requests"]
     result["resources"] = inputs.actual.get(latest.id, allocated)
+    if latest.name in inputs.devices:
+        result["allocatedResourcesStatus"] = inputs.devices[latest.name]
 
 
 def _from_memory(result: JsonObject, old: JsonObject, inputs: Inputs) -> None:

@@ -61,6 +61,7 @@ class StatusUpdater:
             allocated=allocation_of(granted),
             actual=self._resizer.actual(self._reporter.pod, seen),
             resize=() if terminal else self._resizer.conditions(),
+            devices=self._context.assignments.health(uid),
             terminal=terminal,
             restarting=restarting,
             removed=self.removed,

@@ -282,13 +282,13 @@ def test_empty_texts_and_other_words_for_booleans() -> None:
 def test_what_a_patch_for_all_nodes_lacks_is_said_once(skip: bool) -> None:
     text = """
         nodes: [{}, {role: worker}, {role: worker}]
-        kubeadmConfigPatches: ["{kind: KubeletConfiguration, cpuManagerPolicy: static}"]
+        kubeadmConfigPatches: ["{kind: KubeletConfiguration, podsPerCore: 10}"]
         """
     try:
         said = "\n".join(read(text, skip=skip).notes)
     except Mistake as error:
         said = str(error)
-    assert said.count("cpuManagerPolicy") == 1
+    assert said.count("podsPerCore") == 1
 
 
 @pytest.mark.parametrize("name", ["E2E", "a_b", "a..b", "a.-b", "../a", "x" * 39])

@@ -1,0 +1,1 @@
+"""Device plug-ins: what they offer, and which container has which device."""

@@ -1,0 +1,75 @@
+"""The devices of one resource, and which of them suit a container; pure.
+
+The order of choice is upstream's (pkg/kubelet/cm/devicemanager), and so are the messages.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+
+from argosy.node_agent.topology.hints import Hint, Nodes, Unexpected, hints_for
+
+Ids = frozenset[str]
+
+
+@dataclass(frozen=True)
+class Device:
+    healthy: bool
+    nodes: Nodes = frozenset()
+    """The NUMA nodes that it is near; none where its plug-in does not say."""
+
+
+@dataclass(frozen=True)
+class Choice:
+    """`certain` ones, and as many of the `candidates` as it takes, best first."""
+
+    count: int
+    certain: tuple[str, ...]
+    candidates: tuple[str, ...] = ()
+
+    @property
+    def is_open(self) -> bool:
+        return len(self.certain) < self.count
+
+    def settled(self, preferred: Iterable[str] = ()) -> list[str]:
+        """A plug-in's preference counts as far as it names candidates."""
+        allowed = set(self.candidates)
+        liked = [name for name in preferred if name in allowed]
+        return list(dict.fromkeys((*self.certain, *liked, *self.candidates)))[: self.count]
+
+
+def choice(resource: str, devices: Mapping[str, Device], free: Ids, reusable: Ids, count: int, hint: Hint) -> Choice:
+    """What the pod's init containers leave, then devices on the hint's nodes, then others. Raises Unexpected."""
+    if not any(device.healthy for device in devices.values()):
+        raise Unexpected(f"no healthy devices present; cannot allocate unhealthy devices {resource}")
+    certain = tuple(sorted(reusable)[:count])
+    needed = count - len(certain)
+    if len(free) < needed:
+        amounts = f"Requested: {needed}, Available: {len(free)}"
+        raise Unexpected(f"requested number of devices unavailable for {resource}. {amounts}")
+    listed = [name for name in devices if name in free]
+    near = tuple(name for name in listed if devices[name].nodes & (hint.nodes or frozenset()))
+    if needed < len(near):
+        return Choice(count, certain, near)
+    others = sorted((name for name in listed if name not in near), key=lambda name: not devices[name].nodes)
+    return Choice(count, (*certain, *near), tuple(others))
+
+
+def hints(devices: Mapping[str, Device], free: Ids, reusable: Ids, count: int, machine: Nodes) -> list[Hint] | None:
+    """None where the plug-in does not say where its devices are.
+
+    Only nodes with such devices are combined: a machine may have dozens of others."""
+    homes = {node for device in devices.values() for node in device.nodes}
+    if not homes:
+        return None
+
+    def within(names: Iterable[str], nodes: Nodes) -> int:
+        return sum(bool(devices[name].nodes & nodes) for name in names)
+
+    placed = [name for name in reusable if devices[name].nodes]
+    return hints_for(
+        homes & machine,
+        lambda nodes: within(devices, nodes) >= count,
+        lambda nodes: within(placed, nodes) == len(placed) and within(free | reusable, nodes) >= count,
+    )

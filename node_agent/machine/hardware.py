@@ -1,0 +1,62 @@
+"""Reads how a real machine is built from /sys: CPUs, NUMA nodes and huge pages."""
+
+from __future__ import annotations
+
+import glob
+import os
+import re
+from collections.abc import Iterable
+
+from argosy.node_agent.pod_spec import huge_pages
+from argosy.node_agent.topology.layout import Cpu, Layout, NumaNode, parse_list
+
+SYS = "/sys"
+
+
+def _read(path: str) -> str:
+    """Empty for what this kernel does not tell."""
+    try:
+        with open(path, encoding="ascii") as file:
+            return file.read().strip()
+    except OSError:
+        return ""
+
+
+def _numbered(folder: str, before: str, after: str = "") -> dict[int, str]:
+    """The paths in a folder whose names are a number between two words."""
+    paths = glob.glob(f"{glob.escape(folder)}/{before}[0-9]*{after}")
+    return dict(sorted((int(re.sub(r"\D", "", os.path.basename(path))), path) for path in paths))
+
+
+def pools(folder: str = f"{SYS}/kernel/mm") -> dict[str, int]:
+    """Bytes of huge pages by their resource's name, of the machine or of one NUMA node's folder."""
+    return {
+        huge_pages.resource_name(kibibytes << 10): int(_read(f"{path}/nr_hugepages") or 0) * (kibibytes << 10)
+        for kibibytes, path in _numbered(f"{folder}/hugepages", "hugepages-", "kB").items()
+    }
+
+
+def layout(cpus: Iterable[int], memory_bytes: int, share: float = 1.0, root: str = SYS) -> Layout:
+    """Of the `cpus` that may be used. A node that has only a `share` of the machine's `memory_bytes` has that share
+    of each NUMA node's."""
+    folders = _numbered(f"{root}/devices/system/node", "node")
+    numa: dict[int, NumaNode] = {}
+    for node, folder in folders.items():
+        total = re.search(r"MemTotal:\s+(\d+) kB", _read(f"{folder}/meminfo"))
+        distances = dict(zip(folders, map(int, _read(f"{folder}/distance").split()), strict=False))
+        numa[node] = NumaNode(_memory(int(total[1]) << 10 if total else 0, pools(folder), share), distances)
+    homes = {cpu: node for node, folder in folders.items() for cpu in parse_list(_read(f"{folder}/cpulist"))}
+    return Layout(
+        {cpu: _cpu(f"{root}/devices/system/cpu/cpu{cpu}", cpu, homes.get(cpu, 0)) for cpu in sorted(cpus)},
+        numa or {0: NumaNode(_memory(memory_bytes, pools(f"{root}/kernel/mm"), share))},
+    )
+
+
+def _memory(total_bytes: int, huge: dict[str, int], share: float) -> dict[str, int]:
+    return {"memory": int(max(0, total_bytes - sum(huge.values())) * share), **huge}
+
+
+def _cpu(folder: str, number: int, numa: int) -> Cpu:
+    core = min(parse_list(_read(f"{folder}/topology/thread_siblings_list")), default=number)
+    socket = max(0, int(_read(f"{folder}/topology/physical_package_id") or 0))
+    return Cpu(core, socket, numa, int(_read(f"{folder}/cache/index3/id") or socket))

@@ -1,0 +1,66 @@
+"""Huge pages as resources, `hugepages-2Mi`: their sizes, and what a container or a volume gets of them; pure."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from argosy.node_agent.pod_spec.containers import all_containers
+from argosy.objects import meta, quantity
+from argosy.objects.types import JsonObject
+
+PREFIX: Final = "hugepages-"
+MEDIUM: Final = "HugePages"
+
+
+def page_bytes(resource: str) -> int:
+    """0 for any other resource."""
+    try:
+        return max(0, quantity.value(resource.removeprefix(PREFIX))) if resource.startswith(PREFIX) else 0
+    except ValueError:
+        return 0
+
+
+def resource_name(size_bytes: int) -> str:
+    return PREFIX + quantity.of_bytes(size_bytes)
+
+
+def kernel_name(size_bytes: int) -> str:
+    """`2MB`, as control groups and runtimes call the size."""
+    unit, shift = next(each for each in (("GB", 30), ("MB", 20), ("KB", 10), ("B", 0)) if size_bytes >> each[1])
+    return f"{size_bytes >> shift}{unit}"
+
+
+def _amounts(holder: JsonObject) -> dict[int, int]:
+    """Bytes by page size; requests and limits of huge pages are equal."""
+    resources = holder.get("resources") or {}
+    amounts = {**(resources.get("requests") or {}), **(resources.get("limits") or {})}
+    return {size: quantity.value(text) for name, text in amounts.items() if (size := page_bytes(name))}
+
+
+def container_limits(
+    pod: JsonObject, container: JsonObject, allocatable: Mapping[str, str]
+) -> tuple[tuple[str, int], ...]:
+    """Bytes by the kernel's name for each size that the node has pages of: its own limit, or the pod's, or none at
+    all."""
+    asked = {**_amounts(meta.spec(pod)), **_amounts(container)}
+    sizes = [size for name, text in allocatable.items() if (size := page_bytes(name)) and quantity.value(text)]
+    return tuple((kernel_name(size), asked.get(size, 0)) for size in sizes)
+
+
+def is_medium(medium: str) -> bool:
+    return medium == MEDIUM or medium.startswith(f"{MEDIUM}-")
+
+
+def medium_page_bytes(pod: JsonObject, medium: str) -> int:
+    """The size of an emptyDir's pages, which the pod has to ask for. Raises ValueError in upstream's words."""
+    sizes = {size for holder in (meta.spec(pod), *all_containers(pod)) for size in _amounts(holder)}
+    if medium != MEDIUM:
+        sizes &= {page_bytes(PREFIX + medium.partition("-")[2])}
+    if len(sizes) > 1:
+        raise ValueError(f"medium: {medium} can't be used if container requests multiple huge page sizes")
+    if not sizes:
+        raise ValueError(
+            f"medium {medium}: hugePages storage requested, but there is no resource request for huge pages"
+        )
+    return sizes.pop()

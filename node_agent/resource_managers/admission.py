@@ -1,0 +1,116 @@
+"""Gives a pod its devices, CPUs and memory, container by container and as near to each other as the topology manager
+wants them; and counts what came of it."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Final
+
+from argosy.host import Clock
+from argosy.node_agent.devices.manager import DeviceManager
+from argosy.node_agent.resource_managers.policies import Policies
+from argosy.node_agent.topology import requests, settings
+from argosy.node_agent.topology.hints import ANYWHERE, Hint, Refusal
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+from argosy.wire.histogram import Histogram
+
+if TYPE_CHECKING:
+    from argosy.node_agent.topology.cpu_policy import StaticCpus
+    from argosy.node_agent.topology.memory_policy import StaticMemory
+
+ADMISSION_BOUNDS_MS: Final = tuple(0.05 * 2**step for step in range(15))
+
+
+class Admission:
+    def __init__(self, policies: Policies, devices: DeviceManager, clock: Clock) -> None:
+        self._policies = policies
+        self._devices = devices
+        self._clock = clock
+        self.requests: Counter[str] = Counter()
+        """By manager: `cpu`, `memory`, `topology`."""
+        self.errors: Counter[str] = Counter()
+        self.aligned: Counter[tuple[str, str]] = Counter()
+        """By what was not crossed, such as `numa_node`, and by scope."""
+        self.not_aligned: Counter[tuple[str, str]] = Counter()
+        self.durations_ms = Histogram(ADMISSION_BOUNDS_MS)
+
+    def concerns(self, pod: JsonObject) -> bool:
+        """Whether the pod is to have anything to itself."""
+        managers = (self._devices, self._policies.cpus, self._policies.memory)
+        return any(manager is not None and manager.wants(pod) for manager in managers)
+
+    async def admit(self, pod: JsonObject) -> None:
+        """For a pod that has nothing; one call at a time for those that it `concerns`.
+
+        Raises Refusal, and the pod may then have a part."""
+        begun_s = self._clock.monotonic()
+        try:
+            with self._counted("topology"):
+                for_all = self._hint(pod, None) if self._policies.by_pod else None
+                for container in requests.in_order(pod):
+                    await self.serve(pod, container, for_all or self._hint(pod, container))
+        finally:
+            self.durations_ms.observe((self._clock.monotonic() - begun_s) * 1000)
+
+    async def readmit(self, pod: JsonObject) -> None:
+        """For one that a former agent has served, and that may run by now: it keeps what it has. Raises Refusal."""
+        for container in requests.in_order(pod):
+            await self.serve(pod, container)
+
+    def _hint(self, pod: JsonObject, container: JsonObject | None) -> Hint:
+        """Without a container, for the whole pod. Raises Refusal."""
+        topology = self._policies.topology
+        if topology is None:
+            return ANYWHERE
+        offers = self._devices.hints(pod, container, frozenset(topology.layout.numa))
+        for policy in (self._policies.cpus, self._policies.memory):
+            offers += policy.hints(pod, container) if policy is not None else ()
+        scope = "pod" if container is None else "container"
+        with self._aligning("numa_node", scope, is_promised=topology.name == "single-numa-node"):
+            return topology.decide(offers)
+
+    def lacks(self, pod: JsonObject, container: JsonObject) -> bool:
+        """Whether a container is to have something that it has not."""
+        pinning = (self._policies.cpus, self._policies.memory)
+        return bool(self._devices.lacking(pod, container)) or any(_is_due(each, pod, container) for each in pinning)
+
+    async def serve(self, pod: JsonObject, container: JsonObject, hint: Hint = ANYWHERE) -> None:
+        """Give it that. Raises Refusal."""
+        await self._devices.assign(pod, container, hint)
+        cpus, memory = self._policies.cpus, self._policies.memory
+        if cpus is not None and _is_due(cpus, pod, container):
+            whole_cores = settings.FULL_CORES in cpus.options
+            with self._counted("cpu"), self._aligning("physical_cpu", "container", is_promised=whole_cores):
+                cpus.assign(pod, container, hint)
+            caches = {cpus.layout.cpus[number].cache for number in cpus.held[meta.uid(pod)][container["name"]]}
+            self.aligned["uncore_cache", "container"] += len(caches) == 1
+        if memory is not None and _is_due(memory, pod, container):
+            with self._counted("memory"):
+                memory.assign(pod, container, hint)
+
+    @contextmanager
+    def _counted(self, manager: str) -> Iterator[None]:
+        self.requests[manager] += 1
+        try:
+            yield
+        except Refusal:
+            self.errors[manager] += 1
+            raise
+
+    @contextmanager
+    def _aligning(self, boundary: str, scope: str, *, is_promised: bool) -> Iterator[None]:
+        try:
+            yield
+        except Refusal:
+            self.not_aligned[boundary, scope] += is_promised
+            raise
+        self.aligned[boundary, scope] += is_promised
+
+
+def _is_due(policy: StaticCpus | StaticMemory | None, pod: JsonObject, container: JsonObject) -> bool:
+    if policy is None or container["name"] in policy.held.get(meta.uid(pod), {}):
+        return False
+    return policy.wants(pod, container)

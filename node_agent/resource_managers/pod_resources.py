@@ -1,0 +1,96 @@
+"""The answers of the pod-resources API, as its messages. As upstream's, they have one entry for each device."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+from argosy.node_agent.pod.claim_interface import Claims, PreparedClaim
+from argosy.node_agent.resource_managers.managers import ResourceManagers
+from argosy.node_agent.topology import requests
+from argosy.node_agent.topology.hints import Nodes
+from argosy.node_agent.topology.memory_policy import Block
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+from argosy.pb import pod_resources_pb2 as pb
+from argosy.wire.rpc import Code, RpcError
+
+
+def listed(managers: ResourceManagers, claims: Claims, pods: Iterable[JsonObject]) -> bytes:
+    found = [_pod(managers, claims, pod) for pod in pods]
+    return pb.ListPodResourcesResponse(pod_resources=found).SerializeToString()
+
+
+def one(managers: ResourceManagers, claims: Claims, pods: Iterable[JsonObject], message: bytes) -> bytes:
+    """Raises RpcError."""
+    request = pb.GetPodResourcesRequest.FromString(message)
+    for pod in pods:
+        if (meta.namespace(pod), meta.name(pod)) == (request.pod_namespace, request.pod_name):
+            return pb.GetPodResourcesResponse(pod_resources=_pod(managers, claims, pod)).SerializeToString()
+    raise RpcError(Code.UNKNOWN, f"pod {request.pod_name} in namespace {request.pod_namespace} not found")
+
+
+def allocatable(managers: ResourceManagers) -> bytes:
+    cpus, memory = managers.policies.cpus, managers.policies.memory
+    devices = {
+        resource: {name: device.nodes for name, device in source.usable.items()}
+        for resource, source in managers.devices.plugins.sources.items()
+    }
+    return pb.AllocatableResourcesResponse(
+        devices=_devices(devices),
+        cpu_ids=sorted(cpus.allocatable) if cpus is not None else (),
+        memory=_memory(block for block in memory.allocatable if block.size_bytes) if memory is not None else (),
+    ).SerializeToString()
+
+
+def _pod(managers: ResourceManagers, claims: Claims, pod: JsonObject) -> pb.PodResources:
+    """Without init containers that end: what they had is their successors' by now."""
+    uid, passing, memory = meta.uid(pod), requests.passing(pod), managers.policies.memory
+    blocks = memory.held.get(uid, {}) if memory is not None else {}
+    found = pb.PodResources(name=meta.name(pod), namespace=meta.namespace(pod))
+    for container in requests.in_order(pod):
+        name = container["name"]
+        if name not in passing:
+            grants = managers.devices.of_container(uid, name)
+            found.containers.add(
+                name=name,
+                devices=_devices({resource: grant.devices for resource, grant in grants.items()}),
+                cpu_ids=sorted(managers.exclusive_cpus(uid, name)),
+                memory=_memory(blocks.get(name, ())),
+                dynamic_resources=[_claim(claim) for claim in claims.of_container(pod, container)],
+            )
+    return found
+
+
+def _topology(nodes: Iterable[int]) -> pb.TopologyInfo:
+    return pb.TopologyInfo(nodes=[pb.NUMANode(ID=node) for node in sorted(nodes)])
+
+
+def _devices(by_resource: Mapping[str, Mapping[str, Nodes]]) -> list[pb.ContainerDevices]:
+    """One that is near several NUMA nodes is there once for each."""
+    return [
+        pb.ContainerDevices(resource_name=resource, device_ids=[name], topology=_topology([node]) if nodes else None)
+        for resource, devices in by_resource.items()
+        for name, nodes in devices.items()
+        for node in sorted(nodes) or [0]
+    ]
+
+
+def _memory(blocks: Iterable[Block]) -> list[pb.ContainerMemory]:
+    return [
+        pb.ContainerMemory(memory_type=block.resource, size=block.size_bytes, topology=_topology(block.nodes))
+        for block in blocks
+    ]
+
+
+def _claim(claim: PreparedClaim) -> pb.DynamicResource:
+    devices = [
+        pb.ClaimResource(
+            cdi_devices=[pb.CDIDevice(name=name) for name in device.cdi_ids],
+            driver_name=device.driver,
+            pool_name=device.pool,
+            device_name=device.device,
+            share_id=device.share_id or None,
+        )
+        for device in claim.devices
+    ]
+    return pb.DynamicResource(claim_name=claim.name, claim_namespace=claim.namespace, claim_resources=devices)

@@ -1,0 +1,77 @@
+"""Serves the pod-resources API on `pod-resources/kubelet.sock` (KEP-606), for monitoring agents and CNI plug-ins."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+from collections import Counter
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from typing import Final
+
+from argosy import logs
+from argosy.daemon.exposition import Lines, family
+from argosy.node_agent.pod.claim_interface import Claims
+from argosy.node_agent.resource_managers.managers import ResourceManagers
+from argosy.objects.types import JsonObject
+from argosy.wire.rpc import Call, Methods, Network, RpcError
+
+log = logs.get("node_agent.resource_managers.pod_resources_server")
+
+SERVICE: Final = "/v1.PodResourcesLister/"
+METHODS: Final = {"List": "list", "Get": "get", "GetAllocatableResources": "get_allocatable"}
+"""Each with its name in metrics."""
+
+
+class PodResourcesServer:
+    def __init__(
+        self, managers: ResourceManagers, claims: Claims, active: Callable[[], Awaitable[Sequence[JsonObject]]]
+    ) -> None:
+        """`active` gives the pods that the node has taken and that are not over."""
+        self._managers = managers
+        self._claims = claims
+        self._active = active
+        self._requests: Counter[str] = Counter()
+        self._errors: Counter[str] = Counter()
+
+    async def run(self, root_dir: str, network: Network) -> None:
+        """Until cancelled."""
+        path = f"{root_dir}/pod-resources/kubelet.sock"
+        try:
+            os.makedirs(os.path.dirname(path), mode=0o750, exist_ok=True)
+            with contextlib.suppress(FileNotFoundError):
+                os.unlink(path)
+            server = await network.serve(f"unix:{path}", Methods({SERVICE + name: self._answer for name in METHODS}))
+        except OSError as error:
+            log.error("the pod-resources API is not served", error=error)
+            return
+        try:
+            await asyncio.Event().wait()
+        finally:
+            await server.stop(0)
+
+    async def _answer(self, message: bytes, call: Call) -> bytes:
+        from argosy.node_agent.resource_managers import pod_resources  # with its messages, which most never need
+
+        method = call.method.removeprefix(SERVICE)
+        self._requests[method] += 1
+        if method == "GetAllocatableResources":
+            return pod_resources.allocatable(self._managers)
+        pods = await self._active()
+        if method == "List":
+            return pod_resources.listed(self._managers, self._claims, pods)
+        try:
+            return pod_resources.one(self._managers, self._claims, pods, message)
+        except RpcError:
+            self._errors[method] += 1
+            raise
+
+    def families(self) -> Iterator[Lines]:
+        def counter(name: str, about: str, count: int) -> Lines:
+            name = f"kubelet_pod_resources_endpoint_{name}"
+            return family("counter", name, about, {("v1",): count} if count else {}, ("server_api_version",))
+
+        yield counter("requests_total", "Requests to the pod-resources API.", self._requests.total())
+        for method, name in METHODS.items():
+            yield counter(f"requests_{name}", f"Calls of {method}.", self._requests[method])
+            yield counter(f"errors_{name}", f"Calls of {method} that failed.", self._errors[method])

@@ -1,0 +1,82 @@
+"""Makes the policies that the agent's flags ask for; a node that asks for none loads none, and reads no layout."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from argosy.node_agent.config import Config
+from argosy.node_agent.machine import hardware
+from argosy.node_agent.machine.facts import meminfo
+from argosy.node_agent.node import pressure
+from argosy.node_agent.node.node_status import Capacity, Level, allocatable_list
+from argosy.node_agent.topology import settings
+from argosy.node_agent.topology.hints import TopologyPolicy
+from argosy.node_agent.topology.layout import Layout
+from argosy.objects import quantity
+
+if TYPE_CHECKING:
+    from argosy.node_agent.topology.cpu_policy import StaticCpus
+    from argosy.node_agent.topology.memory_policy import StaticMemory
+
+
+@dataclass(frozen=True)
+class Policies:
+    """None is the policy `none`."""
+
+    cpus: StaticCpus | None = None
+    memory: StaticMemory | None = None
+    topology: TopologyPolicy | None = None
+    by_pod: bool = False
+    """The topology manager's scope: all containers of a pod are on the same NUMA nodes."""
+
+
+def of_machine(config: Config) -> Policies:
+    """Raises ValueError as `make` does, and for reservations that leave pods nothing."""
+    cpus, memory_bytes = os.sched_getaffinity(0), meminfo().get("MemTotal", 0)
+    share = min(1.0, (config.node_memory_bytes or memory_bytes) / memory_bytes)
+    policies = make(config, lambda: hardware.layout(cpus, memory_bytes, share))
+    allocatable_list(config, Capacity(len(cpus), memory_bytes, sys.maxsize))
+    return policies
+
+
+def make(config: Config, read_layout: Callable[[], Layout]) -> Policies:
+    """Raises ValueError for flags that contradict each other or the machine."""
+    given = settings.read(config)
+    names = (config.cpu_manager_policy, config.memory_manager_policy, config.topology_manager_policy)
+    if names == ("none", "None", "none"):
+        return Policies()
+    from argosy.node_agent.topology.cpu_policy import StaticCpus
+    from argosy.node_agent.topology.memory_policy import StaticMemory
+
+    layout = read_layout()
+    cpus = StaticCpus(layout, given) if config.cpu_manager_policy == "static" else None
+    memory = topology = None
+    if config.memory_manager_policy == "Static":
+        memory = StaticMemory(layout, given.reserved_memory)
+        _check_reserved_memory(config, given, layout)
+    if config.topology_manager_policy != "none":
+        topology = TopologyPolicy(config.topology_manager_policy, layout, given.prefers_closest)
+    if (memory or topology) and len(layout.numa) > given.most_numa_nodes:
+        raise ValueError(
+            f"the topology and memory managers are unsupported on machines with more than {given.most_numa_nodes} "
+            f"NUMA nodes; the topology manager's option {settings.MOST_NODES} raises that"
+        )
+    return Policies(cpus, memory, topology, config.topology_manager_scope == "pod")
+
+
+def _check_reserved_memory(config: Config, given: settings.Settings, layout: Layout) -> None:
+    """It says on which NUMA nodes the memory is that pods cannot have, so it has to add up to just that."""
+    whole = sum(sum(node.memory.values()) for node in layout.numa.values())
+    hard = [item for item in pressure.thresholds(config.eviction_hard) if item.signal == pressure.MEMORY]
+    kept = given.reserved["memory"].value if "memory" in given.reserved else 0
+    kept += sum(item.value(Level(0, config.node_memory_bytes or whole)) for item in hard)
+    said = given.reserved_memory_bytes
+    if not said or said != kept:
+        raise ValueError(
+            f"reservedMemory adds up to {quantity.of_bytes(said)} of memory, and has to be {quantity.of_bytes(kept)} "
+            "and more than nothing: that of kubeReserved and systemReserved, with memory.available of evictionHard"
+        )

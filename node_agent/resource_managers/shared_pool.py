@@ -1,0 +1,69 @@
+"""Keeps running containers on the CPUs that are theirs: the shared ones change as others get and return exclusive
+ones. A kubelet looks every ten seconds; here it is done when something has changed."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import Final
+
+from argosy import logs
+from argosy.node_agent.runtime.interface import Resources, Runtime, RuntimeFailure, State
+
+log = logs.get("node_agent.resource_managers.shared_pool")
+
+RETRY_MIN_S: Final = 0.5
+RETRY_MAX_S: Final = 10.0
+
+
+class SharedPool:
+    def __init__(self, runtime: Runtime, cpus_of: Callable[[str, str], str]) -> None:
+        """`cpus_of` says where a container is to run, by its pod's uid and its name."""
+        self._runtime = runtime
+        self._cpus_of = cpus_of
+        self._applied: dict[str, str] = {}
+        """By container id; a new agent knows of none, and sets all."""
+        self._due = asyncio.Event()
+        self._due.set()
+
+    def changed(self) -> None:
+        self._due.set()
+
+    def started(self, container_id: str, cpus: str) -> None:
+        self._applied[container_id] = cpus
+        self._due.set()
+
+    async def run(self) -> None:
+        """Until cancelled."""
+        pause_s = RETRY_MIN_S
+        while True:
+            await self._due.wait()
+            self._due.clear()
+            if await self._apply():
+                pause_s = RETRY_MIN_S
+            else:
+                self._due.set()
+                await asyncio.sleep(pause_s)
+                pause_s = min(RETRY_MAX_S, pause_s * 2)
+
+    async def _apply(self) -> bool:
+        """Whether all are where they belong."""
+        known, is_done = set(self._applied), True
+        try:
+            running = [item for item in await self._runtime.list_containers() if item.state is State.RUNNING]
+        except RuntimeFailure as failure:
+            log.info("containers' CPUs are not looked at yet", error=failure.message)
+            return False
+        for container_id in known.difference(item.id for item in running):
+            del self._applied[container_id]
+        for item in running:
+            cpus = self._cpus_of(item.pod_uid, item.name)
+            if self._applied.get(item.id) == cpus:
+                continue
+            try:
+                await self._runtime.update_container(item.id, Resources(cpuset_cpus=cpus))
+                self._applied[item.id] = cpus
+            except RuntimeFailure as failure:
+                log.warning("a container's CPUs are not set yet", id=item.id[:12], cpus=cpus, error=failure.message)
+                is_done = False
+        return is_done

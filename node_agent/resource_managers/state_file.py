@@ -1,0 +1,51 @@
+"""What a manager has given out, in a file that outlives the agent and the node."""
+
+from __future__ import annotations
+
+import json
+import os
+from typing import Protocol
+
+from argosy import logs
+from argosy.objects.types import JsonObject
+
+log = logs.get("node_agent.resource_managers.state_file")
+
+
+class Stateful(Protocol):
+    def state(self) -> JsonObject: ...
+
+    def restore(self, state: JsonObject) -> None:
+        """All of it or nothing."""
+
+
+class StateFile:
+    def __init__(self, path: str, manager: Stateful, *, always: bool = True) -> None:
+        """Hands the manager what is there. Without `always`, there is no file until it has something to tell.
+
+        A kubelet refuses to start with a damaged file; here the node goes on, and its pods are served anew."""
+        self._path = path
+        self._manager = manager
+        self._written: JsonObject | None = None if always else manager.state()
+        try:
+            with open(path, encoding="utf-8") as file:
+                self._written = json.load(file)
+            manager.restore(self._written or {})
+        except FileNotFoundError:
+            pass
+        except (OSError, ValueError, LookupError, TypeError, AttributeError) as error:
+            log.error("a manager's state cannot be read, it begins anew", file=path, error=repr(error))
+            self._written = None
+
+    def save(self) -> None:
+        """If it has changed; whole or not at all. Raises OSError."""
+        state = self._manager.state()
+        if state == self._written:
+            return
+        os.makedirs(os.path.dirname(self._path), mode=0o750, exist_ok=True)
+        with open(f"{self._path}.new", "w", encoding="utf-8") as file:
+            json.dump(state, file, separators=(",", ":"))
+            file.flush()
+            os.fsync(file.fileno())
+        os.replace(f"{self._path}.new", self._path)
+        self._written = state

@@ -1,0 +1,125 @@
+"""Which of the free CPUs a container gets, so that it shares as little hardware with others as can be.
+
+The choices are upstream's (pkg/kubelet/cm/cpumanager, `cpu_assignment.go`): whole NUMA nodes and sockets first, then
+whole cores, then threads, and each from the part that has least left, which keeps large parts whole for others.
+"""
+
+from __future__ import annotations
+
+import itertools
+import statistics
+from collections.abc import Iterable, Iterator, Sequence
+
+from argosy.node_agent.topology.hints import Unexpected
+from argosy.node_agent.topology.layout import Layout
+
+Cpus = frozenset[int]
+
+
+class _Choice:
+    def __init__(self, layout: Layout, free: Cpus, count: int) -> None:
+        """Raises Unexpected."""
+        if count > len(free):
+            raise Unexpected(
+                f"not enough cpus available to satisfy request: requested={count}, available={len(free)}"
+            )
+        self._layout = layout
+        self._count = count
+        self.free = free
+        self.taken: Cpus = frozenset()
+        sockets, numa = (len(self._parts(layout.cpus, level)) for level in ("socket", "numa"))
+        self.levels = ("numa", "socket") if sockets >= numa else ("socket", "numa")
+        """The larger kind of part first."""
+
+    @property
+    def lacking(self) -> int:
+        return self._count - len(self.taken)
+
+    def take(self, cpus: Iterable[int]) -> None:
+        self.taken |= frozenset(cpus)
+        self.free -= self.taken
+
+    def _parts(self, cpus: Iterable[int], level: str) -> dict[int, list[int]]:
+        found: dict[int, list[int]] = {}
+        for number in sorted(cpus):
+            found.setdefault(getattr(self._layout.cpus[number], level), []).append(number)
+        return found
+
+    def fullest_first(self, *levels: str) -> list[int]:
+        """The free CPUs, by how few are left in their part of each level in turn."""
+        parts = [(level, self._parts(self.free, level)) for level in levels]
+
+        def rank(number: int) -> list[tuple[int, int]]:
+            ids = [(getattr(self._layout.cpus[number], level), free) for level, free in parts]
+            return [(len(free[part]), part) for part, free in ids]
+
+        return sorted(sorted(self.free), key=rank)
+
+    def parts(self, *levels: str) -> list[int]:
+        """Those of the last level that have free CPUs, in that order."""
+        return list(
+            dict.fromkeys(getattr(self._layout.cpus[each], levels[-1]) for each in self.fullest_first(*levels))
+        )
+
+    def take_whole(self, *levels: str) -> None:
+        """Parts of the last level that are all free, while they are not too large."""
+        whole = self._parts(self._layout.cpus, levels[-1])
+        for part in self.parts(*levels):
+            if len(whole[part]) <= self.lacking and self.free.issuperset(whole[part]):
+                self.take(whole[part])
+
+    def take_by_cache(self) -> None:
+        """Whole caches, and the rest within one, if any has it in as few cores as an empty one would."""
+        threads, levels = self._layout.threads_per_core, (*self.levels[: self.levels.index("numa") + 1], "cache")
+        for cache in self.parts(*levels):
+            self.take_whole(*levels)
+            cores = self._parts(self._parts(self.free, "cache").get(cache, ()), "core")
+            cpus = sorted(cpu for core in sorted(cores)[: -(-self.lacking // threads)] for cpu in cores[core])
+            if len(cpus) >= self.lacking:
+                self.take(cpus[: self.lacking])
+                return
+
+
+def packed(layout: Layout, free: Cpus, count: int, *, by_cache: bool = False) -> Cpus:
+    """Raises Unexpected."""
+    choice = _Choice(layout, free, count)
+    choice.take_whole(choice.levels[0])
+    choice.take_whole(*choice.levels)
+    if by_cache:
+        choice.take_by_cache()
+    choice.take_whole(*choice.levels, "core")
+    choice.take(choice.fullest_first(*choice.levels, "core")[: choice.lacking])
+    return choice.taken
+
+
+def distributed(layout: Layout, free: Cpus, count: int, step: int) -> Cpus:
+    """In even shares from as few NUMA nodes as it takes, `step` CPUs at a time; of several such ways the one that
+    leaves the nodes most alike. Packed where there is none. Raises Unexpected."""
+    choice = _Choice(layout, free, count)
+    if count == 0 or count % step:
+        return packed(layout, free, count)
+    nodes = choice.parts(*choice.levels[: choice.levels.index("numa") + 1])
+    room = {node: len(free & layout.on([node])) for node in nodes}
+
+    def imbalance(shares: dict[int, int]) -> float:
+        return round(statistics.pstdev(left - shares.get(node, 0) for node, left in room.items()), 3)
+
+    for size in range(1, min(count // step, len(nodes)) + 1):
+        ways = (way for some in itertools.combinations(nodes, size) for way in _shares(some, room, count, step))
+        best = min(ways, key=imbalance, default=None)
+        if best is not None:
+            return frozenset().union(*(packed(layout, free & layout.on([node]), best[node]) for node in best))
+    return packed(layout, free, count)
+
+
+def _shares(nodes: Sequence[int], room: dict[int, int], count: int, step: int) -> Iterator[dict[int, int]]:
+    """The ways for all of `nodes` to give an even share, and for some of them to give what is left over in turn."""
+    even = count // len(nodes) // step * step
+    if any(room[node] < even for node in nodes):
+        return
+    steps_left = (count - even * len(nodes)) // step
+    for size in range(len(nodes), 0, -1) if steps_left else (0,):
+        for givers in itertools.combinations(nodes, size):
+            turns = [node for turn in range(1, steps_left + 1) for node in givers if even + turn * step <= room[node]]
+            if len(turns) >= steps_left:
+                yield {node: even + step * turns[:steps_left].count(node) for node in nodes}

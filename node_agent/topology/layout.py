@@ -1,0 +1,67 @@
+"""How a machine is built, as data: its CPUs with what they share, and its NUMA nodes with their memory."""
+
+from __future__ import annotations
+
+import itertools
+import re
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Final
+
+MAX_CPUS: Final = 8192
+"""The most that Linux can be built for."""
+_RANGE: Final = re.compile(r"(\d+)(?:-(\d+))?", re.ASCII)
+
+
+@dataclass(frozen=True)
+class Cpu:
+    """One hardware thread."""
+
+    core: int
+    """The lowest of the CPUs that are threads of the same core."""
+    socket: int = 0
+    numa: int = 0
+    cache: int = 0
+    """Its level-3 cache, which upstream calls the uncore cache."""
+
+
+@dataclass(frozen=True)
+class NumaNode:
+    memory: Mapping[str, int]
+    """Bytes by resource: `memory`, which is without the huge pages, and `hugepages-SIZE`."""
+    distances: Mapping[int, int] = field(default_factory=dict)
+    """To each NUMA node, as the firmware tells them: 10 to itself."""
+
+
+@dataclass(frozen=True)
+class Layout:
+    cpus: Mapping[int, Cpu]
+    numa: Mapping[int, NumaNode]
+
+    @property
+    def threads_per_core(self) -> int:
+        return len(self.cpus) // len({cpu.core for cpu in self.cpus.values()})
+
+    def on(self, nodes: Iterable[int]) -> frozenset[int]:
+        """The CPUs of these NUMA nodes."""
+        wanted = set(nodes)
+        return frozenset(number for number, cpu in self.cpus.items() if cpu.numa in wanted)
+
+
+def parse_list(text: str) -> frozenset[int]:
+    """`0-2,5`, as the kernel writes CPUs and NUMA nodes. Raises ValueError."""
+    found: set[int] = set()
+    for part in filter(None, "".join(text.split()).split(",")):
+        match = _RANGE.fullmatch(part)
+        if match is None or not int(match[1]) <= int(match[2] or match[1]) < MAX_CPUS:
+            raise ValueError(f"{text!r} is not a list of CPUs such as 0-2,5")
+        found.update(range(int(match[1]), int(match[2] or match[1]) + 1))
+    return frozenset(found)
+
+
+def format_list(numbers: Iterable[int]) -> str:
+    parts = []
+    for _, pairs in itertools.groupby(enumerate(sorted(numbers)), key=lambda pair: pair[1] - pair[0]):
+        run = [number for _, number in pairs]
+        parts.append(f"{run[0]}-{run[-1]}" if len(run) > 1 else str(run[0]))
+    return ",".join(parts)

@@ -1,0 +1,131 @@
+"""What the agent's flags say of reservations and of the three managers, read and checked against each other."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from argosy.node_agent.config import Config
+from argosy.node_agent.pod_spec import huge_pages
+from argosy.node_agent.topology.layout import parse_list
+from argosy.objects import booleans, quantity
+
+RESERVABLE: Final = ("cpu", "memory", "ephemeral-storage")
+FULL_CORES: Final = "full-pcpus-only"
+DISTRIBUTE: Final = "distribute-cpus-across-numa"
+STRICT_RESERVATION: Final = "strict-cpu-reservation"
+BY_CACHE: Final = "prefer-align-cpus-by-uncorecache"
+CPU_OPTIONS: Final = (FULL_CORES, DISTRIBUTE, STRICT_RESERVATION, BY_CACHE)
+"""Those that a kubelet has without a feature gate being switched on."""
+CLOSEST: Final = "prefer-closest-numa-nodes"
+MOST_NODES: Final = "max-allowable-numa-nodes"
+MOST_NODES_DEFAULT: Final = 8
+
+
+@dataclass(frozen=True)
+class Settings:
+    reserved: Mapping[str, quantity.Quantity]
+    """Kept from pods, by `--kube-reserved` and `--system-reserved` together."""
+    reserved_cpus: frozenset[int]
+    """Where there are any, they stand for the amount of CPU in `reserved`."""
+    reserved_memory: Mapping[int, Mapping[str, int]]
+    """Bytes by NUMA node and resource."""
+    cpu_options: frozenset[str]
+    """Those that are on."""
+    prefers_closest: bool
+    most_numa_nodes: int
+
+    @property
+    def reserved_memory_bytes(self) -> int:
+        return sum(amounts.get("memory", 0) for amounts in self.reserved_memory.values())
+
+
+def read(config: Config) -> Settings:
+    """Raises ValueError naming the flag that cannot be."""
+    reserved: dict[str, quantity.Quantity] = {}
+    for flag, items in (("--kube-reserved", config.kube_reserved), ("--system-reserved", config.system_reserved)):
+        for name, text in _pairs(flag, items, RESERVABLE).items():
+            amount = _amount(flag, name, text)
+            reserved[name] = reserved[name] + amount if name in reserved else amount
+    try:
+        reserved_cpus = parse_list(config.reserved_cpus)
+    except ValueError as error:
+        raise ValueError(f"--reserved-cpus: {error}") from None
+    if (
+        config.cpu_manager_policy == "static"
+        and not reserved_cpus
+        and not ("cpu" in reserved and reserved["cpu"].nano)
+    ):
+        raise ValueError(
+            "the CPU manager's policy static needs CPUs that are never exclusive: "
+            "set reservedSystemCPUs, or cpu in kubeReserved or systemReserved"
+        )
+    closest, most = _topology_options(config)
+    return Settings(reserved, reserved_cpus, _reserved_memory(config), _cpu_options(config), closest, most)
+
+
+def _cpu_options(config: Config) -> frozenset[str]:
+    flag = "--cpu-manager-policy-options"
+    given = _pairs(flag, config.cpu_manager_policy_options, CPU_OPTIONS)
+    if given and config.cpu_manager_policy != "static":
+        raise ValueError(f"{flag} are for the policy static: set cpuManagerPolicy, too")
+    found = frozenset(name for name, text in given.items() if _is_on(flag, name, text))
+    if {BY_CACHE, DISTRIBUTE} <= found:
+        raise ValueError(f"static policy options {BY_CACHE} and {DISTRIBUTE} can not be used at the same time")
+    return found
+
+
+def _topology_options(config: Config) -> tuple[bool, int]:
+    flag = "--topology-manager-policy-options"
+    given = _pairs(flag, config.topology_manager_policy_options, (CLOSEST, MOST_NODES))
+    if given and config.topology_manager_policy == "none":
+        raise ValueError(f"{flag} are not for the policy none: set topologyManagerPolicy, too")
+    most = given.get(MOST_NODES, str(MOST_NODES_DEFAULT))
+    if not most.isdecimal() or int(most) < MOST_NODES_DEFAULT:
+        raise ValueError(f"{flag}: {MOST_NODES}={most}: {MOST_NODES_DEFAULT} or more is wanted")
+    return _is_on(flag, CLOSEST, given.get(CLOSEST, "false")), int(most)
+
+
+def _reserved_memory(config: Config) -> dict[int, dict[str, int]]:
+    flag = "--reserved-memory"
+    found: dict[int, dict[str, int]] = {}
+    for part in filter(None, map(str.strip, config.reserved_memory.split(";"))):
+        node, colon, rest = part.partition(":")
+        if not colon or not node.isdecimal():
+            raise ValueError(f"{flag} {part}: NUMA_NODE:memory=AMOUNT is wanted, such as 0:memory=1Gi")
+        amounts = found.setdefault(int(node), {})
+        for item in rest.split(","):
+            name, _, text = item.strip().partition("=")
+            if name in amounts or (name != "memory" and not huge_pages.page_bytes(name)):
+                raise ValueError(f"{flag} {part}: {name!r}: memory and hugepages-SIZE are wanted, once for each node")
+            amounts[name] = _amount(flag, name, text).value
+    if found and config.memory_manager_policy != "Static":
+        raise ValueError(f"{flag} is for the policy Static: set memoryManagerPolicy, too")
+    return found
+
+
+def _pairs(flag: str, items: Sequence[str], known: Sequence[str]) -> dict[str, str]:
+    found = {}
+    for item in items:
+        name, _, value = item.partition("=")
+        if name.strip() not in known:
+            raise ValueError(f"{flag}: {name.strip()} is not supported; there are: {', '.join(known)}")
+        found[name.strip()] = value.strip()
+    return found
+
+
+def _is_on(flag: str, name: str, text: str) -> bool:
+    if text not in (*booleans.TRUE, *booleans.FALSE):
+        raise ValueError(f"{flag}: {name}={text}: true or false is wanted")
+    return text in booleans.TRUE
+
+
+def _amount(flag: str, name: str, text: str) -> quantity.Quantity:
+    try:
+        amount = quantity.parse(text)
+    except ValueError:
+        amount = None
+    if amount is None or amount.nano < 0:
+        raise ValueError(f"{flag}: {name}={text}: an amount is wanted, such as 500m or 1Gi")
+    return amount

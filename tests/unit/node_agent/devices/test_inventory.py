@@ -1,0 +1,28 @@
+"""Which devices suit a container."""
+
+from __future__ import annotations
+
+from argosy.node_agent.devices import inventory
+from argosy.node_agent.devices.inventory import Device
+from argosy.node_agent.topology.hints import Hint
+
+NONE: frozenset[str] = frozenset()
+DEVICES = {
+    "nowhere": Device(True),
+    "a0": Device(True, frozenset({0})),
+    "a1": Device(True, frozenset({1})),
+    "b1": Device(True, frozenset({1})),
+}
+
+
+def test_what_is_left_by_init_containers_comes_first_then_what_is_near() -> None:
+    free, near = frozenset(DEVICES), Hint(frozenset({1}), preferred=True)
+    assert inventory.choice("r", DEVICES, free, NONE, 1, near).settled(["a0", "b1"]) == ["b1"]
+    assert inventory.choice("r", DEVICES, free, NONE, 3, near).settled() == ["a1", "b1", "a0"]
+    assert inventory.choice("r", DEVICES, free - {"a0"}, frozenset({"a0"}), 2, near).settled() == ["a0", "a1"]
+
+
+def test_hints_combine_only_numa_nodes_that_have_such_devices() -> None:
+    found = inventory.hints(DEVICES, frozenset({"a0", "a1"}), NONE, 2, frozenset(range(36)))
+    assert found == [Hint(frozenset({0, 1}), preferred=False)]
+    assert inventory.hints({"nowhere": Device(True)}, frozenset({"nowhere"}), NONE, 1, frozenset({0})) is None

@@ -1,0 +1,43 @@
+"""Described machines, and pods that ask them for CPUs, memory and devices."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from argosy.node_agent.topology.layout import Cpu, Layout, NumaNode
+from argosy.objects.types import JsonObject
+from tests.unit.node_agent.node_world import make_pod
+
+GIB = 1 << 30
+
+
+def machine(numa: int = 2, cores: int = 4, threads: int = 2, *, sockets: int = 0, caches: int = 0) -> Layout:
+    """`cores` on each NUMA node, which has 10Gi and 1Gi of huge pages. As in Linux, all first threads come first.
+
+    Unless said otherwise, each NUMA node is a socket with one cache."""
+    total = numa * cores
+    cpus = {
+        thread * total + core: Cpu(
+            core, core * (sockets or numa) // total, core // cores, core * (caches or numa) // total
+        )
+        for thread in range(threads)
+        for core in range(total)
+    }
+    return Layout(cpus, {node: NumaNode({"memory": 10 * GIB, "hugepages-2Mi": GIB}) for node in range(numa)})
+
+
+def box(name: str = "main", cpu: object = "100m", memory: str = "100Mi", **more: Any) -> JsonObject:
+    """A container whose requests are its limits; `gpu` and `pages` are resources too, the rest are fields."""
+    amounts = {"cpu": str(cpu), "memory": memory}
+    for short, resource in (("gpu", "example.com/gpu"), ("pages", "hugepages-2Mi")):
+        if short in more:
+            amounts[resource] = str(more.pop(short))
+    return {"name": name, "image": "busybox:1", "resources": {"requests": amounts, "limits": amounts}, **more}
+
+
+def pod_of(name: str, *containers: JsonObject, **spec: Any) -> JsonObject:
+    """Guaranteed, if its containers are boxes. Init containers end at once."""
+    passing = [item["name"] for item in spec.get("initContainers", ()) if "restartPolicy" not in item]
+    notes = {f"fake.argosy.dev/exit-after-s.{each}": "0" for each in passing}
+    pod = make_pod(name, containers=list(containers), annotations=notes, **spec)
+    return {**pod, "metadata": {**pod["metadata"], "uid": name}, "status": {"phase": "Pending"}}

@@ -1,0 +1,79 @@
+"""What containers, pods and volumes get of huge pages, and what a node offers beside them."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from argosy.node_agent.hollow.hollow_agent import hollow_config
+from argosy.node_agent.node.node_status import Capacity, allocatable_list
+from argosy.node_agent.pod_spec import huge_pages
+from argosy.node_agent.pod_spec.resources import pod_limits
+from argosy.objects import meta
+from tests.unit.node_agent.machines import GIB, box, pod_of
+from tests.unit.node_agent.node_world import NODE, World, play
+
+MIB = 1 << 20
+
+
+def test_limits_are_the_containers_own_or_the_pods_or_nothing() -> None:
+    node = {"memory": "1Gi", "hugepages-2Mi": "64Mi", "hugepages-1Gi": "1Gi", "hugepages-32Mi": "0"}
+    asking, other = box(pages="4Mi"), box("other")
+    pod = pod_of("a", asking, other, box("third", pages="2Mi"))
+    assert huge_pages.container_limits(pod, asking, node) == (("2MB", 4 * MIB), ("1GB", 0))
+    assert huge_pages.container_limits(pod, other, node) == (("2MB", 0), ("1GB", 0))
+    assert pod_limits(pod).huge_pages == (("2MB", 6 * MIB),)
+    budget = pod_of("b", other, resources={"limits": {"hugepages-1Gi": "1Gi"}})
+    assert huge_pages.container_limits(budget, other, node) == (("2MB", 0), ("1GB", GIB))
+    assert pod_limits(budget).huge_pages == (("1GB", GIB),)
+
+
+def test_a_volume_has_pages_of_a_size_that_its_pod_asks_for() -> None:
+    one = pod_of("a", box(pages="4Mi"))
+    two = pod_of("b", box(pages="4Mi"), resources={"limits": {"hugepages-1Gi": "1Gi"}})
+    assert huge_pages.medium_page_bytes(one, "HugePages") == 2 * MIB
+    assert huge_pages.medium_page_bytes(two, "HugePages-1024Mi") == GIB
+    with pytest.raises(ValueError, match="can't be used if container requests multiple huge page sizes"):
+        huge_pages.medium_page_bytes(two, "HugePages")
+    for medium in ("HugePages-1Gi", "HugePages-big"):
+        with pytest.raises(ValueError, match="there is no resource request for huge pages"):
+            huge_pages.medium_page_bytes(one, medium)
+
+
+def test_allocatable_is_less_reservations_and_the_nodes_share_of_huge_pages() -> None:
+    def allocatable(**flags: object) -> tuple[str, str]:
+        found = allocatable_list(
+            hollow_config("n", "", **flags), Capacity(8, 16 * GIB, GIB, {"hugepages-2Mi": 4 * GIB})
+        )
+        return found["cpu"], found["memory"]
+
+    assert allocatable() == ("8", "12Gi")
+    assert allocatable(kube_reserved=("cpu=500m", "memory=1Gi"), system_reserved=("memory=1Gi",)) == ("7500m", "10Gi")
+    assert allocatable(reserved_cpus="0-1", kube_reserved=("cpu=500m",)) == ("6", "12Gi")
+    assert allocatable(node_cpus=4, node_memory_bytes=4 * GIB, reserved_cpus="0-4") == ("3", "3Gi")
+    with pytest.raises(ValueError, match="2 of cpu are reserved, and the node has 2: pods get nothing"):
+        allocatable(node_cpus=2, kube_reserved=("cpu=2",))
+
+
+def test_the_node_follows_its_pools() -> None:
+    async def scene(world: World) -> None:
+        def offered() -> dict[str, str]:
+            status = meta.status(world.api.one("nodes", NODE) or {})
+            return {name: text for name, text in status.get("allocatable", {}).items() if name[0] in "hm"}
+
+        agent = world.start()
+        await world.until(offered)
+        world.api.change("nodes", NODE, {"status": {"capacity": {"hugepages-3Mi": "9Mi"}}})
+        facts = agent.machine.facts
+        facts._capacity = replace(facts.capacity(), huge_pages={"hugepages-2Mi": 0})
+        await world.until(lambda: offered() == {"memory": "8Gi", "hugepages-2Mi": "0"})
+        assert "hugepages-3Mi" not in meta.status(world.api.one("nodes", NODE))["capacity"]
+        facts._capacity = replace(facts.capacity(), huge_pages={"hugepages-2Mi": GIB})
+        await world.until(lambda: offered() == {"memory": "7Gi", "hugepages-2Mi": "1Gi"})
+        await world.client.pods.create(pod_of("a", box(pages="1Gi")))
+        await world.running("default/a")
+        await world.client.pods.create(pod_of("b", box(pages="2Mi")))
+        await world.until(lambda: world.status("default/b").get("reason") == "OutOfhugepages-2Mi")
+
+    play(scene, start=False)

@@ -1,0 +1,272 @@
+"""Device plug-ins on a whole agent: what the Node offers, what containers get, and what outlives which restart."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from pathlib import Path
+
+import pytest
+
+from argosy.node_agent.plugins.plugin import Plugin
+from argosy.node_agent.runtime.interface import Device, Mount
+from argosy.objects import meta
+from argosy.pb import device_plugin_pb2 as pb
+from argosy.wire.rpc import RpcError
+from tests.unit.node_agent.machines import box, pod_of
+from tests.unit.node_agent.node_world import NODE
+from tests.unit.node_agent.resource_managers.managed_world import GPU, Managed, managed
+
+NONE_HEALTHY = (
+    "UnexpectedAdmissionError: Allocate failed due to no healthy devices present; "
+    f"cannot allocate unhealthy devices {GPU}, which is unexpected"
+)
+
+
+def health(world: Managed, pod: str) -> list[str]:
+    entries = world.container(f"default/{pod}").get("allocatedResourcesStatus") or ()
+    return [
+        f"{entry['name']} {each['resourceID']} {each['health']}" for entry in entries for each in entry["resources"]
+    ]
+
+
+async def restart_container(world: Managed, pod: str) -> None:
+    before = world.container_id(pod)
+    await world.runtime.stop_container(before, 0)
+    await world.until(lambda: world.container_id(pod) != before)
+
+
+def test_a_container_gets_what_the_plug_in_answers(tmp_path: Path) -> None:
+    async def scene(world: Managed) -> None:
+        plugin = await world.plugin()
+        equipment = plugin.equipment
+
+        def with_cdi(ids: list[str]) -> pb.ContainerAllocateResponse:
+            answer = equipment(ids)
+            answer.cdi_devices.add(name="example.com/gpu=all")
+            return answer
+
+        plugin.equipment = with_cdi
+        await world.run(pod_of("a", box(gpu=1, env=[{"name": "VENDOR", "value": "own"}], args=["$(DEVICES)"])))
+        config = world.config("a")
+        assert (dict(config.env)["VENDOR"], config.args) == ("own", ["gpu-0"])
+        assert config.devices == [Device("/dev/gpu-0", "/dev/zero", "r")]
+        assert Mount("/driver", "/etc/hostname", readonly=True) in config.mounts
+        assert (config.cdi_devices, config.annotations["example.com/devices"]) == (["example.com/gpu=all"], "1")
+        assert f'kubelet_device_plugin_registration_total{{resource_name="{GPU}"}} 1' in world.metrics()
+        assert f'kubelet_device_plugin_alloc_duration_seconds_count{{resource_name="{GPU}"}} 1' in world.metrics()
+
+    managed(tmp_path, scene)
+
+
+def test_no_device_is_given_twice_and_each_comes_back(tmp_path: Path) -> None:
+    async def scene(world: Managed) -> None:
+        plugin = await world.plugin()
+        plugin.allocate_s = 1.0
+        await asyncio.gather(world.run(pod_of("a", box(gpu=1))), world.run(pod_of("b", box(gpu=1))))
+        assert {world.devices("a"), world.devices("b")} == {"gpu-0", "gpu-1"}
+        assert "Requested: 1, Available: 0" in await world.refused(pod_of("c", box(gpu=1)))
+        given = world.devices("b")
+        await world.remove("b")
+        assert (await world.refused(pod_of("huge", box(gpu=1, cpu=99)))).startswith("OutOfcpu")
+        assert "Available: 0" in await world.refused(pod_of("half", box(gpu=1), box("second", gpu=1)))
+        await world.client.pods.create(pod_of("brief", box(gpu=1)))
+        await asyncio.sleep(0.5)
+        await world.remove("brief")
+        await world.run(pod_of("d", box(gpu=1)))
+        assert world.devices("d") == given
+
+    managed(tmp_path, scene)
+
+
+def test_init_containers_pass_devices_on_and_sidecars_keep_theirs(tmp_path: Path) -> None:
+    async def scene(world: Managed) -> None:
+        await world.plugin((), (), ())
+        first = [box("init", gpu=2), box("side", gpu=1, restartPolicy="Always"), box("next", gpu=1)]
+        await world.run(pod_of("a", box(gpu=1), initContainers=first))
+        given = [world.devices("a", name) for name in ("init", "side", "next", "main")]
+        assert given == ["gpu-0,gpu-1", "gpu-0", "gpu-1", "gpu-1"]
+        await world.run(pod_of("b", box(gpu=1)))
+
+    managed(tmp_path, scene)
+
+
+def test_optional_calls(tmp_path: Path) -> None:
+    async def scene(world: Managed) -> None:
+        plugin = await world.plugin(pre_start_required=True, get_preferred_allocation_available=True)
+        plugin.failing = {"PreStartContainer"}
+        await world.client.pods.create(pod_of("a", box(gpu=1)))
+        await world.until(lambda: any("PreStartContainer rpc failed" in text for text in world.events("Failed")))
+        plugin.failing = set()
+        await world.running("default/a")
+        await restart_container(world, "a")
+        assert plugin.calls == [("Allocate", ["gpu-1"]), *[("PreStartContainer", ["gpu-1"])] * 2]
+        for method in ("GetPreferredAllocation", "Allocate"):
+            plugin.failing = {method}
+            refusal = await world.refused(pod_of(method.lower(), box(gpu=1)))
+            assert "rpc error: code = FailedPrecondition desc = told to fail" in refusal
+
+    managed(tmp_path, scene)
+
+
+def test_health_shows_at_once_in_the_node_and_in_the_pods_that_have_the_device(tmp_path: Path) -> None:
+    async def scene(world: Managed) -> None:
+        plugin, other = await world.plugin(), "example.com/other"
+        await world.plugin(resource=other)
+        await world.run(pod_of("a", box(gpu=1), restartPolicy="Never"))
+        await world.run(pod_of("same-id", {**box(), "resources": {"limits": {other: "1"}}}))
+        plugin.tell("gpu-0")
+        await world.offers(2, 1)
+        await world.until(lambda: health(world, "a") == [f"{GPU} gpu-0 Unhealthy"], 1.0)
+        assert health(world, "same-id") == [f"{other} gpu-0 Healthy"]
+        await world.runtime.stop_container(world.container_id("a"), 0)
+        await world.until(lambda: world.status("default/a")["phase"] in ("Failed", "Succeeded"))
+        await asyncio.sleep(5)
+        plugin.tell()
+        await world.until(lambda: health(world, "a") == [f"{GPU} gpu-0 Healthy"], 1.0)
+
+    managed(tmp_path, scene)
+
+
+def test_devices_are_allocated_only_by_a_registered_plug_in_with_healthy_ones(tmp_path: Path) -> None:
+    async def scene(world: Managed) -> None:
+        plugin = await world.plugin()
+        plugin.tell("gpu-0", "gpu-1")
+        await world.offers(2, 0)
+        assert await world.refused(pod_of("broken", box(gpu=1))) == NONE_HEALTHY
+        plugin.tell()
+        await world.offers(2, 2)
+        await plugin.stop()
+        await world.offers(2, 0)
+        assert await world.refused(pod_of("away", box(gpu=1))) == NONE_HEALTHY
+        await world.boot()
+        assert await world.refused(pod_of("not-back", box(gpu=1))) == NONE_HEALTHY
+
+    managed(tmp_path, scene)
+
+
+def test_a_resource_whose_plug_in_stays_away_is_left_to_others(tmp_path: Path) -> None:
+    async def scene(world: Managed) -> None:
+        plugin = await world.plugin()
+        plugin.failing = {"ListAndWatch"}
+        plugin.tell()
+        await asyncio.sleep(290)
+        await world.offers(2, 0)
+        await world.offers(0, 0, limit_s=30)
+        await asyncio.sleep(20)
+        status = meta.status(world.api.one("nodes", NODE))
+        world.api.change("nodes", NODE, {"status": {"capacity": {**status["capacity"], GPU: "5"}}})
+        await world.offers(5, 5, limit_s=20)
+
+    managed(tmp_path, scene)
+
+
+def test_a_plug_in_that_takes_over_is_not_lost_with_the_one_before_it(tmp_path: Path) -> None:
+    async def scene(world: Managed) -> None:
+        old, new = await world.plugin(), world.new_plugin((), (), ())
+        new.socket += ".new"
+        await new.serve()
+        plugins, described = world.managers.devices.plugins, Plugin("DevicePlugin", GPU, new.socket, ("v1beta1",))
+        await plugins.register(described)
+        await old.stop()
+        await plugins.deregister(Plugin("DevicePlugin", GPU, old.socket, ("v1beta1",)))
+        await asyncio.sleep(1)
+        await world.offers(3, 3)
+        await plugins.deregister(described)
+        await world.offers(3, 0)
+
+    managed(tmp_path, scene)
+
+
+def test_what_cannot_register_is_told_why(tmp_path: Path) -> None:
+    async def scene(world: Managed) -> None:
+        with pytest.raises(RpcError, match='requested API version "v1alpha" is not supported'):
+            await world.new_plugin(resource="example.com/old").start("v1alpha")
+        with pytest.raises(RpcError, match='the ResourceName "cpu" is invalid'):
+            await world.new_plugin(resource="cpu").start()
+        plugin = world.new_plugin()
+        plugin.failing = {"GetDevicePluginOptions"}
+        with pytest.raises(RpcError, match="failed to get device plugin options"):
+            await plugin.start()
+        assert not world.managers.offer({})
+        assert not list((tmp_path / "device-plugins").iterdir()), "a node without devices writes nothing"
+
+    managed(tmp_path, scene)
+
+
+def test_a_pod_keeps_its_devices_when_agent_container_and_plug_in_restart(tmp_path: Path) -> None:
+    async def scene(world: Managed) -> None:
+        await world.plugin(get_preferred_allocation_available=True)
+        await world.run(pod_of("a", box(gpu=1)))
+        await world.run(pod_of("deleted", box(gpu=1)))
+        await world.stop()
+        await world.delete("deleted", 0)
+        with socket.socket(socket.AF_UNIX) as left, pytest.MonkeyPatch.context() as patch:
+            patch.chdir(tmp_path / "device-plugins")
+            left.bind("left.sock")
+        await world.boot()
+        assert not (tmp_path / "device-plugins" / "left.sock").exists(), "so its plug-in registers again"
+        await world.offers(0, 0)
+        await restart_container(world, "a")
+        assert (world.devices("a"), health(world, "a")) == ("gpu-1", [f"{GPU} gpu-1 Unknown"])
+        plugin = world.new_plugin()
+        plugin.socket += ".new"
+        await plugin.start()
+        await world.offers(2, 2)
+        await world.run(pod_of("b", box(gpu=1)))
+        assert plugin.calls == [("Allocate", ["gpu-0"])]
+
+    managed(tmp_path, scene)
+
+
+def test_a_pod_that_is_judged_again_keeps_what_it_has(tmp_path: Path) -> None:
+    """A static one is by each agent, and any whose status was not written in time."""
+
+    async def scene(world: Managed) -> None:
+        await world.plugin()
+        await world.run(pod_of("a", box(gpu=1)))
+        before = world.container_id("a")
+        await world.stop()
+        world.api.change("pods", "default/a", {"status": {"startTime": None, "phase": "Pending"}})
+        await world.boot()
+        await world.until(lambda: world.status("default/a")["phase"] != "Pending")
+        assert (world.status("default/a")["phase"], world.container_id("a")) == ("Running", before)
+
+    managed(tmp_path, scene)
+
+
+def test_after_the_nodes_restart_devices_are_allocated_anew_or_their_pod_fails(tmp_path: Path) -> None:
+    async def scene(world: Managed) -> None:
+        plugin = await world.plugin()
+        for name in ("a", "b"):
+            await world.run(pod_of(name, box(gpu=1)))
+        before = world.container_id("b")
+        await world.boot(rebooted=True)
+        await asyncio.sleep(15)
+        await world.boot()
+        assert world.container_id("b") == before, "it waits, even for a second agent"
+        plugin.calls.clear()
+        plugin.tell("gpu-0")
+        await plugin.start()
+        await world.until(lambda: world.container_id("b") != before)
+        assert (plugin.calls, world.devices("b")) == ([("Allocate", ["gpu-1"])], "gpu-1")
+        await world.until(lambda: world.status("default/a")["phase"] == "Failed")
+        assert world.status("default/a")["reason"] == "UnexpectedAdmissionError"
+        assert "previously allocated devices are no longer healthy" in world.status("default/a")["message"]
+
+    managed(tmp_path, scene)
+
+
+def test_a_resource_that_a_claim_stands_for_is_not_the_plug_ins(tmp_path: Path) -> None:
+    async def scene(world: Managed) -> None:
+        plugin = await world.plugin()
+        await world.stop()
+        await world.client.pods.create(pod_of("a", box(gpu=3)))
+        mapping = {"containerName": "main", "resourceName": GPU, "requestName": "r"}
+        claim = {"resourceClaimName": "c", "requestMappings": [mapping]}
+        world.api.change("pods", "default/a", {"status": {"extendedResourceClaimStatus": claim}})
+        await world.boot()
+        await world.running("default/a")
+        assert not plugin.calls
+
+    managed(tmp_path, scene)

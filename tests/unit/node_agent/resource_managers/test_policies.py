@@ -1,0 +1,68 @@
+"""Settings that contradict each other or the machine are refused, with what to do about it."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from argosy.daemon.flags import read_some
+from argosy.node_agent.config import Config
+from argosy.node_agent.resource_managers import policies
+from argosy.node_agent.topology.layout import Layout, format_list
+from tests.unit.node_agent.machines import machine
+
+STATIC = "--cpu-manager-policy=static --reserved-cpus=0"
+MEMORY = "--memory-manager-policy=Static"
+
+
+def make(flags: str, numa: int = 2) -> policies.Policies:
+    return policies.make(Config(**read_some(Config, flags.split())), lambda: machine(numa))
+
+
+@pytest.mark.parametrize(
+    ("flags", "complaint"),
+    [
+        ("--cpu-manager-policy=dynamic", "'dynamic' is not one of none, static"),
+        ("--cpu-manager-policy=static", "set reservedSystemCPUs, or cpu in kubeReserved"),
+        ("--cpu-manager-policy=static --reserved-cpus=15-16", "CPUs 15-16 cannot be reserved: this machine has 0-15"),
+        ("--reserved-cpus=3-1", "--reserved-cpus: '3-1' is not a list of CPUs"),
+        ("--reserved-cpus=0-99999999999", "is not a list of CPUs"),
+        ("--kube-reserved=pid=100", "pid is not supported; there are: cpu, memory, ephemeral-storage"),
+        ("--system-reserved=memory=1GB", "memory=1GB: an amount is wanted"),
+        ("--cpu-manager-policy-options=full-pcpus-only=true", "set cpuManagerPolicy, too"),
+        (f"{STATIC} --cpu-manager-policy-options=align-by-socket=true", "align-by-socket is not supported"),
+        (f"{STATIC} --cpu-manager-policy-options=full-pcpus-only=yes", "true or false is wanted"),
+        ("--reserved-memory=0:memory=1Gi", "set memoryManagerPolicy, too"),
+        (f"{MEMORY} --reserved-memory=memory=1Gi", "NUMA_NODE:memory=AMOUNT is wanted"),
+        (f"{MEMORY} --reserved-memory=2:memory=100Mi", "the NUMA node 2, which this machine does not have"),
+        (
+            f"{MEMORY} --reserved-memory=0:memory=1Gi --kube-reserved=memory=1Gi",
+            "1Gi of memory, and has to be 1124Mi",
+        ),
+        (MEMORY, "adds up to 0 of memory, and has to be 100Mi"),
+        ("--topology-manager-policy-options=prefer-closest-numa-nodes=true", "set topologyManagerPolicy, too"),
+    ],
+)
+def test_refused(flags: str, complaint: str) -> None:
+    with pytest.raises(ValueError, match=re.escape(complaint)):
+        make(flags)
+
+
+def test_an_amount_of_cpu_reserves_whole_ones_from_the_first_core_on() -> None:
+    made = make("--cpu-manager-policy=Static --kube-reserved=cpu=1 --system-reserved=cpu=100m")
+    assert format_list(made.cpus.allocatable) == "1-7,9-15"
+
+
+def test_many_numa_nodes_need_a_word_of_the_user() -> None:
+    flags = "--topology-manager-policy=restricted"
+    with pytest.raises(ValueError, match="more than 8 NUMA nodes"):
+        make(flags, 9)
+    assert make(f"{flags} --topology-manager-policy-options=max-allowable-numa-nodes=9", 9).topology is not None
+
+
+def test_without_a_policy_the_machine_is_not_looked_at() -> None:
+    def look() -> Layout:
+        raise AssertionError
+
+    assert policies.make(Config(**read_some(Config, ["--kube-reserved=cpu=1"])), look) == policies.Policies()
