@@ -73,8 +73,13 @@ class EphemeralVolumeController(Controller):
                 if error.reason == "AlreadyExists":
                     found = await self.reader(PERSISTENT_VOLUME_CLAIMS).get(name, namespace=meta.namespace(pod))
                 else:
-                    message = f"ephemeral volume {volume['name']}: create PVC {name}: {error.message}"
-                    self.events.event({**pod, "apiVersion": "v1", "kind": "Pod"}, "Warning", "FailedBinding", message)
+                    self._tell(pod, volume, f"create PVC {name}: {error.message}")
                     raise
         if found is not None and not storage.is_owned_by(found, pod):
-            raise RuntimeError(f"PVC {meta.key(found)} was not created for pod {meta.key(pod)} (pod is not owner)")
+            problem = f"PVC {meta.key(found)} was not created for pod {meta.key(pod)} (pod is not owner)"
+            self._tell(pod, volume, problem)
+            raise RuntimeError(problem)
+
+    def _tell(self, pod: JsonObject, volume: JsonObject, problem: str) -> None:
+        message = f"ephemeral volume {volume['name']}: {problem}"
+        self.events.event({**pod, "apiVersion": "v1", "kind": "Pod"}, "Warning", "FailedBinding", message)

@@ -28,9 +28,14 @@ def uses(pod: JsonObject, claim: JsonObject) -> bool:
         return False
     return any(
         storage.pod_claim_name(pod, volume) == meta.name(claim)
-        and (not volume.get("ephemeral") or storage.is_owned_by(claim, pod))
+        and (not volume.get("ephemeral") or (storage.is_owned_by(claim, pod) and not _has_stopped(pod)))
         for volume in meta.spec(pod).get("volumes") or ()
     )
+
+
+def _has_stopped(pod: JsonObject) -> bool:
+    """Only finalizers keep it. One of them may wait for the pod's own claims, as `foregroundDeletion` does."""
+    return meta.is_deleting(pod) and meta.metadata(pod).get("deletionGracePeriodSeconds") == 0
 
 
 class _Protection(Controller):
@@ -83,7 +88,11 @@ class ClaimProtection(_Protection):
         """Uids of claims being deleted that the last list of pods found free: many may go at once."""
         pods = self.informer(PODS)
         pods.add_index(CLAIM_INDEX, storage.pod_claim_keys)
-        pods.add_handler(deleted=self._pod_gone)
+        pods.add_handler(updated=self._pod_updated, deleted=self._pod_gone)
+
+    def _pod_updated(self, _old: JsonObject, new: JsonObject) -> None:
+        if _has_stopped(new):
+            self._pod_gone(new)
 
     def _pod_gone(self, pod: JsonObject) -> None:
         for key in storage.pod_claim_keys(pod):

@@ -27,9 +27,29 @@ async def test_a_pods_own_claims_are_made_and_owned(cluster: Cluster) -> None:
     taken = await cluster.get(PVCS, "default/other-scratch")
     assert taken is not None
     assert meta.owner_references(taken) == []
+    assert set(await cluster.events("FailedBinding")) >= {
+        "ephemeral volume scratch: PVC default/other-scratch was not created for pod default/other (pod is not owner)"
+    }
     # Once the stranger is gone the pod gets its own.
     await cluster.delete(PVCS, "default/other-scratch")
     await cluster.settle(20)
     taken = await cluster.get(PVCS, "default/other-scratch")
     assert taken is not None
     assert (meta.controller_of(taken) or {})["name"] == "other"
+
+
+@scene("with_tokens")
+async def test_a_pod_that_is_deleted_in_the_foreground_and_its_claim_do_not_wait_for_each_other(
+    cluster: Cluster,
+) -> None:
+    cluster.controllers(*NAMES, "garbage-collector-controller")
+    await cluster.settle(1)
+    volumes = [{"name": "scratch", "ephemeral": {"volumeClaimTemplate": {"spec": claim("x")["spec"]}}}]
+    await cluster.create("pods", pod("p", node="a", spec={"volumes": volumes}))
+    await cluster.settle()
+    await cluster.delete("pods", "default/p", propagation="Foreground")
+    await cluster.settle()
+    assert meta.is_deleting(await cluster.get(PVCS, "default/p-scratch") or {})
+    await cluster.delete("pods", "default/p", grace_period_s=0)  # as its node does when it has stopped
+    await cluster.settle()
+    assert (await cluster.list(PVCS), await cluster.list("pods")) == ([], [])
