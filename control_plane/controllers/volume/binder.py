@@ -284,11 +284,11 @@ class VolumeBinder(Controller):
         elif not meta.spec(claim).get("volumeName"):
             if storage.volume_mode(claim) != storage.volume_mode(volume):
                 message = (
-                    f'Cannot bind PersistentVolume to requested PersistentVolumeClaim "{meta.name(claim)}" due to '
-                    "incompatible volumeMode."
+                    "Cannot bind PersistentVolume{} to requested PersistentVolumeClaim{} due to incompatible "
+                    "volumeMode."
                 )
-                self._tell(volume, "Warning", "VolumeMismatch", message)
-                self._tell(claim, "Warning", "VolumeMismatch", message.replace("requested ", ""))
+                self._tell(volume, "Warning", "VolumeMismatch", message.format("", f' "{meta.name(claim)}"'))
+                self._tell(claim, "Warning", "VolumeMismatch", message.format(f' "{meta.name(volume)}"', ""))
                 return
             self._claim_changed(claim)
         elif meta.spec(claim)["volumeName"] == meta.name(volume):

@@ -334,3 +334,15 @@ async def test_a_claim_is_told_when_its_pod_finds_no_node(cluster: Cluster) -> N
     )
     await cluster.settle(16)
     assert await cluster.events("WaitForPodScheduled") == ["waiting for pod p to be scheduled"]
+
+
+@scene(run)
+async def test_a_volume_of_another_mode_is_named_to_the_claim_that_it_was_made_for(cluster: Cluster) -> None:
+    cluster.controllers(*NAMES)
+    made = await cluster.create(PVCS, claim("c", volumeMode="Block"))
+    await cluster.create(PVS, volume("v", claimRef={"namespace": "default", "name": "c", "uid": meta.uid(made)}))
+    await cluster.settle()
+    assert sorted(await cluster.events("VolumeMismatch")) == [
+        'Cannot bind PersistentVolume "v" to requested PersistentVolumeClaim due to incompatible volumeMode.',
+        'Cannot bind PersistentVolume to requested PersistentVolumeClaim "c" due to incompatible volumeMode.',
+    ]
