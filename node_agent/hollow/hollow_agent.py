@@ -61,6 +61,9 @@ class NoVolumes:
     def mount_image(self, pod: JsonObject, name: str, files: FileSystem) -> None:
         """Nothing is mounted."""
 
+    async def reach(self, pod: JsonObject, container: JsonObject) -> None:
+        """All are here."""
+
     def mounts(self, pod: JsonObject, container: JsonObject, env: Mapping[str, str]) -> list[Mount]:
         return []
 

@@ -93,6 +93,9 @@ class Volumes(Protocol):
     def mount_image(self, pod: JsonObject, name: str, files: FileSystem) -> None:
         """Fill an `image` volume. Raises OSError."""
 
+    async def reach(self, pod: JsonObject, container: JsonObject) -> None:
+        """Until the volumes answer that `mounts` looks into: a file server may be away. Raises VolumeError."""
+
     def mounts(self, pod: JsonObject, container: JsonObject, env: Mapping[str, str]) -> list[Mount]:
         """volumeMounts as the runtime takes them. Raises VolumeError."""
 

@@ -208,6 +208,7 @@ class Starter:
         files = functools.partial(self._context.volumes.read, pod)
         env = await environment(pod, container, self.surroundings(pod, pod_ips), self._context.lookup, files)
         values = {**self._context.assignments.environment(meta.uid(pod), name), **dict(env)}
+        await self._context.volumes.reach(pod, container)
         mounts = self._context.volumes.mounts(pod, container, values)
         mounted = {mount.container_path for mount in mounts}
         for mount in self._context.files.container_mounts(pod, container, attempt, pod_ips):

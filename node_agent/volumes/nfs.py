@@ -71,16 +71,21 @@ async def _run(words: list[str]) -> tuple[str, str]:
     """How it ended, and what it said. It never outlives this call: it could mount into a folder that is being
     emptied. Raises OSError."""
     pipe, nothing = asyncio.subprocess.PIPE, asyncio.subprocess.DEVNULL
-    process = await asyncio.create_subprocess_exec(
-        "mount", *words, stdin=nothing, stdout=nothing, stderr=pipe, start_new_session=True
+    starting = asyncio.create_task(
+        asyncio.create_subprocess_exec(
+            "mount", *words, stdin=nothing, stdout=nothing, stderr=pipe, start_new_session=True
+        )
     )
     try:
+        # Cancelled while it starts, asyncio would end mount but not its helper.
+        process = await asyncio.shield(starting)
         async with asyncio.timeout(MOUNT_S):
             _, output = await process.communicate()
         return f"exit status {process.returncode}", output.decode(errors="replace").strip()[:MAX_OUTPUT_CHARS]
     except TimeoutError:
         return f"no answer in {MOUNT_S:.0f} s", ""
     finally:
+        process = await starting
         if process.returncode is None:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(process.pid, signal.SIGKILL)

@@ -18,6 +18,7 @@ from argosy.node_agent.pod_spec.environment import Surroundings, expand
 from argosy.node_agent.runtime.agent_metrics import AgentMetrics
 from argosy.node_agent.runtime.interface import Device, FileSystem, Mount, Propagation
 from argosy.node_agent.volumes import atomic, mounts, subpath
+from argosy.node_agent.volumes.bounded_io import ANSWER_S, ask
 from argosy.node_agent.volumes.csi.source import DEVICES, VOLUMES, CsiOnDemand
 from argosy.node_agent.volumes.empty_dir import disk_bytes
 from argosy.node_agent.volumes.source import Setting, Source, is_read_only
@@ -151,6 +152,16 @@ class NodeVolumes:
         path = self._paths[meta.uid(pod), name]
         if not mounts.is_mounted(path):
             mounts.read_only(files.type, files.source, path, files.options)
+
+    async def reach(self, pod: JsonObject, container: JsonObject) -> None:
+        for entry in container.get("volumeMounts") or []:
+            path = self._paths.get((meta.uid(pod), str(entry["name"])))
+            if path and (entry.get("subPath") or entry.get("subPathExpr")):
+                try:
+                    await ask(path, ANSWER_S, os.statvfs, path)  # which no cache answers
+                except OSError as error:
+                    message = f"failed to prepare subPath for volumeMount: {error}"
+                    raise VolumeError(str(entry["name"]), message) from None
 
     def mounts(self, pod: JsonObject, container: JsonObject, env: Mapping[str, str]) -> list[Mount]:
         result: list[Mount] = []

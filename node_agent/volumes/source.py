@@ -92,7 +92,7 @@ class Source(Protocol):
 
 def is_read_only(volume: JsonObject) -> bool:
     """By what the pod says of it. A PersistentVolume's own `readOnly` is for its attachment."""
-    return bool((volume.get("persistentVolumeClaim") or volume.get("csi") or {}).get("readOnly"))
+    return any((volume.get(field) or {}).get("readOnly") for field in ("persistentVolumeClaim", "csi", "nfs"))
 
 
 def checked_path(setting: Setting, path: str) -> str:

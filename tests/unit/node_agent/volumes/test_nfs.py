@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 import shutil
 from collections.abc import Iterator
@@ -10,7 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from argosy.node_agent.volumes import mounts, nfs
+from argosy.node_agent.pod.machine_interfaces import VolumeError
+from argosy.node_agent.volumes import mounts, nfs, node_volumes
 from tests.unit.node_agent.volumes.test_claim import CLAIMED, bound, complaint
 from tests.unit.node_agent.volumes.volume_cases import AROUND, Node, needs_root, with_volume
 
@@ -93,16 +95,40 @@ def test_a_mount_that_hangs_ends_with_its_pod(node: Node, tmp_path: Path) -> Non
     assert not Path(f"/proc/{asyncio.run(give_up())}").exists()
 
 
+@contextlib.contextmanager
+def silent_server(target: Path) -> Iterator[None]:
+    """Takes the place of the mount there. It never answers, and afterwards it is gone."""
+    if not os.path.exists("/dev/fuse"):
+        pytest.skip("a mount is broken by way of FUSE")
+    mounts.unmount(str(target))
+    with open("/dev/fuse", "r+b", buffering=0) as server:
+        options = f"fd={server.fileno()},rootmode=40000,user_id=0,group_id=0"
+        assert mounts._libc.mount(b"silent", bytes(target), b"fuse", 0, options.encode()) == 0
+        yield
+
+
 @needs_root
-@pytest.mark.skipif(not os.path.exists("/dev/fuse"), reason="a mount is broken by way of FUSE")
+def test_a_server_that_is_away_holds_up_its_own_containers_alone(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(node_volumes, "ANSWER_S", 0.05)
+    pod = with_volume({"nfs": {**EXPORT, "readOnly": True}})
+    container = {"name": "main", "volumeMounts": [{"name": "v", "mountPath": "/v"}]}
+    node.set_up(pod)
+    assert node.volumes.mounts(pod, container, {})[0].readonly
+    with silent_server(node.path(pod)):
+        node.set_up(pod)
+        container["volumeMounts"][0]["subPath"] = "part"
+        with pytest.raises(VolumeError, match="does not answer"):
+            asyncio.run(node.volumes.reach(pod, container))
+        node.tear_down()
+
+
+@needs_root
 def test_a_sub_path_whose_mount_has_gone_stale_is_mounted_anew(node: Node) -> None:
     pod = with_volume({"nfs": EXPORT})
     node.set_up(pod)
     target = node.path(pod, {"subPath": "part"})
-    mounts.unmount(str(target))
-    with open("/dev/fuse", "r+b", buffering=0) as server:
-        options = f"fd={server.fileno()},rootmode=40000,user_id=0,group_id=0"
-        assert mounts._libc.mount(b"gone", bytes(target), b"fuse", 0, options.encode()) == 0
+    with silent_server(target):
+        pass
     with pytest.raises(OSError, match="not connected"):
         target.stat()
     assert node.path(pod, {"subPath": "part"}).samefile(node.path(pod) / "part")
