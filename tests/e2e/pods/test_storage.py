@@ -83,11 +83,10 @@ def test_data_outlives_the_pod_and_goes_with_the_claim(cluster: Cluster, space: 
     cluster.eventually(lambda: written(folder), equals="kept\n")
     table = cluster.kubectl("get", "pvc", "data", "-n", space)
     assert re.search(rf"data +Bound +{volume['metadata']['name']} +8Mi +RWO +local-path ", table)
-    grown = cluster.kubectl_result(
+    cluster.kubectl(
         "patch", "pvc", "data", "-n", space, "-p", '{"spec":{"resources":{"requests":{"storage":"9Mi"}}}}'
     )
-    assert grown.returncode == 1
-    assert "only dynamically provisioned pvc can be resized and the storageclass that provisions" in grown.stderr
+    cluster.wait("pvc/data", "jsonpath={.status.capacity.storage}=9Mi", "-n", space)
 
     cluster.delete("pod", "first", "-n", space)
     cluster.apply(pod("second", "cat /data/file", of_claim("data")))
