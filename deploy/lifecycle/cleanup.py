@@ -58,6 +58,7 @@ def remove(layout: Layout) -> None:
         for pid in left:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
+        cgroups.thaw(layout.cgroup)
         return not left
 
     if not wait_until(gone, KILL_TIMEOUT_S):

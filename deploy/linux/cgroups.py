@@ -143,7 +143,17 @@ def kill(group: str) -> int:
     for pid in found:
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)
+    thaw(group)
     return len(found)
+
+
+def thaw(group: str) -> None:
+    """What version 1 has frozen, as a node does to copy a volume, dies of no signal, and PID 1 waits for it."""
+    for item in hierarchies():
+        if "freezer" in item.options.split(","):
+            for folder, _, _ in os.walk(f"{item.path}/{group}"):
+                with contextlib.suppress(OSError), open(f"{folder}/freezer.state", "w", encoding="ascii") as file:
+                    file.write("THAWED")
 
 
 def empty(group: str) -> None:

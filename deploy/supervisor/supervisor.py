@@ -368,7 +368,8 @@ class Supervisor:
                 self._registries.close(item.name)
             await asyncio.to_thread(self._clear_node, item.name)
 
-        return Hooks(start, ended, lambda: self._is_held(item.name))
+        group = self.layout.node_cgroup(item.name)
+        return Hooks(start, ended, lambda: self._is_held(item.name), lambda: cgroups.kill(group))
 
     async def _lead_pulls(self, name: str) -> None:
         if self._registries is not None:

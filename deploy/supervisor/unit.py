@@ -45,6 +45,8 @@ class Hooks:
     """Called after it ended, before it is started again or given up."""
     held: Callable[[], bool] = lambda: False
     """Whether it is not to be started yet: a fault keeps it down."""
+    killed: Callable[[], object] = lambda: None
+    """Called after SIGKILL, where that alone may not end it."""
 
 
 class Unit:
@@ -80,7 +82,7 @@ class Unit:
     def send(self, number: signal.Signals) -> None:
         """To what runs."""
         if self.running is not None:
-            self.running.kill(number)
+            self._signal(self.running, number)
 
     async def stop(self, number: signal.Signals, grace_s: float) -> None:
         """End it for good: the signal, and SIGKILL after `grace_s`."""
@@ -89,7 +91,7 @@ class Unit:
         if self._task is None:
             return
         if self.running is not None:
-            self.running.kill(number)
+            self._signal(self.running, number)
         elif self.state is State.WAITING:
             self._task.cancel()
         _, pending = await asyncio.wait([self._task], timeout=grace_s)
@@ -97,8 +99,13 @@ class Unit:
             log.warning("does not end, killed", process=self.name, grace_s=grace_s)
             self._stop_signal = signal.SIGKILL
             if self.running is not None:
-                self.running.kill(signal.SIGKILL)
+                self._signal(self.running, signal.SIGKILL)
             await asyncio.wait([self._task])
+
+    def _signal(self, running: Running, number: signal.Signals) -> None:
+        running.kill(number)
+        if number == signal.SIGKILL:
+            self._hooks.killed()
 
     async def _keep(self, adopted: Running | None) -> None:
         loop = asyncio.get_running_loop()

@@ -14,6 +14,7 @@ from dataclasses import replace
 from argosy.deploy.chaos import journal
 from argosy.deploy.chaos.components import SUPERVISOR, LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError, words
+from argosy.deploy.linux import cgroups
 from argosy.places import which
 
 HOLD = "hold"
@@ -59,6 +60,9 @@ class Kill:
         for pid in pids:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
+        for node in cluster.config.nodes:
+            if node.name in fault.targets:
+                cgroups.kill(cluster.layout.node_cgroup(node.name))
 
     def heal(self, cluster: LocalCluster, fault: Fault) -> None:
         others = {

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import os
+import subprocess
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
 from argosy.deploy.linux import cgroups
+from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.nodes import boot
 
 
@@ -88,3 +91,22 @@ def test_a_machines_own_processes_stay_where_they_are(root: Path) -> None:
     cgroups.make("argosy/mine", cpus=0, memory_bytes=0)
     assert not (root / "init").exists()
     assert (root / "cgroup.subtree_control").read_text() == "+memory"
+
+
+@pytest.mark.skipif(not os.access("/sys/fs/cgroup/freezer", os.W_OK), reason="needs version 1's freezer, and root")
+def test_what_is_frozen_is_killed_all_the_same() -> None:
+    group = f"argosy-test-{os.getpid()}"
+    pod = Path("/sys/fs/cgroup/freezer", group, "pod")
+    pod.mkdir(parents=True)
+    process = subprocess.Popen(["sleep", "600"])
+    try:
+        (pod / "cgroup.procs").write_text(str(process.pid))
+        (pod / "freezer.state").write_text("FROZEN")
+        assert wait_until(lambda: (pod / "freezer.state").read_text() == "FROZEN\n", 30)
+        cgroups.kill(group)
+        process.wait(30)
+    finally:
+        (pod / "freezer.state").write_text("THAWED")
+        process.kill()
+        process.wait()
+        cgroups.remove(group)
