@@ -15,6 +15,7 @@ LEEWAY: dict[str, tuple[str, ...]] = {
         r"cpu: (\d+)%/",
         r"New size: (\d+)",
     ),
+    "devices": (r"^gpu-(\d)$",),
     "event-scaling": (r"^worker .* False +(False)",),  # active in office hours
     "extending": (
         r"^(?:GROUP|KIND|VERSION|FIELD):",  # kubectl 1.27 has changed what `explain` prints
