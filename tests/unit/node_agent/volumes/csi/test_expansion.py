@@ -122,3 +122,33 @@ async def test_a_pod_that_only_reads_does_not_grow_it(world):
     await world.run_pod(source={"persistentVolumeClaim": {"claimName": "data", "readOnly": True}})
     await world.told("FileSystemResizeFailed", "requested read-only file system")
     assert not world.driver.sizes
+
+
+@pytest.mark.parametrize("why", ["the driver has no such call", "the resizer says so"])
+@scene(with_driver)
+async def test_a_shared_claim_that_needs_nothing_of_nodes_is_left_alone(world, *, why):
+    if why == "the driver has no such call":
+        world.driver.abilities.clear()
+    world.claim(accessModes=["ReadWriteMany"])
+    await world.run_pod()
+    if why == "the resizer says so":
+        notes = {"volume.kubernetes.io/node-expansion-not-required": "true"}
+        world.api.change(PVCS, "default/data", {"metadata": {"annotations": notes}})
+    resize(world, **GROWN)
+    await asyncio.sleep(200)
+    assert (status(world), world.driver.asked("ExpandVolume"), world.events("VolumeResizeFailed")) == (GROWN, [], [])
+
+
+@scene(with_driver)
+async def test_a_file_system_grows_to_what_was_allocated_whatever_is_asked_for_by_now(world):
+    world.claim()
+    await world.run_pod()
+    resize(world, "ControllerResizeInProgress")
+    await asyncio.sleep(100)
+    assert world.events("VolumeResizeFailed") == []
+    later = {"spec": {"resources": {"requests": {"storage": "3Gi"}}}}
+    world.api.change(
+        PVCS, "default/data", {**later, "status": {"allocatedResourceStatuses": {"storage": "NodeResizePending"}}}
+    )
+    await world.until(lambda: status(world) == GROWN)
+    assert world.driver.sizes == {"vol-1": 2 << 30}
