@@ -39,6 +39,8 @@ def _together(spec: JsonObject, field: str = "requests") -> dict[str, Quantity]:
 def default_requests(spec: JsonObject) -> None:
     """Where a pod has limits of its own: what its containers request together, else the limit. In place."""
     own = spec.get("resources")
+    if isinstance(own, dict) and (own.get("limits") or own.get("requests")):
+        _default_huge_pages(spec, own)
     limits = own.get("limits") if isinstance(own, dict) else None
     if not isinstance(own, dict) or not limits:
         return
@@ -47,6 +49,13 @@ def default_requests(spec: JsonObject) -> None:
     requests = {**supported, **together, **(own.get("requests") or {})}
     if requests:
         own["requests"] = requests
+
+
+def _default_huge_pages(spec: JsonObject, own: JsonObject) -> None:
+    """Of a size that the pod does not speak of, its limit is that of its containers together."""
+    for name, amount in _together(spec, "limits").items():
+        if name.startswith(resource_lists.HUGE_PAGES_PREFIX) and name not in (own.get("requests") or {}):
+            own["limits"] = {name: str(amount), **(own.get("limits") or {})}
 
 
 def _is_supported(name: str) -> bool:

@@ -346,6 +346,12 @@ def test_a_pod_may_ask_for_itself() -> None:
     assert pod({"resources": {"limits": limits}})["status"]["qosClass"] == "Guaranteed"
 
 
+def test_such_a_pod_is_limited_to_the_huge_pages_of_its_containers() -> None:
+    pages = {"hugepages-2Mi": "4Mi"}
+    found = whole({"requests": {"cpu": "1"}}, limits={"cpu": "1", **pages})
+    assert found == {"limits": pages, "requests": {"cpu": "1", **pages}}
+
+
 @pytest.mark.parametrize(
     ("own", "container", "failure"),
     [
