@@ -5,6 +5,7 @@ Reasons and messages are upstream's (pkg/kubelet/nodestatus/setters.go).
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
@@ -139,7 +140,8 @@ def allocatable_list(config: Config, capacity: Capacity) -> dict[str, str]:
         found[name] = str(quantity.parse(found[name]) - amount)
     if huge_bytes := sum(capacity.huge_pages.values()):
         share = min(1.0, (config.node_memory_bytes or capacity.memory_bytes) / capacity.memory_bytes)
-        found["memory"] = quantity.of_bytes(max(0, quantity.value(found["memory"]) - int(huge_bytes * share)))
+        lost_bytes = math.ceil(huge_bytes * share / (1 << 20)) << 20
+        found["memory"] = quantity.of_bytes(max(0, quantity.value(found["memory"]) - lost_bytes))
     return found
 
 

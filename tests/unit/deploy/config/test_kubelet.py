@@ -33,12 +33,18 @@ def test_fields_become_flags_and_tuning_is_named() -> None:
     assert notes == ("kubelet.yaml line 6, kubeAPIQPS: has no effect on Argosy",)
 
 
+def test_reserved_memory_is_written_as_the_kubelets_flag() -> None:
+    text = "reservedMemory: [{limits: {memory: 1Gi, hugepages-2Mi: 4Mi}}, {numaNode: 1, limits: {memory: 2Gi}}]"
+    assert read(text) == (("--reserved-memory=0:memory=1Gi,hugepages-2Mi=4Mi;1:memory=2Gi",), ())
+
+
 @pytest.mark.parametrize(
     ("text", "complaint"),
     [
         (HEAD + "maxpods: 7", "line 3, maxpods: Argosy has no such setting (7); did you mean maxPods?"),
         (HEAD + "featureGates: {Warp: true}", "line 3, featureGates: there is no feature Warp in Argosy"),
         ("kind: Cluster\nnodes: []", "line 1, kind: 'Cluster': KubeletConfiguration is wanted"),
+        ("reservedMemory: [{numaNode: 0}]", "reservedMemory[0]: limits is missing"),
         ("- maxPods", "the fields of a KubeletConfiguration are wanted, such as maxPods"),
     ],
 )

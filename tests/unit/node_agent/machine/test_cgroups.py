@@ -86,3 +86,16 @@ def test_what_is_left_in_a_pods_group_is_killed() -> None:
     finally:
         left.kill()
         remove_cgroups(root.strip("/"))
+
+
+@pytest.mark.parametrize(
+    ("kind", "file"), [("cgroup cgroup rw,hugetlb", "limit_in_bytes"), ("cgroup2 cgroup2 rw", "max")]
+)
+def test_a_pods_huge_pages_are_limited(tmp_path: Path, kind: str, file: str) -> None:
+    limit = tmp_path / "kubepods" / "podu" / f"hugetlb.2MB.{file}"
+    limit.parent.mkdir(parents=True)
+    limit.touch()
+    NodeCgroups("/", f"1 1 0:1 / {tmp_path} rw - {kind}").make(
+        "u", "Guaranteed", PodLimits(2, 0, 0, (("2MB", 4096),))
+    )
+    assert limit.read_text() == "4096"

@@ -5,7 +5,10 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
+import pytest
+
 from argosy.node_agent.hollow.hollow_agent import hollow_config
+from argosy.node_agent.machine import facts
 from argosy.node_agent.machine.cgroups import NodeCgroups
 from argosy.node_agent.machine.facts import MachineFacts, throttle_counters
 from argosy.node_agent.node.node_status import Level
@@ -15,7 +18,8 @@ from tests.unit.node_agent.node_world import NODE
 GIB, MIB = 1 << 30, 1 << 20
 
 
-def test_what_a_machine_has(tmp_path: Path) -> None:
+def test_what_a_machine_has(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(facts, "meminfo", lambda: {"MemTotal": 4 * GIB})
     root, group = tmp_path / "kubelet", tmp_path / "memory"
     group.mkdir()
     (group / "memory.usage_in_bytes").write_text(str(700 * MIB))
@@ -40,3 +44,18 @@ def test_the_counters_of_throttling_are_found_for_each_processor_that_has_them(t
     for folder in ("cpu0/thermal_throttle", "cpu1/topology", "cpu12/thermal_throttle", "cpufreq/thermal_throttle"):
         (tmp_path / folder).mkdir(parents=True)
     assert throttle_counters(str(tmp_path)) == [f"{tmp_path}/cpu{number}/thermal_throttle" for number in (0, 12)]
+
+
+def test_huge_pages_and_reserved_memory_are_not_available(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(facts, "meminfo", lambda: {"MemTotal": 4 * GIB, "Hugetlb": GIB})
+    for group, used in ((tmp_path, 500 * MIB), (tmp_path / "kubepods", 400 * MIB)):
+        group.mkdir(exist_ok=True)
+        (group / "memory.usage_in_bytes").write_text(str(used))
+        (group / "memory.stat").touch()
+    (tmp_path / "cpuacct.usage").write_text("1")
+    groups = NodeCgroups("/", f"1 1 0:1 / {tmp_path} rw - cgroup cgroup rw,memory,cpuacct")
+    machine = MachineFacts(hollow_config(NODE, "10.77.3.1", node_memory_bytes=2 * GIB), groups)
+    assert machine.signals()[MEMORY] == Level(2 * GIB - 512 * MIB - 500 * MIB, 2 * GIB)
+    groups.limit_pods(GIB)
+    assert (tmp_path / "kubepods" / "memory.limit_in_bytes").read_text() == str(GIB)
+    assert machine.signals()[MEMORY] == Level(GIB - 400 * MIB, 2 * GIB)

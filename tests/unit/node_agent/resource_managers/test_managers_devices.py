@@ -270,3 +270,16 @@ def test_a_resource_that_a_claim_stands_for_is_not_the_plug_ins(tmp_path: Path) 
         assert not plugin.calls
 
     managed(tmp_path, scene)
+
+
+def test_plug_ins_register_while_the_runtime_is_away(tmp_path: Path) -> None:
+    async def scene(world: Managed) -> None:
+        world.runtime.is_up = False
+        booting = asyncio.create_task(world.boot())
+        await asyncio.sleep(1)
+        await world.plugin()
+        assert not booting.done()
+        world.runtime.is_up = True
+        await booting
+
+    managed(tmp_path, scene)

@@ -52,6 +52,11 @@ def test_config_map_keys_items_and_modes(tmp_path: Path) -> None:
          "invalid path '../a': must be relative, without '..'", False),
         ({"iscsi": {"targetPortal": "x"}}, "volume source iscsi is not supported on this node", True),
         ({"iscsi": {"targetPortal": "x"}}, "volume source iscsi is not supported on this node", True),
+        (
+            {"emptyDir": {"medium": "HugePages"}},
+            "medium HugePages: hugePages storage requested, but there is no resource request for huge pages",
+            True,
+        ),
         ({"emptyDir": {"medium": "Tape"}}, "emptyDir medium 'Tape' is not supported on this node", True),
         ({"hostPath": {"path": "/etc/../x"}}, "hostPath '/etc/../x' must be absolute, without '..'", True),
         ({"hostPath": {"path": "/", "type": "Weird"}}, "hostPath type 'Weird' is not supported", True),
