@@ -28,7 +28,7 @@ from argosy.node_agent.node.node_status import (
 )
 from argosy.node_agent.runtime.interface import Image, Runtime, RuntimeFailure, RuntimeHealth, image_names
 from argosy.node_agent.runtime.relister import Relister
-from argosy.objects import conditions, meta, quantity
+from argosy.objects import conditions, meta, quantity, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339_micro
 from argosy.objects.types import JsonObject
@@ -197,6 +197,8 @@ class Registration:
         lacks = ",".join(self._config.kernel_lacks)
         if meta.annotations(node).get(KERNEL_LACKS, "") != lacks:
             patch.setdefault("metadata", {})["annotations"] = {KERNEL_LACKS: lacks or None}
+        if self._takes_drivers and storage.CONTROLLER_ATTACHES not in meta.annotations(node):
+            patch.setdefault("metadata", {}).setdefault("annotations", {})[storage.CONTROLLER_ATTACHES] = "true"
         if self._config.provider_id and not meta.spec(node).get("providerID"):
             patch["spec"] = {"providerID": self._config.provider_id}
         return await self._nodes.patch(self._config.node_name, patch) if patch else node

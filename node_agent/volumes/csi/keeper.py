@@ -230,7 +230,7 @@ class Keeper:
             publication.is_touched = False
         if not publication.is_wanted:
             del self.publications[place.target]
-            publication.error = None
+            publication.is_gone, publication.error = True, None
             publication.news.set()
 
     async def _unstage(self, place: Place) -> None:

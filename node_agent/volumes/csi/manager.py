@@ -116,7 +116,9 @@ class CsiManager:
             if item and item.is_live and (item.measured_at_s is None or now_s - item.measured_at_s >= MEASURED_S):
                 item.measured_at_s = now_s
                 measuring.append(self._start(self._measure(item), "measure a volume"))
-        await _for_at_most(MEASURE_S, measuring)
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(MEASURE_S):
+                await asyncio.shield(asyncio.gather(*measuring, return_exceptions=True))
 
     async def _measure(self, publication: Publication) -> None:
         place = publication.place
@@ -144,8 +146,8 @@ class CsiManager:
         """The same; returns when they are, however long their drivers take."""
         publications = self.let_go(pod_uid)
         names = [publication.place.unique_name for publication in publications]
-        for name, publication in zip(names, publications, strict=True):
-            while name in self._keepers and publication.place.target in self._keepers[name].publications:
+        for publication in publications:
+            while not publication.is_gone:
                 publication.news.clear()
                 await publication.news.wait()
                 if publication.error is not None:
@@ -194,10 +196,3 @@ def _is_used(setting: Setting) -> bool:
         for field in ("volumeMounts", "volumeDevices")
         for entry in container.get(field) or ()
     )
-
-
-async def _for_at_most(limit_s: float, tasks: list[asyncio.Task[None]]) -> None:
-    """Wait for tasks, which go on after that."""
-    with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(limit_s):
-            await asyncio.shield(asyncio.gather(*tasks, return_exceptions=True))

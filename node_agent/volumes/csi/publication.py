@@ -23,6 +23,7 @@ class Publication:
     """Containers may be given it."""
     is_confirmed: bool = False
     """This agent has seen it published."""
+    is_gone: bool = False
     is_due: bool = False
     """The pod has asked since the keeper last came to an end with it."""
     error: VolumeError | None = None

@@ -37,13 +37,16 @@ class CsiWorld(World):
     def start(self, **changes: Any) -> NodeAgent:
         root, config = str(self.root), hollow_config(NODE, "10.77.3.1", **changes)
         self.registry = PluginRegistry(root, self.network)
+        self.registry.run = asyncio.Event().wait  # no sockets are here: `register` stands for one
         hollow = hollow_agent(NODE, "10.77.3.1", self.host, self.client, self.runtime, config=config).machine
 
         def volumes_of(objects, links):
             csi = CsiOnDemand(root, links, self.registry, hollow.metrics)
             return NodeVolumes(root, objects, self.host.clock, hollow.metrics, csi)
 
-        self.agent = NodeAgent(config, self.host, self.client, dataclasses.replace(hollow, volumes_of=volumes_of))
+        self.agent = NodeAgent(
+            config, self.host, self.client, dataclasses.replace(hollow, volumes_of=volumes_of, plugins=self.registry)
+        )
         self._task = asyncio.get_running_loop().create_task(self.agent.run())
         return self.agent
 

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from argosy.node_agent.plugins.plugin import Plugin, PluginError
-from argosy.objects import errors, meta
+from argosy.objects import errors, meta, storage
 from tests.csi_driver import NAME, ZONE
 from tests.scene import scene
 from tests.unit.node_agent.node_world import NODE
@@ -78,6 +78,14 @@ async def test_a_pod_that_comes_for_the_drivers_label_finds_the_driver(world):
     held.set()
     await registering
     assert (world.events("FailedMount"), len(world.driver.asked("GetInfo"))) == ([], 1)
+
+
+@scene(with_driver, registered=False)
+async def test_a_node_that_somebody_else_made_has_its_volumes_attached_too(world):
+    await world.stop()
+    world.api.change("nodes", NODE, {"metadata": {"annotations": None}})
+    await world.start().registration.registered.wait()
+    assert meta.annotations(world.api.one("nodes", NODE)) == {storage.CONTROLLER_ATTACHES: "true"}
 
 
 @scene(with_driver)
