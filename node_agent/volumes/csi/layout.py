@@ -144,6 +144,9 @@ def published(root: str) -> Iterator[Place]:
         note = os.path.join(root, OWN_FOLDER, "volumeDevices", os.path.basename(path), "data", NOTE)
         if place := _read(root, note, path.split(os.sep)[-4], is_block=True):
             yield place
+        else:
+            with contextlib.suppress(OSError):
+                _remove(path)
 
 
 def staged(root: str) -> Iterator[Place]:

@@ -108,6 +108,17 @@ async def test_a_note_that_was_cut_off_holds_up_nothing(world, *, content):
 
 
 @scene(with_driver)
+async def test_a_pod_whose_block_volume_has_lost_its_note_still_ends(world):
+    world.claim(volumeMode="Block")
+    await world.run_pod(use=MODES[1][1])
+    await world.stop()
+    next(world.root.rglob("vol_data.json")).unlink()
+    await world.delete("web", 1)
+    world.start()
+    await world.until(lambda: world.pod("default/web") is None and not os.listdir(world.root / "pods"))
+
+
+@scene(with_driver)
 async def test_a_node_that_stops_first_gives_back_the_volumes_of_pods_that_will_not_return(world):
     world.describe(attachRequired=True)
     world.attachment(attached=True)
