@@ -1,11 +1,11 @@
 """A PostgreSQL StatefulSet on local-path survives its node's crash, grows, is snapshotted and cloned, by kubectl.
 
-`life_of_a_database` takes any cluster that has the add-on `snapshots`.
+`life_of_a_database` takes any cluster that has the add-on `snapshots`, and the image on its nodes.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 import pytest
 import yaml
@@ -40,18 +40,21 @@ def own_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
 
 
 def test_a_database_survives_grows_and_is_copied(own_cluster: Cluster) -> None:
-    life_of_a_database(own_cluster)
+    def power_cycle(node: str) -> None:
+        own_cluster.argosy("node crash", node)
+        own_cluster.argosy("node start", node)
+
+    own_cluster.argosy("image from-packages", *IMAGE, timeout_s=600.0)
+    life_of_a_database(own_cluster, power_cycle)
 
 
-def life_of_a_database(cluster: Cluster) -> None:
-    cluster.argosy("image from-packages", *IMAGE, timeout_s=600.0)
+def life_of_a_database(cluster: Cluster, power_cycle: Callable[[str], None]) -> None:
+    """`power_cycle` crashes the node of that name, and starts it again."""
     begin(cluster, "postgres")
     in_database(cluster, "postgres", "pgbench -i -q && pgbench -n -t 20")
     assert transactions(cluster, "postgres") == 20
 
-    node = cluster.get("pod", "postgres-0")["spec"]["nodeName"]
-    cluster.argosy("node crash", node)
-    cluster.argosy("node start", node)
+    power_cycle(cluster.get("pod", "postgres-0")["spec"]["nodeName"])
     assert transactions(cluster, "postgres") == 20
     restarts = restarts_of(cluster, at_least=1)
 
