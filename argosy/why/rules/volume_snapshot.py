@@ -29,9 +29,10 @@ def _unready(snapshot: Snapshot, obj: JsonObject) -> Finding:
         next_step = "make the snapshot anew with a claim that exists", snapshot.kubectl(space, "get", "pvc")
         return Finding(Reason.MISSING, subject(obj), f"its claim {claim} does not exist", evidence, *next_step)
     if message := snapshots.error_message(obj):
-        cause = "it cannot be used" if "creationTime" in meta.status(obj) else "it cannot be taken"
-        next_step = "correct what the message names; it is tried again", about(snapshot, "describe", obj)
-        return Finding(Reason.STORAGE, subject(obj), cause, (message,), *next_step)
+        cause, advice = "it cannot be taken", "correct what the message names; it is tried again"
+        if "creationTime" in meta.status(obj):
+            cause, advice = "it cannot be used", "if its data are lost, delete it and take another"
+        return Finding(Reason.STORAGE, subject(obj), cause, (message,), advice, about(snapshot, "describe", obj))
     age = (f"it was created {snapshot.age(meta.metadata(obj).get('creationTimestamp'))} ago",)
     if not meta.status(obj):
         advice = "if no snapshot-controller runs, the add-on snapshots brings one"
