@@ -5,6 +5,8 @@ Upstream: k8s.io/dynamic-resource-allocation `cel`. The API server has checked t
 
 from __future__ import annotations
 
+import json
+import re
 from functools import cache, lru_cache
 from typing import Any, Final
 
@@ -17,6 +19,9 @@ from argosy.objects.types import JsonObject
 MAX_DOMAINS: Final = 32
 """That one expression may look into in vain."""
 _NO_KEY: Final = "no such key: "
+_PLAIN_READ: Final = re.compile(
+    r"""\bdevice\.(?:driver\b|(?:attributes|capacity)\[(?:"[\w.-]+"|'[\w.-]+')\]\.\??(\w+)\b(?!\s*[(/]))"""
+)
 
 
 @cache
@@ -33,7 +38,32 @@ def _compiled(text: str) -> Expression | str:
 
 
 def selects(text: str, driver: str, offer: JsonObject) -> bool | str:
-    """Whether the expression is true of a device of a ResourceSlice, or its error."""
+    """Whether the expression is true of a device of a ResourceSlice, or its error.
+
+    Devices differ in serial numbers that few expressions read: it is evaluated once for all that are alike to it.
+    """
+    names = _names_read(text)
+    if names is None:
+        return _selects(text, driver, offer)
+    seen = {
+        field: {name: value for name, value in (offer.get(field) or {}).items() if name.rpartition("/")[2] in names}
+        for field in ("attributes", "capacity")
+    }
+    return _selects_alike(text, driver, json.dumps(seen))
+
+
+@lru_cache(maxsize=256)
+def _names_read(text: str) -> frozenset[str] | None:
+    """Of attributes and capacities; None when it uses the device in any other way than by such names."""
+    return None if "device" in _PLAIN_READ.sub("", text) else frozenset(_PLAIN_READ.findall(text))
+
+
+@lru_cache(maxsize=4096)
+def _selects_alike(text: str, driver: str, seen: str) -> bool | str:
+    return _selects(text, driver, json.loads(seen))
+
+
+def _selects(text: str, driver: str, offer: JsonObject) -> bool | str:
     expression = _compiled(text)
     if isinstance(expression, str):
         return expression

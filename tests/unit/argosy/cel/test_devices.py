@@ -2,6 +2,7 @@
 
 import pytest
 
+from argosy.cel import devices
 from argosy.cel.devices import selects
 
 OFFER = {
@@ -18,6 +19,7 @@ OWN = 'device.attributes["gpu.io"]'
         ('device.attributes["bus.io"].numa == 0 && !device.allowMultipleAllocations', True),
         (f'{OWN}.firmware.isGreaterThan(semver("1.9.0")) && {OWN}.firmware == semver("1.10.0")', True),
         ('device.capacity["gpu.io"].memory.compareTo(quantity("81920Mi")) == 0', True),
+        (f"{OWN}.size() == 2 && {OWN}.exists(name, name == 'firmware')", True),
         (f"cel.bind(gpu, {OWN}, gpu.model == 'small')", False),
         ('has(device.attributes["other.io"].model) || "memory" in device.capacity["more.io"]', False),
         ('device.attributes["other.io"].?model.orValue("none") == "none"', True),
@@ -33,3 +35,11 @@ OWN = 'device.attributes["gpu.io"]'
 )
 def test_selects(text: str, expected: bool | str) -> None:
     assert selects(text, "gpu.io", OFFER) == expected
+
+
+def test_devices_that_are_alike_to_an_expression_cost_one_evaluation(monkeypatch: pytest.MonkeyPatch) -> None:
+    evaluations, evaluate = [], devices._evaluate
+    monkeypatch.setattr(devices, "_evaluate", lambda *given: evaluations.append(1) or evaluate(*given))
+    offers = [{"attributes": {"serial": {"int": at}, "gpu.io/even": {"bool": not at % 2}}} for at in range(6)]
+    assert [selects(f"{OWN}.even", "gpu.io", offer) for offer in offers] == [True, False] * 3
+    assert len(evaluations) == 2
