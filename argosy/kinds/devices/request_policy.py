@@ -1,6 +1,6 @@
 """How much of a device's capacity a request may take, where several share the device.
 
-From pkg/apis/resource/validation. Amounts are compared exactly, and divided as whole numbers.
+From pkg/apis/resource/validation. Amounts are compared and divided exactly, as upstream does after 1.36.
 """
 
 from __future__ import annotations
@@ -87,7 +87,7 @@ def _validate_step(
         detail = f"one step {first} is larger than capacity value: {most}"
         errors.append(invalid_value(path, str(step), detail))
     for end in ends:
-        if end is not None and (end.value - least.value) % step.value:
+        if end is not None and (end.nano - least.nano) % step.nano:
             detail = f"value is not a multiple of a given step ({step}) from ({least})"
             errors.append(invalid_value(path, str(end), detail))
     return errors

@@ -301,3 +301,18 @@ def test_fields_of_no_release_yet_are_dropped() -> None:
     device = {"name": "d", "nodeAllocatableResourceMappings": {}, "attributes": {"a": {"int": 1, "ints": [1]}}}
     new = made("ResourceSlice", {"spec": {**SLICE, "devices": [device]}})
     assert new["spec"]["devices"] == [{"name": "d", "attributes": {"a": {"int": 1}}}]
+
+
+@pytest.mark.parametrize(
+    ("step", "default", "fault"),
+    [("100m", "1100m", ""), ("200m", "200m", "not a multiple"), ("0", "1", "greater than zero"), ("-1", "1", "greater than zero"), ("1e30", "100m", "larger than capacity")],
+)  # fmt: skip
+def test_steps_of_a_capacity_are_exact_and_positive(step: str, default: str, fault: str) -> None:
+    policy = {"default": default, "validRange": {"min": "100m", "step": step}}
+    device = {
+        "name": "d",
+        "allowMultipleAllocations": True,
+        "capacity": {"rate": {"value": "10", "requestPolicy": policy}},
+    }
+    found = failures("ResourceSlice", {"spec": {**SLICE, "devices": [device]}})
+    assert [fault in text for text in found] == [True] * bool(fault)
