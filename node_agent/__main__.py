@@ -92,7 +92,7 @@ def real_machine(config: Config, host: Host, network: Http2Network) -> tuple[Mac
         keyrings=[DockerConfig(os.path.join(config.root_dir, "config.json"))],
         stops=FileStore(config.root_dir),
         manifests=sources.of_config(config, http),
-        claims=FileStore(os.path.join(config.root_dir, "dra")),
+        claims=FileStore(os.path.join(config.root_dir, "dra"), durable=True),
         logs=LogRotator(config.container_log_max_bytes, config.container_log_max_files),
     )
     return machine, runtime, cgroups

@@ -55,8 +55,10 @@ class MemoryStore:
 
 
 class FileStore:
-    def __init__(self, folder: str) -> None:
+    def __init__(self, folder: str, *, durable: bool = False) -> None:
+        """`durable`: a record is on the disk before it takes the place of the former one."""
         self._folder = folder
+        self._durable = durable
 
     def load(self, kind: str) -> dict[str, JsonObject]:
         found: dict[str, JsonObject] = {}
@@ -83,6 +85,9 @@ class FileStore:
         os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
         with open(f"{path}.new", "w", encoding="utf-8") as file:
             json.dump({"of": name, **content}, file)
+            if self._durable:
+                file.flush()
+                os.fsync(file.fileno())
         os.replace(f"{path}.new", path)
 
 
