@@ -125,7 +125,8 @@ class SchedulingQueue:
     def held_back(self) -> Counter[tuple[str, ...]]:
         """How many pods wait, by the rule that they wait for and their scheduler's name."""
         found: Counter[tuple[str, ...]] = Counter(
-            ("SchedulingGates", info.scheduler_name) for info in self._gated.values()
+            ("SchedulingGates" if info.spec.get("schedulingGates") else "DynamicResources", info.scheduler_name)
+            for info in self._gated.values()
         )
         for queued in self._unschedulable.values():
             found.update((plugin, queued.info.scheduler_name) for plugin in set(queued.rejected_by))

@@ -2,6 +2,8 @@
 
 import pytest
 
+from argosy.control_plane.autoscaler.nodes.simulation import Simulation
+from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling.devices import allocator, claims
@@ -19,6 +21,7 @@ from tests.unit.argosy.scheduling.devices.makers import (
 )
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.scheduler.device_world import CLAIMS, Devices
+from tests.unit.control_plane.scheduler.world import node
 
 GPU = "example.com/gpu"
 
@@ -45,7 +48,10 @@ async def test_a_burst_of_pods_gets_each_device_once_and_the_rest_follow(cluster
 @scene(run)
 async def test_a_pod_comes_again_with_its_claim_its_class_and_its_devices(cluster: Cluster) -> None:
     world = await Devices.start(cluster, claiming("p", "c"))
-    assert (await world.why("p"), world.scheduler.queue.waiting["gated"]) == ("", 1)
+    assert (await world.why("p"), world.scheduler.queue.held_back()) == (
+        "",
+        {("DynamicResources", "default-scheduler"): 1},
+    )
     await world.add(claim("c", option(deviceClassName="late")))
     assert "request r0: device class late does not exist" in await world.why("p")
     await world.add(
@@ -207,3 +213,13 @@ async def test_the_claim_of_an_attempt_that_failed_is_deleted_before_the_next(cl
     await cluster.patch("pods", "default/p", {"spec": {"schedulingGates": None}})
     await cluster.settle(15)
     assert await world.devices("p") == ["a/d"] and not await world.claim("left")
+
+
+def test_the_node_autoscaler_finds_no_other_node_for_a_pod_with_claims() -> None:
+    simulation = Simulation([node("a")], [])
+    extended = {**claiming("q"), "status": {"extendedResourceClaimStatus": {"resourceClaimName": "c"}}}
+    assert [simulation.place(PodInfo.of(pod)) for pod in (claiming("p", "c"), extended, claiming("r"))] == [
+        "",
+        "",
+        "a",
+    ]
