@@ -7,7 +7,6 @@ this Python from their nodes, which see the machine's files. A container gets /d
 """
 
 import asyncio
-import contextlib
 import json
 import os
 import signal
@@ -128,18 +127,34 @@ async def describe(_body: bytes, _call: Call) -> bytes:
     return info.SerializeToString()
 
 
-async def registered(body: bytes, _call: Call) -> bytes:
-    print(plugin_registration_pb2.RegistrationStatus.FromString(body).error or "registered")
-    return b""
+async def keep_published(registered: asyncio.Event) -> None:
+    """After each registration: until then the node may delete the slices, as those of a driver that is away."""
+    while True:
+        await registered.wait()
+        registered.clear()
+        try:
+            await asyncio.to_thread(publish, os.environ["NODE"])
+        except OSError as error:
+            print("the devices are not published yet:", error)
+            await asyncio.sleep(1)
+            registered.set()
 
 
 async def serve() -> None:
-    stop, socket = asyncio.Event(), SOCKETS / f"{DRIVER}.sock"
+    stop, registered, socket = asyncio.Event(), asyncio.Event(), SOCKETS / f"{DRIVER}.sock"
+
+    async def note_status(body: bytes, _call: Call) -> bytes:
+        status = plugin_registration_pb2.RegistrationStatus.FromString(body)
+        print(status.error or "registered")
+        if status.plugin_registered:
+            registered.set()
+        return b""
+
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stop.set)
     methods = Methods(
         unary={
             "/pluginregistration.Registration/GetInfo": describe,
-            "/pluginregistration.Registration/NotifyRegistrationStatus": registered,
+            "/pluginregistration.Registration/NotifyRegistrationStatus": note_status,
             "/k8s.io.kubelet.pkg.apis.dra.v1.DRAPlugin/NodePrepareResources": prepare,
             "/k8s.io.kubelet.pkg.apis.dra.v1.DRAPlugin/NodeUnprepareResources": unprepare,
         },
@@ -147,14 +162,9 @@ async def serve() -> None:
     )
     socket.unlink(missing_ok=True)
     server = await GrpcNetwork().serve(f"unix:{socket}", methods)
-    while not stop.is_set():
-        try:
-            await asyncio.to_thread(publish, os.environ["NODE"])
-            await stop.wait()
-        except OSError as error:
-            print("the devices are not published yet:", error)
-            with contextlib.suppress(TimeoutError):
-                await asyncio.wait_for(stop.wait(), 1)
+    publishing = asyncio.create_task(keep_published(registered))
+    await stop.wait()
+    publishing.cancel()
     socket.unlink(missing_ok=True)
     await server.stop(0)
 
