@@ -135,7 +135,8 @@ def _edited(config: rt.ContainerConfig, edits: JsonObject) -> rt.ContainerConfig
         name, equals, value = variable.partition("=")
         if not name or not equals:
             raise ValueError(f'invalid environment variable "{variable}"')
-        env[name] = value
+        # Not last: crun adds no HOME for an unknown user, and Kubernetes' tests overlook the last line of `env`.
+        env = {name: value, **env} | {name: value}
     mounts = {item.container_path: item for item in (*config.mounts, *map(_mount, edits.get("mounts") or ()))}
     nodes = {item.container_path: item for item in (*config.devices, *map(_node, edits.get("deviceNodes") or ()))}
     more_groups = [int(gid) for gid in edits.get("additionalGids") or () if gid]

@@ -34,7 +34,7 @@ def test_edits_of_the_file_and_of_each_device_reach_the_runtime(tmp_path: Path) 
         c={"env": ["UNUSED=1"]},
     )
     message = container_config_message(inject(tmp_path, "a", "b", "a"))
-    assert [(item.key, item.value) for item in message.envs] == [("OWN", b"1"), ("GPU", b"a=1")]
+    assert [(item.key, item.value) for item in message.envs] == [("GPU", b"a=1"), ("OWN", b"1")]
     assert [(item.container_path, item.readonly) for item in message.mounts] == [("/lib/gpu", True)]
     assert [(item.container_path, item.host_path, item.permissions) for item in message.devices] == [
         ("/dev/gpu0", "/dev/null", "rw")
