@@ -12,11 +12,11 @@ import re
 import sys
 from typing import Final
 
-from argosy.node_agent.network.cni import NETWORK_NAME
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.network_policy.policy_table import PolicyTable
 from argosy.node_agent.proxy.iptables import Iptables
 from argosy.node_agent.proxy.nftables import Nftables
+from argosy.node_agent.runtime.cni_results import NETWORK_NAME
 from argosy.places import POD_BRIDGE
 from argosy.pod_network import tunnel
 from argosy.pod_network.kernel import PROTOCOL, KernelError

@@ -12,11 +12,11 @@ import json
 import os
 from collections.abc import Sequence
 
+from argosy.node_agent.runtime.cni_results import NETWORK_NAME
 from argosy.objects.types import JsonObject
 from argosy.places import POD_BRIDGE
 
 FILE_NAME = "10-argosy.conflist"
-NETWORK_NAME = "argosy"
 
 
 def conflist(pod_cidrs: Sequence[str], data_dir: str, mtu: int) -> JsonObject:

@@ -12,6 +12,8 @@ import os
 from typing import Final
 
 FOLDER: Final = "/var/lib/cni/results"
+NETWORK_NAME: Final = "argosy"
+"""Of pods' network, where that is Argosy's own."""
 COMPLAINT: Final = "cached result"
 """In the runtime's message."""
 

@@ -13,7 +13,7 @@ from typing import TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
-from argosy.node_agent.runtime import cdi, cni_results, containerd_images
+from argosy.node_agent.runtime import cdi, cni_results, containerd_images, pod_link
 from argosy.node_agent.runtime import interface as rt
 from argosy.node_agent.runtime.cri_convert import (
     container_config_message,
@@ -124,6 +124,7 @@ class CriRuntime:
     async def run_sandbox(self, config: rt.SandboxConfig) -> str:
         request = pb.RunPodSandboxRequest(config=sandbox_config_message(config), runtime_handler=config.handler)
         got = await self.call("RunPodSandbox", request, pb.RunPodSandboxResponse, timeout_s=SANDBOX_TIMEOUT_S)
+        await asyncio.to_thread(pod_link.mend, got.pod_sandbox_id)
         return got.pod_sandbox_id
 
     @finish_despite_cancel

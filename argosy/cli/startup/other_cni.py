@@ -14,6 +14,7 @@ if TYPE_CHECKING:
 def say_what_is_left(config: ClusterConfig) -> None:
     if config.has_own_cni and config.proxy_mode != "none":
         return
+    from argosy.deploy.linux import cgroups
     from argosy.deploy.network.network import topology_of
     from argosy.deploy.spec.layout import Layout
     from argosy.pod_network import other_cni
@@ -24,6 +25,9 @@ def say_what_is_left(config: ClusterConfig) -> None:
         print(f"    {own_name()} why{which(config.name)}    # what is still missing")
         for name in other_cni.kernel_lacks():
             print(f"Note: this kernel lacks {other_cni.described(name)}.")
+        if config.is_on_lan and all(item.version == 1 for item in cgroups.hierarchies()):
+            how = "mount cgroup2 on /sys/fs/cgroup/unified and start the cluster again"
+            print(f"Note: Cilium and calico-bpf.yaml would attach programs to this whole machine; for them, {how}.")
     if config.proxy_mode == "none":
         places = topology_of(Layout(config.name), config).control
         where = f": give yours the API server's own address, {places[0].ip}, port {places[0].port}" if places else ""

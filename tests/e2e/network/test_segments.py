@@ -67,6 +67,7 @@ def test_pods_reach_each_other_through_the_tunnel_and_only_so(parted: Cluster) -
     assert parted.exec("web", "cat", "/sys/class/net/eth0/mtu") == (
         "1430\n" if ":" in address(parted, "web") else "1450\n"
     )
+    assert parted.exec("web", "cat", "/sys/class/net/eth0/tx_queue_len") == "1000\n"
     far = address(parted, "web")
     assert TUNNEL in web.on_lan(parted, "ip", "route", "get", far, member="node-1")
     by_router = f"ip route add {far} via {on_lan(parted, '10.77.0.1')}"

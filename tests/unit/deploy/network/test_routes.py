@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from typing import cast
 
 from argosy.deploy.network.network import Network
-from argosy.deploy.network.routes import Routes
+from argosy.deploy.network.routes import Routes, RouteTable, routes_to_pod
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.host import SeededRng, real_host
@@ -71,3 +71,27 @@ async def test_routes_follow_the_nodes() -> None:
     following = asyncio.create_task(routes.follow(client))
     await becomes({"10.244.2.0/24": "10.77.3.5", "10.244.4.0/24": "10.77.3.4"})
     following.cancel()
+
+
+def pod(ip: str, number: int, phase: str = "Running") -> JsonObject:
+    return {"status": {"phase": phase, "podIPs": [{"ip": ip}], "hostIPs": [{"ip": f"10.77.3.{number}"}]}}
+
+
+def test_a_node_gets_no_route_to_what_is_not_a_pods_address() -> None:
+    lan, machine = ClusterConfig("demo"), ClusterConfig("demo", address="10.77.2.1")
+    assert routes_to_pod(pod("192.168.0.7", 1), lan) == {"192.168.0.7/32": "10.77.3.1"}
+    assert routes_to_pod(pod("10.244.9.7", 1), machine) == {"10.244.9.7/32": "10.77.3.1"}
+    assert not routes_to_pod(pod("10.77.1.1", 1), lan) and not routes_to_pod(pod("192.168.0.7", 1), machine)
+    assert not routes_to_pod(pod("192.168.0.7", 1, "Succeeded"), lan)
+
+
+@scene(real_time)
+async def test_a_pod_that_goes_late_leaves_its_address_to_the_next() -> None:
+    table = Table()
+    routes = RouteTable(cast(Network, table), lambda obj: routes_to_pod(obj, ClusterConfig("demo")))
+    await routes.apply({"old": pod("192.168.0.7", 1)})
+    await routes.apply({"new": pod("192.168.0.7", 2)})
+    await routes.apply({"old": None})
+    assert table.routes == {"192.168.0.7/32": "10.77.3.2"}
+    await routes.apply({"new": None})
+    assert not table.routes

@@ -8,6 +8,7 @@ import pytest
 from argosy.node_agent.hollow.hollow_agent import hollow_config
 from argosy.node_agent.network import cni
 from argosy.node_agent.network.node_network import CniNetwork
+from argosy.places import TUNNEL
 from tests.unit.node_agent.proxy.conftest import NODE_IP, inside, lan
 
 __all__ = ["lan"]
@@ -34,3 +35,20 @@ def test_pods_get_the_mtu_of_the_nodes_link_unless_a_flag_says_another(lan, tmp_
     lan.run("ip", "link", "set", "lan", "mtu", "1460")
     assert (mtu(NODE_IP), mtu(NODE_IP, 1400)) == (1460, 1400)
     assert (mtu("127.0.0.1"), mtu("192.0.2.1")) == (None, None)
+
+
+@pytest.mark.root
+def test_new_pods_leave_room_for_the_tunnel_while_there_is_one(lan, tmp_path) -> None:
+    config = replace(config_in(tmp_path), node_ip=NODE_IP)
+    network = CniNetwork(config)
+
+    def mtu(step) -> int:
+        inside(lan.node, step)
+        return json.loads((tmp_path / cni.FILE_NAME).read_text())["plugins"][0]["mtu"]
+
+    assert mtu(lambda: network.configure(["10.244.1.0/24"])) == 1500
+    lan.run("ip", "link", "add", TUNNEL, "type", "bridge")
+    assert mtu(network.follow_tunnel) == 1450
+    lan.run("ip", "link", "del", TUNNEL)
+    assert mtu(network.follow_tunnel) == 1500
+    assert mtu(lambda: CniNetwork(replace(config, tunnel_expected=True)).configure(["10.244.1.0/24"])) == 1450

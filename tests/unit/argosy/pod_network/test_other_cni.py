@@ -1,0 +1,15 @@
+"""What a kernel lacks of what network plug-ins use."""
+
+import gzip
+
+from argosy.pod_network.other_cni import FEATURES, kernel_lacks
+
+
+def test_it_is_read_from_the_first_configuration_that_there_is(tmp_path) -> None:
+    lines = [f"{option}=m" for name, (option, _) in FEATURES.items() if name not in ("IPIP", "Geneve")]
+    text = "\n".join([*lines, "# CONFIG_NET_IPIP is not set"]).encode()
+    (tmp_path / "config").write_bytes(text)
+    (tmp_path / "config.gz").write_bytes(gzip.compress(text))
+    for name in ("config", "config.gz"):
+        assert kernel_lacks([f"{tmp_path}/none.gz", f"{tmp_path}/{name}"]) == ["IPIP", "Geneve"]
+    assert kernel_lacks([f"{tmp_path}/none"]) == []

@@ -1,0 +1,35 @@
+"""Nodes that wait for a network plug-in, and plug-ins that do not come up."""
+
+from __future__ import annotations
+
+from argosy.pod_network.other_cni import KERNEL_LACKS
+from tests.unit.argosy.why.objects import condition, crashing, node, pod, told, waiting
+
+AGENT = {"hostNetwork": True, "volumes": [{"name": "cni", "hostPath": {"path": "/etc/cni/net.d"}}]}
+
+
+def bare() -> dict:
+    ready = condition("Ready", "False", message="NetworkReady=false reason:NetworkPluginNotReady")
+    return node(metadata={"annotations": {KERNEL_LACKS: "IPIP,Geneve"}}, status={"conditions": [ready]})
+
+
+def test_a_pod_waits_for_a_plug_in_or_for_the_one_that_is_there() -> None:
+    held = pod(state=waiting("ContainerCreating"))
+    (finding,) = told(held, bare()).findings
+    assert "no network plug-in has put a configuration into its /etc/cni/net.d" in finding.cause
+    (finding,) = told(held, bare(), pod("flannel", crashing(1), spec=AGENT)).findings
+    assert finding.command == "argosy why pod/flannel -n shop"
+
+
+def test_the_plug_in_is_judged_by_itself_and_told_what_the_kernel_lacks() -> None:
+    (finding,) = told(pod("flannel", crashing(1), spec=AGENT), bare()).findings
+    assert "crashes" in finding.cause and "its node's kernel lacks IPIP, Geneve" in finding.evidence
+
+
+def test_what_it_asks_for_in_vain_is_named() -> None:
+    def cause(mode: str) -> str:
+        asking = {"env": [{"name": "CALICO_IPV4POOL_IPIP", "value": mode}]}
+        return told(pod("calico", crashing(1), container=asking, spec=AGENT), bare()).findings[0].cause
+
+    assert cause("Always") == "it asks for IPIP, which its node's kernel lacks"
+    assert "crashes" in cause("Never")
