@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import ipaddress
 import json
 import subprocess
@@ -53,8 +54,11 @@ def change(tool: str, lines: Sequence[str]) -> None:
 
 def show(tool: str, *commands: str) -> list[list[Shown]]:
     """What each command lists. Raises KernelError."""
-    printed = run([tool, "-json", "-details", "-batch", "-"], commands)
-    return [json.loads(line) for line in printed.splitlines() if line]
+    printed = run([tool, "-json", "-batch", "-"], commands)
+    try:
+        return [json.loads(line) for line in printed.splitlines() if line]
+    except ValueError as error:
+        raise KernelError(f"{tool} {commands[0]}: what it prints is no JSON: {error}") from None
 
 
 class Kernel:
@@ -66,8 +70,9 @@ class Kernel:
         self.own_routes = [route for route in routes if route.get("protocol") == str(PROTOCOL)]
         self._on_link: dict[Range, bool] = {}
         for route in routes:  # of two for one range the better comes first
-            if route.get("table") == "main" and route["dst"] != "default" and route.get("protocol") != str(PROTOCOL):
-                self._on_link.setdefault(ipaddress.ip_network(route["dst"]), self._leads_to_neighbours(route))
+            if table_of(route) == "main" and route.get("protocol") != str(PROTOCOL):
+                with contextlib.suppress(ValueError):  # `default`, or not of IP
+                    self._on_link.setdefault(ipaddress.ip_network(route["dst"]), self._leads_to_neighbours(route))
         self._prefixes = sorted({(item.prefixlen, item.version) for item in self._on_link}, reverse=True)
 
     def _leads_to_neighbours(self, route: Shown) -> bool:
@@ -95,3 +100,7 @@ class Kernel:
 
 def addresses_of(link: Shown) -> set[Address]:
     return {ipaddress.ip_address(item["local"]) for item in link["addr_info"] if item.get("scope") != "link"}
+
+
+def table_of(route: Shown) -> str:
+    return str(route.get("table", "main"))

@@ -56,7 +56,9 @@ def peer_at(addresses: Iterable[str], pod_ranges: Iterable[str] = ()) -> Peer:
     for text in pod_ranges:
         with contextlib.suppress(ValueError):
             ranges.append(ipaddress.ip_network(text))
-    return Peer(tuple(item for item in found if not getattr(item, "scope_id", None)), tuple(ranges))
+    # An IPv6 address may end in any text after a `%`, and these go into commands.
+    plain = (item for item in found if "%" not in str(item))
+    return Peer(tuple(plain), tuple(item for item in ranges if item.prefixlen and "%" not in str(item)))
 
 
 def peer_of(node: JsonObject) -> Peer:

@@ -12,7 +12,7 @@ from typing import Final
 from argosy import logs
 from argosy.places import POD_BRIDGE, TUNNEL
 from argosy.pod_network import tunnel
-from argosy.pod_network.kernel import PROTOCOL, Kernel, KernelError, Shown, change
+from argosy.pod_network.kernel import PROTOCOL, Kernel, KernelError, Shown, change, table_of
 from argosy.pod_network.plan import Peer, Plan, Range, next_hop, peer_at, plan
 
 log = logs.get("pod_network.pod_routes")
@@ -94,7 +94,7 @@ class ControlPlaneRoutes(PodRoutes):
 
 def _keep_routes(wanted: Plan, routes: Iterable[Shown]) -> None:
     """`routes` are those of ours that the kernel has. Raises KernelError."""
-    present = {(route["table"], ipaddress.ip_network(route["dst"])): _way(route) for route in routes}
+    present = {(table_of(route), ipaddress.ip_network(route["dst"])): _way(route) for route in routes}
     ways: dict[Place, tuple[tuple[str, bool], str]] = {
         ("main", pods): ((str(gateway), False), f"via {gateway} proto {PROTOCOL}")
         for pods, gateway in wanted.direct.items()

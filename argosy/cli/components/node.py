@@ -65,7 +65,7 @@ def add(
             layout, node, cpus=cpus, memory_bytes=memory_bytes, disk_bytes=disk_bytes, flags=flags
         )
         image_loading.load_images(layout, image_loading.known_archives(layout), [node])
-        with progress.step(f"node {node} is Ready"):
+        with progress.step(f"node {node} is {_awaited(layout)}"):
             _wait_ready(layout, node)
 
 
@@ -125,7 +125,7 @@ def start(node: NodeArgument, name: NameOption = DEFAULT_NAME) -> None:
     with launch.changing(layout):
         before = _boot_id(layout, node) if launch.current(layout).node(node).crashed else ""
         cluster_nodes.start_node(layout, node)
-        with progress.step(f"node {node} is Ready"):
+        with progress.step(f"node {node} is {_awaited(layout)}"):
             _wait_ready(layout, node, before)
 
 
@@ -172,6 +172,13 @@ def _boot_id(layout: Layout, node: str) -> str:
             return ""
 
     return _with_api(layout, ask)
+
+
+def _awaited(layout: Layout) -> str:
+    from argosy.cli.startup import other_cni
+    from argosy.deploy.lifecycle import launch
+
+    return other_cni.awaited(launch.current(layout))
 
 
 def _wait_ready(layout: Layout, node: str, before: str = "") -> None:

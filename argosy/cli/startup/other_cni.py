@@ -11,6 +11,11 @@ if TYPE_CHECKING:
     from argosy.deploy.spec.cluster import ClusterConfig
 
 
+def awaited(config: ClusterConfig) -> str:
+    """What a node is when its start is over."""
+    return "Ready" if config.has_own_cni else "there for a network plug-in"
+
+
 def say_what_is_left(config: ClusterConfig) -> None:
     if config.has_own_cni and config.proxy_mode != "none":
         return

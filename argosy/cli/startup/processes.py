@@ -11,6 +11,7 @@ import os
 from typing import TYPE_CHECKING
 
 from argosy.cli.progress import Progress
+from argosy.cli.startup import other_cni
 from argosy.ip_families import host_port
 from argosy.places import which as which
 
@@ -166,7 +167,7 @@ async def _wait_ready(layout: Layout, config: ClusterConfig, progress: Progress,
             await bring_up.ensure_objects(api, layout, config)
         if names:
             what = f"{len(names)} nodes are" if len(names) > 1 else f"node {names[0]} is"
-            with progress.step(f"{what} {'Ready' if config.has_own_cni else 'there for a network plug-in'}"):
+            with progress.step(f"{what} {other_cni.awaited(config)}"):
                 await bring_up.wait_nodes(api, names, ready_s, own_cni=config.has_own_cni)
             if config.has_control_plane:
                 await bring_up.ensure_labels(api, config)

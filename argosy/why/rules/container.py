@@ -27,6 +27,8 @@ _EXIT_CODES: Final = {
     143: "told to stop, SIGTERM",
 }
 _SIGNALS: Final = {128 + each.value: each.name for each in signal.Signals if each.value < 32}
+_NO_CAPABILITY: Final = ("capset: ", "unable to apply caps")
+"""What crun and runc say."""
 _RUNTIME_PREAMBLE: Final = re.compile(r"^.*(?:OCI runtime \w+ failed|unable to start container process): ")
 _NO_LOG: Final = "its log is empty"
 _NOT_STARTED: Final = ("StartError", "ContainerCannotRun")
@@ -95,7 +97,10 @@ class Container:
         message = str(ended.get("message") or "")
         if ended.get("reason") in _NOT_STARTED:
             said = _RUNTIME_PREAMBLE.sub("", message).removesuffix(": unknown")
-            next_step = change(snapshot, pod, "correct its command, or use an image that has it")
+            advice = "correct its command, or use an image that has it"
+            if any(words in message for words in _NO_CAPABILITY):
+                advice = "its node's machine lacks a capability that it adds: do without, or make it privileged"
+            next_step = change(snapshot, pod, advice)
             return self.finding(Reason.CANNOT_START, "cannot be started", [said, state], next_step)
         if ended.get("reason") == "OOMKilled":
             return self._out_of_memory([f"it ended with {exit_text(ended)}", state, *self._logs()])

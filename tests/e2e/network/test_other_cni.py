@@ -5,12 +5,13 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
 from argosy.testing import Cluster, run
 from tests.e2e import clients, lan, web
-from tests.e2e.machines import ARGOSY
+from tests.e2e.machines import ARGOSY, segment
 from tests.e2e.network.test_segments import asked, pod
 
 CONFIGURATION = {
@@ -131,3 +132,20 @@ def test_the_plug_in_outlives_a_crash(plugged: Cluster) -> None:
     plugged.argosy("node crash", "node-2")
     plugged.argosy("node start", "node-2")
     plugged.eventually(lambda: asked(plugged, "near", "http://web"), equals="web", timeout_s=90)
+
+
+@pytest.mark.soak
+def test_a_machine_that_joins_leaves_network_and_services_to_others(tmp_path: Path) -> None:
+    with segment("oc", 2, tmp_path) as machines:
+        server, node = machines[1], machines[2]
+        untouched = node.network()
+        token = server.argosy("server", "--cni", "none").partition("--token ")[2].split()[0]
+        said = node.argosy("join", f"{server.ip}:6443", "--token", token, "--node-name", "n", "--proxy-mode", "none")
+        assert "Nodes are Ready once a network plug-in runs" in said and "no Service answers" in said
+        assert node.network() == untouched and "n/proxy" not in node.argosy("status")
+        cluster = Cluster(server.name, server.kubeconfig, clients.newest())
+        cluster.apply(json.loads(json.dumps(stand_in()).replace("172.30.", "10.244.")), pod("web", "n"))
+        cluster.wait("pod/web", "condition=Ready", timeout_s=90)
+        proxied = [clients.newest(), "get", "--raw", "/api/v1/namespaces/default/pods/web:8080/proxy/"]
+        cluster.eventually(lambda: server.run(*proxied, check=False).stdout, equals="web\n")
+        assert not os.path.exists("/opt/cni/bin/stand-in") and not os.path.exists("/etc/cni/net.d/10-own.conflist")

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -11,6 +13,7 @@ from argosy.ip_families import family_of, url_host
 from argosy.places import TUNNEL
 from argosy.testing import Cluster, run
 from tests.e2e import clients, lan, web
+from tests.e2e.machines import segment
 
 SERVE = (
     "mkdir -p /w/cgi-bin; hostname >/w/index.html; head -c 1000000 /dev/zero >/w/large;"
@@ -122,3 +125,31 @@ def test_faults_hit_the_tunnel(parted: Cluster) -> None:
     parted.argosy("node crash", "node-2")
     parted.argosy("node start", "node-2")
     parted.eventually(lambda: asked(parted, "near", "http://web"), equals="web", timeout_s=90)
+
+
+@pytest.mark.soak
+def test_machines_tunnel_throughout_on_request_also_a_control_plane_that_is_a_node(tmp_path: Path) -> None:
+    with segment("vx", 2, tmp_path) as machines:
+        server, other = machines[1], machines[2]
+        beside = replace(server, name=f"{server.name}-node")
+        token = server.argosy("server", "--cni", "vxlan").partition("--token ")[2].split()[0]
+        cluster = Cluster(server.name, server.kubeconfig, clients.newest())
+
+        def answers(name: str) -> bool:
+            proxied = [clients.newest(), "get", "--raw", f"/api/v1/namespaces/default/pods/{name}:8080/proxy/"]
+            return server.run(*proxied, "--request-timeout=3s", check=False).stdout == f"{name}\n"
+
+        for machine, name in ((other, "web"), (beside, "near")):
+            machine.argosy("join", f"{server.ip}:6443", "--token", token, "--node-name", name)
+            cluster.apply(pod(name, name))
+            cluster.wait(f"pod/{name}", "condition=Ready", timeout_s=90)
+            cluster.eventually(lambda name=name: answers(name) and answers("web"))
+        far = address(cluster, "web")
+        assert TUNNEL in server.run("ip", "route", "get", far).stdout
+        assert asked(cluster, "near", f"http://{far}:8080/cgi-bin/who") == address(cluster, "near")
+        beside.argosy("down")
+        cluster.eventually(
+            lambda: answers("web"), timeout_s=90, what="the control plane has a tunnel of its own again"
+        )
+        server.argosy("down")
+        assert TUNNEL not in server.run("ip", "link").stdout

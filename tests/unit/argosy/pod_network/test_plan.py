@@ -17,7 +17,7 @@ def test_what_a_node_lacks_or_garbles_costs_the_others_nothing() -> None:
         node("10.77.3.2", "10.244.1.0/24"),
         node("10.77.8.3", "10.244.3.0/24"),
         node("10.77.3.4"),
-        node("10.77.3.5", "nonsense"),
+        node("10.77.3.5", "nonsense", "0.0.0.0/0", "fd00::%x\nlink del eth0/64"),
         node("fe80::1%x\nlink del eth0", "fd00::/64"),
         {"spec": {"podCIDR": "10.244.9.0/24"}},
     ]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from argosy.pod_network.other_cni import KERNEL_LACKS
-from tests.unit.argosy.why.objects import condition, crashing, node, pod, told, waiting
+from tests.unit.argosy.why.objects import condition, crashing, ended, node, pod, told, waiting
 
 AGENT = {"hostNetwork": True, "volumes": [{"name": "cni", "hostPath": {"path": "/etc/cni/net.d"}}]}
 
@@ -33,3 +33,11 @@ def test_what_it_asks_for_in_vain_is_named() -> None:
 
     assert cause("Always") == "it asks for IPIP, which its node's kernel lacks"
     assert "crashes" in cause("Never")
+
+
+def test_a_capability_that_the_machine_lacks_is_not_blamed_on_the_command() -> None:
+    refused = waiting(
+        "CrashLoopBackOff", lastState=ended(128, "StartError", message="capset: Operation not permitted")
+    )
+    (finding,) = told(pod("cilium", refused, spec=AGENT), bare()).findings
+    assert "lacks a capability that it adds" in finding.advice
