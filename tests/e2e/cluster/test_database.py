@@ -19,7 +19,7 @@ pytestmark = pytest.mark.soak
 
 EXAMPLE = ROOT / "deploy" / "examples" / "postgres.yaml"
 IMAGE = ("debian-postgres:1", "postgresql", "--user", "postgres", "--writable", "/var/run/postgresql", "--load")
-FLAGS = {"plain": ()}
+FLAGS = {"plain": (), "segments": ("--segments", "2"), "ipv6": ("--ip-family", "ipv6")}
 """Of `argosy up`, by the name of the case."""
 PATIENCE_S = 240
 BOOKS = (
