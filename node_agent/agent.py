@@ -174,6 +174,7 @@ class NodeAgent:
             allocatable=self.registration.allocatable,
             allowed_sysctls=allowlist(config.allowed_unsafe_sysctls),
             masked_paths=machine.facts.masked_paths(),
+            user_namespaces_handler=config.user_namespaces_handler,
         )
         return PodContext(
             host=self._host,

@@ -94,6 +94,9 @@ class Config:
     user_namespaces_ids_per_pod: int = option(
         IDS_PER_POD, "how many user and group ids a pod with hostUsers: false has", read=_id_count
     )
+    user_namespaces_handler: str = option(
+        "", "the runtime's handler for those of them that name no RuntimeClass, if it is able; empty: the default"
+    )
     pod_manifest_path: str = option("", "a folder of static pods' manifests, or one such file; empty: none")
     file_check_frequency: float = option(20.0, "how often those are read though nothing told of it", read=seconds)
     manifest_url: str = option("", "an http or https address that answers with static pods")

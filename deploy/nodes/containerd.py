@@ -54,6 +54,12 @@ def runtime() -> str:
     return "runc"
 
 
+def user_namespaces_handler(config: ClusterConfig) -> str:
+    """runc, unless a patch says what runs pods: crun looks for the sources of mounts as the pod's root, whom
+    containerd's folders keep out."""
+    return "" if any("runtime" in patch for patch in config.containerd) else "runc"
+
+
 def program() -> str:
     """Distributions have it in /usr/bin, its own guide puts it into /usr/local/bin."""
     return programs.find("containerd") or "/usr/bin/containerd"

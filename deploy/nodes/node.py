@@ -145,6 +145,7 @@ def _agent_flags(config: ClusterConfig, node: NodeConfig, place: NodePlace, secr
         *(("--register-with-taints", ",".join(node.taints)) if node.taints else ()),
         *(("--provider-id", node.provider_id) if node.provider_id else ()),
         *(node_stop.FLAG, node_stop.GRACE, *(() if config.has_control_plane else ("--shutdown-hands-over",))),
+        *("--user-namespaces-handler", containerd.user_namespaces_handler(config)),
         *("--pod-manifest-path", MANIFESTS_IN_NODE),
         *("--pinned-images", ",".join(builtin_images.names())),
         *(SHARED_DISK if config.is_on_lan and not node.disk_bytes else ()),

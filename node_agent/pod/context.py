@@ -41,6 +41,7 @@ class PodSettings:
     allowed_sysctls: Mapping[str, str] = field(default_factory=lambda: SAFE)
     masked_paths: Sequence[str] = ()
     """Hidden from containers, beside what is hidden on every machine."""
+    user_namespaces_handler: str = ""
     runtime_name: str = "containerd"
     dead_containers_kept: int = 1
     """Per container name, for `logs --previous` and lastState."""

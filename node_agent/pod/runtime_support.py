@@ -21,9 +21,11 @@ async def with_users(context: PodContext, pod: JsonObject, config: rt.SandboxCon
     if not has_own_users(pod):
         return config
     able = [item.name for item in (await context.runtime.health()).handlers if item.user_namespaces]
+    if not config.handler and context.settings.user_namespaces_handler in able:
+        config = replace(config, handler=context.settings.user_namespaces_handler)
     if config.handler not in able:
         who = f'RuntimeClass handler "{config.handler}"' if config.handler else "runtime"
-        advice = "the node needs containerd 2.0 or newer, with runc 1.2 or crun 1.9 or newer"
+        advice = "the node needs containerd 2.0 and runc 1.2, or newer ones"
         if others := [name for name in able if name]:
             advice = f"name a RuntimeClass whose handler is {' or '.join(others)}"
         raise ConfigError(f"can't set `spec.hostUsers: false`, {who} does not support user namespaces: {advice}")

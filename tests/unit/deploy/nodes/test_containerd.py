@@ -63,3 +63,9 @@ def test_a_containerd_from_elsewhere_has_its_own_shim(monkeypatch: pytest.Monkey
     assert containerd.search_path().startswith("/opt/new/bin:/usr/local/sbin:")
     monkeypatch.setattr(containerd, "program", lambda: "/usr/bin/containerd")
     assert containerd.search_path().startswith("/usr/local/sbin:")
+
+
+def test_user_namespaces_are_runcs_unless_a_patch_chooses_the_runtime() -> None:
+    patch = '[plugins."io.containerd.grpc.v1.cri".containerd]\ndefault_runtime_name = "runsc"\n'
+    assert containerd.user_namespaces_handler(ClusterConfig("a")) == "runc"
+    assert containerd.user_namespaces_handler(ClusterConfig("a", containerd=(patch,))) == ""

@@ -84,3 +84,11 @@ async def test_mounts_are_read_only_throughout_where_the_runtime_can(world: Worl
     assert await told("modest", "IfPossible") == "Disabled"
     world.api.put("pods", reading("strict", "Enabled"))
     await world.until(lambda: any("not supported by the runtime" in said for said in world.events("Failed")))
+
+
+@scene(play, start=False)
+async def test_a_node_may_have_a_handler_of_its_own_for_user_namespaces(world: World) -> None:
+    world.runtime.handlers = (rt.Handler(""), rt.Handler("runc", user_namespaces=True))
+    world.start(user_namespaces_handler="runc")
+    world.api.put("pods", make_pod(hostUsers=False))
+    await world.running("default/web")
