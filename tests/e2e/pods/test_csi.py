@@ -22,6 +22,7 @@ Json = dict
 def pod(name: str, container: Json, volumes: list[Json]) -> Json:
     whole = {"name": "c", "image": "busybox:1.35", "command": ["sleep", "3600"], **container}
     spec = {"nodeName": NODE, "terminationGracePeriodSeconds": 1, "containers": [whole], "volumes": volumes}
+    spec["tolerations"] = [{"operator": "Exists"}]  # they are to wait for their node
     return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "namespace": SPACE}, "spec": spec}
 
 
@@ -64,7 +65,9 @@ def driver(cluster: Cluster) -> Iterator[None]:
             cluster.delete("pods", "-n", SPACE, "--field-selector", "metadata.name!=driver", "--timeout=120s")
         finally:
             namespaces.delete(cluster, SPACE)
-            cluster.delete(f"csidriver/{name}", f"pv/{SPACE}", "--ignore-not-found", "--wait=false")
+            cluster.delete(f"csidriver/{name}", f"pv/{SPACE}", "--ignore-not-found")
+            cluster.argosy("node exec", NODE, "--", "rm", "-f", f"{KUBELET}/plugins_registry/{name}.sock")
+            cluster.kubectl("label", "node", NODE, f"{csi_driver.ZONE}-")
 
 
 def start_user(cluster: Cluster, name: str) -> None:
@@ -88,7 +91,7 @@ def shell(cluster: Cluster, name: str, script: str) -> str:
 
 
 def mounted(cluster: Cluster) -> list[str]:
-    table = cluster.argosy("node", "exec", NODE, "--", "cat", "/proc/self/mounts")
+    table = cluster.argosy("node exec", NODE, "--", "cat", "/proc/self/mounts")
     return [line for line in table.splitlines() if "kubernetes.io~csi" in line or "volume-subpaths/data" in line]
 
 
@@ -116,9 +119,9 @@ def test_volumes_are_mounted_again_after_a_crash_of_the_node(cluster: Cluster, d
     start_user(cluster, "survivor")
     shell(cluster, "survivor", "echo kept > /data/crash")
     try:
-        cluster.argosy("node", "crash", NODE)
+        cluster.argosy("node crash", NODE)
     finally:
-        cluster.argosy("node", "start", NODE)
+        cluster.argosy("node start", NODE)
     restarted = "--for=jsonpath={.status.containerStatuses[0].restartCount}=1"
     cluster.wait("pod/survivor", "-n", SPACE, restarted, "--timeout=120s")
     assert shell(cluster, "survivor", "cat /data/crash") == "kept\n"
