@@ -29,6 +29,7 @@ _PROPAGATIONS: Final = {
     **dict.fromkeys(("slave", "rslave"), rt.Propagation.HOST_TO_CONTAINER),
     **dict.fromkeys(("shared", "rshared"), rt.Propagation.BIDIRECTIONAL),
 }
+_NODE_TYPES: Final = {"b": stat.S_IFBLK, "c": stat.S_IFCHR, "u": stat.S_IFCHR}
 _OPTIONS: Final = frozenset(("bind", "rbind", "ro", "rw", *_PROPAGATIONS))
 
 
@@ -52,13 +53,14 @@ def inject(config: rt.ContainerConfig, folders: Sequence[str] = FOLDERS) -> rt.C
     if unknown := [name for name in names if name not in known]:
         raise _failure("; ".join([f"unresolvable CDI devices {', '.join(unknown)}", *remarks]))
     files: set[str] = set()
+    made = os.path.join(folders[-1], ".nodes")
     for name in names:
         device = known[name]
         try:
             if device.file not in files:
                 files.add(device.file)
-                config = _edited(config, device.common)
-            config = _edited(config, device.own)
+                config = _edited(config, device.common, made)
+            config = _edited(config, device.own, made)
         except (ValueError, OSError) as error:
             raise _failure(f"{name} in {device.file}: {error}") from None
         except (KeyError, TypeError, AttributeError):
@@ -125,7 +127,7 @@ def _read(file: str) -> JsonObject:
     return spec
 
 
-def _edited(config: rt.ContainerConfig, edits: JsonObject) -> rt.ContainerConfig:
+def _edited(config: rt.ContainerConfig, edits: JsonObject, made: str) -> rt.ContainerConfig:
     """What an edit names replaces what the container had under that name or path. Raises ValueError, OSError."""
     for name, value in edits.items():
         if value and name not in _EDITS:
@@ -138,7 +140,8 @@ def _edited(config: rt.ContainerConfig, edits: JsonObject) -> rt.ContainerConfig
         # Not last: crun adds no HOME for an unknown user, and Kubernetes' tests overlook the last line of `env`.
         env = {name: value, **env} | {name: value}
     mounts = {item.container_path: item for item in (*config.mounts, *map(_mount, edits.get("mounts") or ()))}
-    nodes = {item.container_path: item for item in (*config.devices, *map(_node, edits.get("deviceNodes") or ()))}
+    added = [_node(node, made) for node in edits.get("deviceNodes") or ()]
+    nodes = {item.container_path: item for item in (*config.devices, *added)}
     more_groups = [int(gid) for gid in edits.get("additionalGids") or () if gid]
     groups = list(dict.fromkeys([*config.security.supplemental_groups, *more_groups]))
     return replace(
@@ -165,9 +168,24 @@ def _mount(mount: JsonObject) -> rt.Mount:
     return rt.Mount(mount["containerPath"], mount["hostPath"], "ro" in options, (rt.Propagation.PRIVATE, *shared)[-1])
 
 
-def _node(node: JsonObject) -> rt.Device:
-    """CRI copies a node of the machine as it is."""
+def _make_node(node: JsonObject, folder: str) -> str:
+    """A device file with the type and numbers that `node` says; its path."""
+    major, minor, uid, gid = (int(node.get(field) or 0) for field in ("major", "minor", "uid", "gid"))
+    mode = _NODE_TYPES[node["type"]] | int(node.get("fileMode") or 0o666) & 0o777
+    path = os.path.join(folder, f"{mode:o}-{major}-{minor}-{uid}-{gid}")
+    os.makedirs(folder, mode=0o700, exist_ok=True)
+    if not os.path.exists(path):
+        os.mknod(path, mode, os.makedev(major, minor))
+    os.chown(path, uid, gid)
+    os.chmod(path, stat.S_IMODE(mode))
+    return path
+
+
+def _node(node: JsonObject, made: str) -> rt.Device:
+    """CRI copies a node of the machine as it is; one that is known by its numbers alone is first made in `made`."""
     source = node.get("hostPath") or node["path"]
+    if node.get("type") in _NODE_TYPES and node.get("major") and not os.path.exists(source):
+        source = _make_node(node, made)
     found = os.stat(source)
     actual = {
         "major": os.major(found.st_rdev),

@@ -1,6 +1,7 @@
 """Devices of the Container Device Interface, as what CRI can say."""
 
 import json
+import os
 from pathlib import Path
 
 import pytest
@@ -84,3 +85,15 @@ def test_runtimes_that_know_cdi_get_the_names() -> None:
     assert cdi.is_built_in("containerd", "v2.0.0") and cdi.is_built_in("cri-o", "1.33.0")
     config = rt.ContainerConfig("c", 0, "image", "image", cdi_devices=["example.com/gpu=a"])
     assert [item.name for item in container_config_message(config).CDI_devices] == ["example.com/gpu=a"]
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="makes a device file")
+def test_a_device_node_that_is_known_by_its_numbers_alone(tmp_path: Path) -> None:
+    node = {"path": "/no/such/device", "type": "c", "major": 1, "minor": 5, "fileMode": 0o640}
+    spec = {"kind": "example.com/gpu", "devices": [{"name": "a", "containerEdits": {"deviceNodes": [node]}}]}
+    (tmp_path / "spec.json").write_text(json.dumps(spec))
+    config = rt.ContainerConfig("main", 0, "i", "i", cdi_devices=["example.com/gpu=a"])
+    for _ in range(2):
+        (device,) = cdi.inject(config, [str(tmp_path)]).devices
+        found = os.stat(device.host_path)
+        assert (device.container_path, found.st_rdev, found.st_mode) == (node["path"], os.makedev(1, 5), 0o20640)
