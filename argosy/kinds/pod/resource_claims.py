@@ -1,7 +1,6 @@
 """Rules for what a pod asks of dynamic resource allocation: `spec.resourceClaims`, and its containers' part in them.
 
-Upstream: pkg/apis/core/validation, validatePodResourceClaim and validateResourceClaimNames. No device is allocated
-here; the rules are for those who write such pods for other clusters.
+Upstream: pkg/apis/core/validation, validatePodResourceClaim and validateResourceClaimNames.
 """
 
 from __future__ import annotations
