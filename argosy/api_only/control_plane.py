@@ -26,9 +26,9 @@ from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Methods, Network, Tls
 
 RESTART_S: Final = 1.0
-FIRST_NODE_IPS: Final = ("127.77.16.1", "100::77:16:1")
+FIRST_NODE_IPS: Final = ("127.77.16.1", "fe80::77:16:1")
 """Nobody listens there: whoever asks such a node for logs shall not reach a stranger by its address. IPv6 has
-one loopback address only, and a range for what is to be discarded (RFC 6666)."""
+one loopback address only; a link-local one that names no link is not dialled either."""
 log = logs.get("argosy.api_only.control_plane")
 
 

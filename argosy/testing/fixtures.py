@@ -103,4 +103,8 @@ def _is_there(name: str, options: Options) -> bool:
     if config is not None and options.cluster not in ("auto", "api" if config.api_only else "nodes"):
         sort = "is an API only" if config.api_only else "has real nodes"
         pytest.fail(f"--argosy-cluster={options.cluster}: cluster {name!r} {sort}", pytrace=False)
+    asked = {"ipv6": {"IPv6"}, "dual": {"IPv4", "IPv6"}}.get(options.ip_family)
+    if config is not None and asked not in (None, set(config.families)):
+        there = " and ".join(config.families)
+        pytest.fail(f"--argosy-ip-family={options.ip_family}: cluster {name!r} has {there}", pytrace=False)
     return config is not None

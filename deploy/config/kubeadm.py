@@ -188,6 +188,8 @@ class Patches:
         for key, value in body.items():
             if key == "mode" and value in ("iptables", "nftables", "none"):
                 self.cluster.networking["kubeProxyMode"] = value
+            elif key == "nodePortAddresses" and isinstance(value, list):
+                self.cluster.flags["proxy"] = [f"--nodeport-addresses={','.join(map(str, value))}"]
             elif key in ("conntrack", "metricsBindAddress", "bindAddress", "healthzBindAddress", "iptables"):
                 self._found.note((*path, key), NO_EFFECT)
             else:

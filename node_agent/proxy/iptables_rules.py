@@ -81,13 +81,8 @@ def frame(family: Family, node: NodeFacts) -> Frame:
     """The chains and jumps that every node has."""
     unused = '-m comment --comment "cluster IP or port that no service has" '
     mark = f"{MASQUERADE_MARK}/{MASQUERADE_MARK}"
-    node_ports = (
-        '-m comment --comment "kubernetes service nodeports; NOTE: this must be the last rule in this chain" '
-    )
-    if family == "IPv6":
-        node_ports += "! -d ::1/128 "  # nothing like route_localnet carries it on: a connection would hang
     chains: dict[Chain, Lines] = {
-        NAT_SERVICES: (node_ports + "-m addrtype --dst-type LOCAL -j KUBE-NODEPORTS",),
+        NAT_SERVICES: _to_node_ports(family, node),
         NAT_NODE_PORTS: (),
         ("nat", "KUBE-MARK-MASQ"): (f"-j MARK --or-mark {MASQUERADE_MARK}",),
         ("nat", "KUBE-POSTROUTING"): (
@@ -132,6 +127,14 @@ def frame(family: Family, node: NodeFacts) -> Frame:
         *(Jump("filter", builtin, "-j KUBE-FIREWALL") for builtin in ("INPUT", "OUTPUT")),
     ]
     return Frame(chains, jumps)
+
+
+def _to_node_ports(family: Family, node: NodeFacts) -> Lines:
+    note = '-m comment --comment "kubernetes service nodeports; NOTE: this must be the last rule in this chain" '
+    # Nothing like route_localnet carries IPv6 on from loopback: a connection would hang.
+    everywhere = "! -d ::1/128 " if family == "IPv6" else ""
+    where = [f"-d {cidr} " for cidr in node.node_port_ranges(family)] or [everywhere]
+    return tuple(f"{note}{each}-m addrtype --dst-type LOCAL -j KUBE-NODEPORTS" for each in where)
 
 
 def _martians(family: Family) -> Lines:

@@ -72,8 +72,7 @@ def frame(family: Family, node: NodeFacts) -> list[str]:
             f"{target} @external-ips {MARK}",
             f"{target} @local-ips fib saddr type local {MARK}",
             f"{target} vmap @services",
-            # As in iptables_rules.py, there are no node ports on IPv6's loopback.
-            ("ip6 daddr != ::1 " if family == "IPv6" else "") + "fib daddr type local jump find-port",
+            *(f"{where}fib daddr type local jump find-port" for where in _with_node_ports(family, node)),
         ],
         "find-port": [
             f"meta l4proto . th dport @external-ports {MARK}",
@@ -112,6 +111,12 @@ def frame(family: Family, node: NodeFacts) -> list[str]:
     bodies = [*chains.items(), *((name, rules) for name, (_, rules) in hooked.items())]
     lines += [f"add rule {table} {name} {rule}" for name, rules in bodies for rule in rules]
     return lines
+
+
+def _with_node_ports(family: Family, node: NodeFacts) -> list[str]:
+    """Matches for the node's addresses that have them. IPv6's loopback has none, see iptables_rules.py."""
+    ip, everywhere = ("ip", "") if family == "IPv4" else ("ip6", "ip6 daddr != ::1 ")
+    return [f"{ip} daddr {cidr} " for cidr in node.node_port_ranges(family)] or [everywhere]
 
 
 def _maps(table: str, address: str) -> list[str]:

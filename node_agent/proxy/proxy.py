@@ -60,6 +60,9 @@ class Config:
         "auto", help="auto: a tunnel to other segments; vxlan: to all nodes; none: neither routes nor policies"
     )
     own_machine: bool = option(False, help="the node is a machine, and so are the control planes")
+    nodeport_addresses: tuple[str, ...] = option(
+        (), help="ranges of the addresses at which node ports answer, or `primary` for --node-ip; empty: all"
+    )
     min_sync_period_s: float = option(0.1, help="least time between two syncs, seconds")
     sync_period_s: float = option(30.0, help="how often the rules are looked after, seconds")
     full_sync_period_s: float = option(
@@ -125,7 +128,11 @@ class Proxy:
         self._nodes = Informer(client.nodes, host, fields=f"metadata.name={config.node_name}", transform=slim)
         self._service_cidrs = Informer(client.servicecidrs, host, transform=slim)
         self._node = NodeFacts(
-            config.node_name, config.cluster_cidr, addresses=config.node_ips, drops_invalid=not liberal
+            config.node_name,
+            config.cluster_cidr,
+            addresses=config.node_ips,
+            node_port_cidrs=service_ports.node_port_cidrs(config.nodeport_addresses, config.node_ips),
+            drops_invalid=not liberal,
         )
         self._dirty: dict[str, None] = {}
         """Services that changed since the last sync began."""

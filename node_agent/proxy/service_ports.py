@@ -41,11 +41,17 @@ class NodeFacts:
     """Where cluster IPs come from: nothing that is sent there may leave the cluster."""
     addresses: tuple[str, ...] = ()
     """Its own, at most one a family."""
+    node_port_cidrs: tuple[str, ...] = ()
+    """Node ports answer at its addresses in these ranges only; none: at all of them."""
     drops_invalid: bool = True
     """Packets that connection tracking cannot place are not forwarded, unless the kernel is told to be liberal."""
 
     def service_ranges(self, family: Family) -> list[str]:
         return [cidr for cidr in self.service_cidrs if family_of(cidr) == family]
+
+    def node_port_ranges(self, family: Family) -> list[str]:
+        """Empty: all addresses. As upstream, that is also so for a family of which no range is named."""
+        return [cidr for cidr in self.node_port_cidrs if family_of(cidr) == family]
 
     def cluster_cidr(self, family: Family) -> str:
         return next((cidr for cidr in self.cluster_cidrs if family_of(cidr) == family), "")
@@ -122,6 +128,15 @@ def family_of(address: str) -> Family | None:
     except ValueError:
         return None
     return "IPv4" if version == 4 else "IPv6"
+
+
+def node_port_cidrs(given: Sequence[str], node_ips: Sequence[str]) -> tuple[str, ...]:
+    """What `--nodeport-addresses` means. Raises ValueError."""
+    try:
+        texts = node_ips if list(given) == ["primary"] else given
+        return tuple(str(ipaddress.ip_network(text, strict=False)) for text in texts)
+    except ValueError:
+        raise ValueError(f"--nodeport-addresses={','.join(given)}: ranges, or `primary` alone") from None
 
 
 def ignored(service: JsonObject) -> bool:

@@ -65,6 +65,10 @@ def _checked(process: str, flag: str) -> str:
         known = list(entry_point_flags.parser(config, process, "")._option_string_actions)
         hint = suggestion(flag.partition("=")[0], known) if "unrecognized" in str(error) else ""
         raise ValueError(f"--flag {process}:{flag}: {error}{hint}") from None
+    if process == "proxy":
+        from argosy.node_agent.proxy.service_ports import node_port_cidrs
+
+        node_port_cidrs(values["nodeport_addresses"], ())
     if process == "scheduler" and values["config"]:
         from argosy.control_plane.scheduler.configuration import file
 

@@ -135,3 +135,15 @@ def test_what_earlier_runs_left_is_cleared(project: Path) -> None:
     os.utime(logs / "removed", (0, 0))
     leftovers.clear()
     assert not logs.exists()
+
+
+@pytest.mark.soak
+def test_the_cluster_has_the_ip_family_that_is_asked_for(project: Path) -> None:
+    (project / "test_family.py").write_text(
+        "def test_it(cluster): assert cluster.get('service', 'kubernetes')['spec']['ipFamilies'] == ['IPv6']"
+    )
+    name = f"family-{os.getpid()}"
+    (project / "name").write_text(name)
+    words = ("test_family.py", "--keep-cluster", "--cluster-name", name)
+    assert "1 passed" in typed(project, *words, "--argosy-ip-family=ipv6")
+    assert f"--argosy-ip-family=dual: cluster {name!r} has IPv6" in typed(project, *words, "--argosy-ip-family=dual")

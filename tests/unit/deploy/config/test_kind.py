@@ -307,3 +307,8 @@ def test_ipv6_is_taken_with_its_ranges_and_addresses() -> None:
     )
     assert wanted.flags["ip_family"] == "dual" and wanted.flags["publish"][0].startswith("[::]:8080:80/TCP@")
     assert wanted.cluster == {"cluster_cidr": "fd01::/56,10.1.0.0/16", "listen_address": "::1"}
+
+
+def test_the_addresses_of_node_ports_become_the_proxys_flag() -> None:
+    wanted = read('kubeadmConfigPatches: ["{kind: KubeProxyConfiguration, nodePortAddresses: [primary]}"]')
+    assert wanted.flags["flag"] == ["proxy:--nodeport-addresses=primary"]

@@ -110,3 +110,15 @@ def test_a_recording_is_left_for_who_asks_for_it(folder: Path, tmp_path: Path) -
     lines = list(file.read(path))
     assert [line["user"] for line in lines if line.get("key") == "namespaces/suite"] == ["operator"]
     assert (lines[0]["title"], lines[-1]["type"]) == (str(tmp_path), "end")
+
+
+@pytest.mark.soak
+def test_services_get_an_address_of_each_range(environment: Environment) -> None:
+    environment.start(service_cluster_ip_range="fd00:10:96::/112,10.0.0.0/24")
+    service = {"metadata": {"name": "web"}, "spec": {"ipFamilyPolicy": "RequireDualStack", "ports": [{"port": 80}]}}
+    _, made = environment.request("POST", "/api/v1/namespaces/default/services", service)
+    six, four = made["spec"]["clusterIPs"]
+    assert six.startswith("fd00:10:96::") and four.startswith("10.0.0.")
+    assert environment.stop("kube-apiserver") == 0
+    with pytest.raises(AssertionError, match="one for each IP family is wanted"):
+        environment.start_api(service_cluster_ip_range="10.0.0.0/24,10.1.0.0/24")

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from argosy.cli.cluster_config import process_flags
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.proxy import service_ports
 from argosy.node_agent.proxy.conntrack import Conntrack, deletions
@@ -149,3 +150,19 @@ def test_rules_are_written_for_the_families_of_ranges_and_addresses() -> None:
     config = Config("node-1", NODE_IP, ("api",), cluster_cidr=("fd00:244::/56",))
     assert config.families == ("IPv6",)
     assert replace(config, node_ip=f"{NODE_IP},172.31.0.10").families == ("IPv4", "IPv6")
+
+
+@pytest.mark.root
+@pytest.mark.usefixtures("pods")
+@pytest.mark.parametrize("mode", [Iptables, Nftables])
+def test_node_ports_can_be_kept_to_the_nodes_primary_addresses(lan: Lan, mode: type[Iptables | Nftables]) -> None:
+    primary = service_ports.node_port_cidrs(["primary"], NODE.addresses)
+    applier = mode("IPv6", lan.enter)
+    asyncio.run(applier.sync_all({"default/web": ports(PODS)}, NODE))
+    assert lan.ask(lan.client, BRIDGE_IP, 30080)[0] in PODS
+    asyncio.run(applier.sync_all({"default/web": ports(PODS)}, replace(NODE, node_port_cidrs=primary)))
+    assert lan.ask(lan.client, NODE_IP, 30080)[0] in PODS
+    with pytest.raises(ConnectionRefusedError):
+        lan.ask(lan.client, BRIDGE_IP, 30080)
+    with pytest.raises(ValueError, match="ranges, or `primary` alone"):
+        process_flags.read(["proxy:--nodeport-addresses=primary,fd00::/8"])
