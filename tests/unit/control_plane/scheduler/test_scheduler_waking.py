@@ -28,9 +28,9 @@ def near(sort: str) -> JsonObject:
     return {sort: {REQUIRED: [{"labelSelector": {"matchLabels": WEB}, "topologyKey": "kubernetes.io/hostname"}]}}
 
 
-def only(name: str) -> JsonObject:
-    term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [name]}]}
-    return {"nodeAffinity": {REQUIRED: {"nodeSelectorTerms": [term]}}}
+def only(*names: str) -> JsonObject:
+    terms = [{"matchFields": [{"key": "metadata.name", "operator": "In", "values": [name]}]} for name in names]
+    return {"nodeAffinity": {REQUIRED: {"nodeSelectorTerms": terms}}}
 
 
 def nominated(obj: JsonObject, node_name: str) -> JsonObject:
@@ -70,6 +70,11 @@ CASES: dict[str, tuple[list[JsonObject], dict[str, Any], Callable[[FakeApi], obj
     "a node gets the label": ([node("a")], {"nodeSelector": {ZONE: "1"}}, put(A)),
     "the node that it names comes": ([node("b")], {"affinity": only("a")}, put(A)),
     "the node that it names gets room": ([node("b"), node("a", pods=0)], {"affinity": only("a")}, put(A)),
+    "of the nodes that it names, the one that exists gets room": (
+        [node("b"), node("a", pods=0)],
+        {"affinity": only("absent", "a")},
+        put(A),
+    ),
     "affinity: a pod gets the label": (
         [A, pod("x", nodeName="a")],
         {"affinity": near("podAffinity")},

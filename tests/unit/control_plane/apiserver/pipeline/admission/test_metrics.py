@@ -1,5 +1,7 @@
 """What /metrics says of admission: of webhooks, of policies, and of its two steps."""
 
+import asyncio
+
 import pytest
 
 from argosy.control_plane.apiserver.pipeline.admission.metrics import MAX_NAMES, AdmissionMetrics, CallOutcome
@@ -52,6 +54,30 @@ async def test_only_an_ignored_failure_counts_as_failing_open(api, server, *, ki
     await refused(api.configmaps.create(config_map()), 400)
     assert samples(api, f"{WEBHOOK}fail_open_count", "name", "type") == {("hook.example.org", step): 1}
     assert samples(api, f"{WEBHOOK}request_total", "code", "rejected") == {("500", "false"): 1, ("400", "true"): 1}
+
+
+@pytest.mark.parametrize("kind", ["Mutating", "Validating"])
+@pytest.mark.parametrize("on_failure", ["Fail", "Ignore"])
+@scene("hooked")
+async def test_a_call_that_its_client_gives_up_is_no_failure_of_the_webhook(api, server, *, kind, on_failure):
+    asked, given_up = asyncio.Event(), asyncio.Event()
+
+    async def failing_late(heard):
+        asked.set()
+        await given_up.wait()
+        return 500, {}
+
+    await configure(api, kind, hook(server, failurePolicy=on_failure))
+    server.answer = failing_late
+    call = asyncio.create_task(api.configmaps.create(config_map("given-up")))
+    await asked.wait()
+    call.cancel()
+    server.answer = answer
+    await api.configmaps.create(config_map("meanwhile"))
+    given_up.set()
+    await api.configmaps.create(config_map("later"))
+    assert samples(api, f"{WEBHOOK}request_total", "code", "rejected") == {("200", "false"): 2}
+    assert not samples(api, f"{WEBHOOK}rejection_count") and not samples(api, f"{WEBHOOK}fail_open_count")
 
 
 @scene("hooked")
