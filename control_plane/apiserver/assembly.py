@@ -135,7 +135,7 @@ def assemble(config: Config, host: Host, network: Network, http: PooledHttp, kin
     flows = FlowControl(resources, config.max_requests_inflight + config.max_mutating_requests_inflight)
     pipeline = Pipeline(context, authorization, _subresources(tokens), virtual, flows)
     aggregation = Aggregation.make(config, resources, counted, endpoints, host.clock)
-    metrics = _metrics(pipeline, counted, aggregation, admitted)
+    metrics = _metrics(pipeline, counted, aggregation, admitted, encryption)
     return Parts(
         encryption=encryption,
         store=store,
@@ -158,7 +158,11 @@ def assemble(config: Config, host: Host, network: Network, http: PooledHttp, kin
 
 
 def _metrics(
-    pipeline: Pipeline, counted: CountedHttp, aggregation: Aggregation, admitted: AdmissionMetrics
+    pipeline: Pipeline,
+    counted: CountedHttp,
+    aggregation: Aggregation,
+    admitted: AdmissionMetrics,
+    encryption: Transformer,
 ) -> Metrics:
     resources, feeder = pipeline.context.resources, pipeline.context.feeder
     apis = resources.require(aggregated.GROUP, aggregated.PLURAL).cache
@@ -166,6 +170,7 @@ def _metrics(
         counted.calls.families,
         aggregation.families,
         admitted.families,
+        encryption.families,
         lambda: stored_objects(resources),
         lambda: bookmarks(feeder),
     )

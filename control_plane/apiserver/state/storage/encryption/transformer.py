@@ -7,8 +7,10 @@ The store's client calls `seal`, `open` and, before it opens, `prepare`, which a
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
-from typing import Final
+import hashlib
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from typing import TYPE_CHECKING, Final
 
 from argosy import logs
 from argosy.control_plane.apiserver.state.storage.encryption import configuration
@@ -27,6 +29,9 @@ from argosy.control_plane.apiserver.state.storage.encryption.providers import (
 )
 from argosy.host import Host
 from argosy.wire.rpc import Network
+
+if TYPE_CHECKING:
+    from argosy.daemon.exposition import Lines
 
 log = logs.get("apiserver.state.storage.encryption.transformer")
 
@@ -58,6 +63,9 @@ class Transformer:
         self._text = ""
         self._due: dict[str, float] = {}
         """When each plug-in is to be asked for its status, by provider name."""
+        self._reloads: Counter[tuple[str]] = Counter()
+        """By `success` and `failure`. A wrong file fails anew each time that it is looked at."""
+        self._reloaded_at: dict[tuple[str], float] = {}
 
     @property
     def kms(self) -> list[Kms]:
@@ -126,7 +134,7 @@ class Transformer:
         """Take the file's rules; false when it has not changed. Raises OSError, ValueError."""
         if not self._path:
             return False
-        with open(self._path, encoding="utf-8") as file:
+        with open(self._path, encoding="utf-8", newline="") as file:
             text = file.read()
         if text == self._text:
             return False
@@ -192,9 +200,28 @@ class Transformer:
             if str(error) != self._complaint:
                 log.error("the encryption configuration is not taken", file=self._path, error=error)
             self._complaint = str(error)
+            self._count_reload("failure")
             return False
         self._complaint = ""
+        self._count_reload("success")
         log.info("encryption configuration taken", file=self._path, first=not text)
         return True
 
     _complaint = ""
+
+    def _count_reload(self, status: str) -> None:
+        self._reloads[status,] += 1
+        self._reloaded_at[status,] = self._host.clock.now()
+
+    def families(self) -> Iterator[Lines]:
+        """Names and labels: k8s.io/apiserver `pkg/server/options/encryptionconfig/metrics`."""
+        from argosy.daemon.exposition import family
+
+        if not self._text:
+            return
+        name, by = "apiserver_encryption_config_controller_", ("status",)
+        yield family("counter", f"{name}automatic_reloads_total", "Tries to take a changed file", self._reloads, by)
+        about = "When the last such try was"
+        yield family("gauge", f"{name}automatic_reload_last_timestamp_seconds", about, self._reloaded_at, by)
+        digest = f"sha256:{hashlib.sha256(self._text.encode()).hexdigest()}"
+        yield family("gauge", f"{name}last_config_info", "The file that is in force", {(digest,): 1}, ("hash",))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import base64
+import hashlib
 import json
 from pathlib import Path
 from typing import Any
@@ -24,6 +25,7 @@ from tests.clock import HandClock
 from tests.scene import real_time, scene
 from tests.unit.control_plane.apiserver.conftest import running
 from tests.unit.control_plane.apiserver.kms_plugin import KmsPlugin
+from tests.unit.control_plane.apiserver.metric_cases import samples
 
 PLAIN = b"geheim"
 SECRET_KEY = "/registry/secrets/default/s"
@@ -143,6 +145,36 @@ async def test_keys_are_rotated_while_the_server_runs(*, tmp_path: Path) -> None
         await sealed_with(api, "two")
         path.write_text(config((["secrets"], [{"aesgcm": keys("two")}])))
         await sealed_with(api, "two")
+
+
+@scene(real_time)
+async def test_metrics_tell_whether_a_changed_file_was_taken_and_which_one_holds(*, tmp_path: Path) -> None:
+    path, name = tmp_path / "config.yaml", "apiserver_encryption_config_controller_"
+    first, second = (config((["secrets"], [{"aesgcm": keys(key)}])) for key in ("one", "two"))
+
+    def holds(text: str) -> bool:
+        digest = f"sha256:{hashlib.sha256(text.encode()).hexdigest()}"
+        return samples(api, f"{name}last_config_info", "hash") == {(digest,): 1}
+
+    async def reloaded(text: str, status: str) -> dict[tuple[str, ...], float]:
+        path.write_text(text)
+        async with asyncio.timeout(20):
+            while (status,) not in (counts := samples(api, f"{name}automatic_reloads_total", "status")):
+                await asyncio.sleep(0.1)
+        return counts
+
+    path.write_text(first)
+    async with running(
+        tmp_path, encryption_provider_config=str(path), encryption_provider_config_automatic_reload=True
+    ) as api:
+        assert holds(first)
+        assert ("success",) not in await reloaded("not: a configuration", "failure")
+        assert holds(first)
+        second += "\r\n"
+        assert (await reloaded(second, "success"))["success",] == 1
+        assert holds(second)
+        times = samples(api, f"{name}automatic_reload_last_timestamp_seconds", "status")
+        assert times["failure",] < times["success",] <= RealClock().now()
 
 
 @scene(real_time)
