@@ -60,7 +60,8 @@ class Transformer:
         self._by_resource: dict[tuple[str, str], tuple[Provider, ...]] = {}
         self._current: dict[str, bytes] = {}
         """By key of a covered resource: what its value is sealed with, where that is known and was current then."""
-        self._text = ""
+        self._text: str | None = None
+        """Of the file in force."""
         self._due: dict[str, float] = {}
         """When each plug-in is to be asked for its status, by provider name."""
         self._reloads: Counter[tuple[str]] = Counter()
@@ -217,7 +218,7 @@ class Transformer:
         """Names and labels: k8s.io/apiserver `pkg/server/options/encryptionconfig/metrics`."""
         from argosy.daemon.exposition import family
 
-        if not self._text:
+        if self._text is None:
             return
         name, by = "apiserver_encryption_config_controller_", ("status",)
         yield family("counter", f"{name}automatic_reloads_total", "Tries to take a changed file", self._reloads, by)

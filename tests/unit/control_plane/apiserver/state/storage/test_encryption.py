@@ -147,6 +147,12 @@ async def test_keys_are_rotated_while_the_server_runs(*, tmp_path: Path) -> None
         await sealed_with(api, "two")
 
 
+@pytest.mark.parametrize("text", ["", "\n"])
+def test_an_empty_file_is_refused_and_not_taken_as_sealing_nothing(tmp_path: Path, text: str) -> None:
+    with pytest.raises(ValueError, match="empty"):
+        transformer(tmp_path / "config.yaml", text)
+
+
 @scene(real_time)
 async def test_metrics_tell_whether_a_changed_file_was_taken_and_which_one_holds(*, tmp_path: Path) -> None:
     path, name = tmp_path / "config.yaml", "apiserver_encryption_config_controller_"
