@@ -165,7 +165,7 @@ class AttachDetachController(Controller):
         ready = [each for each in found if progress[each].is_attached(found[each]) and each not in leaving]
         live = await self._list_on_node(now, ready, must_ask=bool(leaving))
         for unique, forced in leaving.items():
-            if forced or unique not in attachments.in_use(live):
+            if forced or not self._state.is_needed_by(live, unique):
                 await self._detach(now, unique, found[unique], forced)
         for unique, want in wanted.items():
             await self._attach(now, unique, want, found.get(unique))
@@ -278,7 +278,7 @@ class AttachDetachController(Controller):
         progress.wanted_s = None
         if progress.unwanted_s is None:
             progress.unwanted_s = now.now_s
-        if unique not in attachments.in_use(now.node):
+        if not self._state.is_needed_by(now.node, unique):
             return ""
         if _is_out_of_service(now.node):
             return "out-of-service"

@@ -288,3 +288,13 @@ async def test_a_volume_is_detached_when_its_claim_goes_before_its_pod(cluster: 
     await stop(cluster, "p")
     await report(cluster, "a", volumesInUse=None)
     assert await states(cluster) == {"a": "detaching"}
+
+
+@scene(run)
+async def test_a_driver_that_needs_attachments_no_more_loses_those_of_running_pods(cluster: Cluster) -> None:
+    manager = await begin(cluster)
+    await mounted(cluster)
+    await cluster.create(DRIVERS, {"metadata": {"name": DRIVER}, "spec": {"attachRequired": False}})
+    await cluster.settle(1)
+    assert (await states(cluster), await listed(cluster, "a")) == ({"a": "detaching"}, [])
+    assert FORCED not in shown(manager)
