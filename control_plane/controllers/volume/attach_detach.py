@@ -32,6 +32,8 @@ UNMOUNT_WAIT_S: Final = 360.0
 """How long a node that is not ready may keep a volume that no pod needs there."""
 ATTACH_WAIT_S: Final = 120.0
 """After which pods are told that the attacher is silent, and are told again of what still fails."""
+SWITCH_WAIT_S: Final = 60.0
+"""How long an attachment outlasts its driver's need of it, as upstream: a mount under way may still rely on it."""
 MAX_RETRY_S: Final = 120.0
 WORKERS: Final = 5
 
@@ -278,6 +280,9 @@ class AttachDetachController(Controller):
         progress.wanted_s = None
         if progress.unwanted_s is None:
             progress.unwanted_s = now.now_s
+        if not self._state.is_attachable(unique) and (left_s := progress.unwanted_s + SWITCH_WAIT_S - now.now_s) > 0:
+            now.again_s.append(left_s)
+            return None
         if not self._state.is_needed_by(now.node, unique):
             return ""
         if _is_out_of_service(now.node):

@@ -119,15 +119,15 @@ class Attachments:
             if volume is None or (meta.spec(volume).get("claimRef") or {}).get("uid") != meta.uid(claim):
                 continue
             unique = unique_name(volume)
-            if unique and self._is_attachable(unique):
+            if unique and self.is_attachable(unique):
                 yield unique, volume
 
-    def _is_attachable(self, unique: str) -> bool:
+    def is_attachable(self, unique: str) -> bool:
         return storage.needs_attachment(self._drivers.get(driver_of(unique)))
 
     def is_needed_by(self, node: JsonObject, unique: str) -> bool:
         """Whether a node relies on a volume's attachment; none does once its driver says that it needs none."""
-        return unique in in_use(node) and self._is_attachable(unique)
+        return unique in in_use(node) and self.is_attachable(unique)
 
     def on_node(self, node: str, also: list[str]) -> dict[str, JsonObject]:
         """A node's VolumeAttachments by unique name, without those that others made under names of their own.

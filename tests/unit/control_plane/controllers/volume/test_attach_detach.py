@@ -259,7 +259,7 @@ async def test_a_driver_that_needs_no_attachment_gets_none_even_if_it_says_so_la
     await start(cluster, "p", "a")
     assert await states(cluster) == {"a": "attaching"}
     await cluster.create(DRIVERS, {"metadata": {"name": DRIVER}, "spec": {"attachRequired": False}})
-    await cluster.settle(1)
+    await cluster.settle(61)
     assert await states(cluster) == {}
     await cluster.delete(DRIVERS, DRIVER)
     await cluster.settle(1)
@@ -295,6 +295,8 @@ async def test_a_driver_that_needs_attachments_no_more_loses_those_of_running_po
     manager = await begin(cluster)
     await mounted(cluster)
     await cluster.create(DRIVERS, {"metadata": {"name": DRIVER}, "spec": {"attachRequired": False}})
-    await cluster.settle(1)
+    await cluster.settle(59)
+    assert await states(cluster) == {"a": "attached"}
+    await cluster.settle(2)
     assert (await states(cluster), await listed(cluster, "a")) == ({"a": "detaching"}, [])
     assert FORCED not in shown(manager)
