@@ -10,6 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from argosy.api_types import messages
 from argosy.api_types.messages import Form, Message, ProtoField, json_fields
 from argosy.control_plane.apiserver.state.resources import Resources
 from argosy.control_plane.apiserver.types.protobuf import (
@@ -19,7 +20,6 @@ from argosy.control_plane.apiserver.types.protobuf import (
     encode_event,
     encode_raw,
     list_parts,
-    messages,
 )
 from argosy.control_plane.apiserver.types.protobuf.encoder import MAX_PLANS
 from argosy.kinds import ALL
