@@ -15,6 +15,7 @@ import contextlib
 import io
 import json
 import os
+import shutil
 import signal
 import ssl
 import sys
@@ -30,6 +31,7 @@ NAME = "stored"
 ENCRYPTION = Path("/run/argosy-stored/encryption.json")
 PORT = 26443
 """One that clusters of other tests do not take."""
+MAX_PODS = 77
 EXAMPLES = (
     "api-server.yaml",
     "api-server-services.yaml",
@@ -102,6 +104,10 @@ def fill(cluster: Cluster) -> None:
         cluster.kubectl("rollout", "status", path, count, "--timeout=90s", timeout_s=100)
     cluster.kubectl("rollout", "status", "statefulset/diary", "-nkept", "--timeout=90s", timeout_s=100)
     cluster.kubectl("wait", "job/squares", "--for=condition=Complete", "--timeout=60s")
+    cluster.kubectl("apply", "-f", str(Path(__file__).with_name("later.yaml")))
+    cluster.wait("volumesnapshot/monday", "jsonpath={.status.readyToUse}=true", "-nkept", timeout_s=90)
+    cluster.argosy("node cp", str(ROOT / "deploy/examples/static-pod.yaml"), "node-1:/etc/kubernetes/manifests/")
+    cluster.eventually(lambda: cluster.kubectl_result("logs", "clock-node-1").stdout, timeout_s=90)
     cluster.kubectl("annotate", "configmap/texts", "-nkept", "example.com/changed=yes")
     cluster.kubectl("delete", "pod/scratch", "--wait")
 
@@ -112,6 +118,9 @@ def main() -> None:
     ENCRYPTION.write_text(json.dumps(SEALING))
     flags = ["--port", str(PORT), "--flag", f"apiserver:--encryption-provider-config={ENCRYPTION}"]
     flags += ["--flag", "autoscaler:--vertical-pod-autoscaling", "--flag", "autoscaler:--event-driven-scaling"]
+    kubelet = ENCRYPTION.with_name("kubelet.yaml")
+    kubelet.write_text(f"maxPods: {MAX_PODS}")
+    flags += ["--ip-family", "dual", "--segments", "2", "--snapshots", "--kubelet-config", str(kubelet)]
     for name, size in SMALL_STORE.items():
         flags += ["--flag", f"etcd:--{name}={size}"]
     cluster = Cluster.start(NAME, nodes=1, stores=3, flags=flags)
@@ -134,8 +143,7 @@ def main() -> None:
                 archive.addfile(entry, io.BytesIO(data))
     finally:
         cluster.stop()
-        ENCRYPTION.unlink()
-        ENCRYPTION.parent.rmdir()
+        shutil.rmtree(ENCRYPTION.parent)
     print(f"{target}: {target.stat().st_size} bytes, {sum(map(len, last.values()))} objects")
 
 

@@ -12,9 +12,11 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+import yaml
 
 from argosy.deploy.spec import addon_objects
 from argosy.testing import Cluster
+from tests.root import ROOT
 from tests.stored import FORMATS, write
 
 OLDEST, *LATER = FORMATS
@@ -79,3 +81,16 @@ def test_a_cluster_opens_whole(opened: tuple[Cluster, dict]) -> None:
     )
     cluster.kubectl("rollout", "restart", "-n", "production", "deployment/api-server")
     cluster.kubectl("rollout", "status", "-n", "production", "deployment/api-server", "--timeout=90s")
+    if "/apis/snapshot.storage.k8s.io/v1/volumesnapshots" in before:
+        check_what_format_7_has(cluster)
+
+
+def check_what_format_7_has(cluster: Cluster) -> None:
+    node = cluster.get("node", "node-1")
+    assert node["status"]["capacity"]["pods"] == str(write.MAX_PODS) and len(node["spec"]["podCIDRs"]) == 2
+    cluster.eventually(lambda: cluster.exec("clock-node-1", "hostname"), equals="clock-node-1\n")
+    _, claim, pod = yaml.safe_load_all((ROOT / "deploy/examples/snapshot.yaml").read_bytes())
+    claim["metadata"]["namespace"] = pod["metadata"]["namespace"] = "kept"
+    cluster.apply(claim, pod)
+    cluster.wait("pod/restored", "condition=Ready", "-nkept", timeout_s=90)
+    assert cluster.exec("restored", "cat", "/data/first", namespace="kept") == "written by the first start\n"
