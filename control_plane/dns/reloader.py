@@ -13,16 +13,18 @@ from argosy.control_plane.dns.plugins.base import Surroundings
 from argosy.control_plane.dns.plugins.chains import Chains
 from argosy.events import EventRecorder
 from argosy.informer import Informer
+from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
 log = logs.get("dns.reloader")
 
 COMPONENT: Final = "argosy-dns"
+PATIENCE_S: Final = 1.0
 
 
 class Reloader:
     def __init__(self, client: Client, around: Surroundings) -> None:
-        self._around = around
+        self._around, self._config_maps = around, client.configmaps
         self._events = EventRecorder(client, around.host, COMPONENT)
         self._informers = {
             name: Informer(
@@ -45,13 +47,30 @@ class Reloader:
             for informer in self._informers.values():
                 informer.add_handler(added=changed, updated=changed, deleted=changed)
                 group.create_task(informer.run())
+            unless_refused = group.create_task(self._begin_if_refused())
             for informer in self._informers.values():
                 await informer.wait_synced()
+            unless_refused.cancel()
             while True:
                 self._changed.clear()
                 self._load()
                 self.loaded.set()
                 await self._changed.wait()
+
+    async def _begin_if_refused(self) -> None:
+        """During an upgrade the API server may still be one that has no role for these ConfigMaps, nor a Corefile."""
+        while True:
+            await asyncio.sleep(PATIENCE_S)
+            try:
+                await self._config_maps.list(
+                    namespace=config_maps.NAMESPACE, fields=f"metadata.name={config_maps.NAME}"
+                )
+            except ApiError as error:
+                if error.code == 403:
+                    log.warning("the Corefile may not be read; the default holds until it may", error=error.message)
+                    self._load()
+                    self.loaded.set()
+                    return
 
     def _load(self) -> None:
         found = {

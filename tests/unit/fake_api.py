@@ -39,6 +39,9 @@ class FakeSource:
         for watcher in self._watchers:
             watcher.put_nowait(event)
 
+    async def pause(self, seconds: float) -> None:
+        await asyncio.sleep(min(seconds, 0.1))
+
     async def list(self, **_: Any) -> ObjectList:
         return ObjectList(list(self.objects.values()), str(self.version))
 

@@ -20,6 +20,7 @@ from argosy.control_plane.dns.corefile.syntax import MAIN, CorefileError
 from argosy.control_plane.dns.plugins.chains import Chains
 from argosy.control_plane.dns.server import Dns
 from argosy.host import real_host
+from argosy.objects import errors
 from argosy.pki import Authority
 from tests.scene import real_time, scene
 from tests.unit.control_plane.dns.test_server import NAMESPACE, query, service, serving, tcp, udp, until, values
@@ -436,3 +437,17 @@ async def test_faults_are_named_with_their_line_and_no_text_breaks_the_reader(*,
         plugin = rng.choice(["log", "rewrite", "cache", "template IN A", "hosts", "kubernetes", "forward ."])
         with contextlib.suppress(CorefileError):
             Chains({MAIN: f". {{\n{plugin} {lines[0]} {{\n{lines[1]}\n}}\n}}"}, around)
+
+
+@scene(real_time)
+async def test_an_api_server_of_an_earlier_release_that_shows_it_no_config_map_is_no_outage(*, api: Any) -> None:
+    usual(api, "hosts {\n 192.0.2.7 git.test\n fallthrough\n}")
+
+    async def forbidden(**_: Any) -> None:
+        raise errors.forbidden("", "configmaps", "coredns", "there is no such role yet")
+
+    api.configmaps.list = forbidden
+    async with serving(api) as dns:
+        assert await told(dns, WEB) == ["10.96.0.80"] and await told(dns, "git.test") == "REFUSED"
+        del api.configmaps.list
+        await comes(dns, "git.test", ["192.0.2.7"])
