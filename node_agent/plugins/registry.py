@@ -51,6 +51,7 @@ class PluginRegistry:
 
     async def run(self) -> None:
         """Until cancelled."""
+        self._make_folders()
         with contextlib.closing(FolderWatch()) as watch:
             async with asyncio.TaskGroup() as tasks:
                 while True:
@@ -65,13 +66,16 @@ class PluginRegistry:
                             socket.changed.set()
                     await watch.wait()
 
-    def _look(self, watch: FolderWatch) -> dict[str, Identity]:
+    def _make_folders(self) -> None:
+        """Drivers' manifests mount both as hostPath of the type Directory. Once only: made anew when they go, they
+        would keep a node's folder from being removed."""
         try:
-            # Drivers' manifests mount both as hostPath of the type Directory.
             for folder in (self._folder, os.path.join(self._root_dir, "plugins")):
                 os.makedirs(folder, mode=0o750, exist_ok=True)
         except OSError as error:
             log.warning("the folder of plug-ins cannot be made", error=error)
+
+    def _look(self, watch: FolderWatch) -> dict[str, Identity]:
         found: dict[str, Identity] = {}
         pending = [self._folder]
         while pending:
