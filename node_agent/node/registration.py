@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
@@ -308,6 +309,14 @@ class Registration:
         else:
             problem = unready or self._network_problem() or self._missing_parts()
         return not problem, problem
+
+    async def wait_for_images(self) -> None:
+        """For pods that do not wait until the node is Ready; no longer than the node does."""
+        while self._missing_parts():
+            with contextlib.suppress(RuntimeFailure):
+                self._images = await self._runtime.list_images()
+            if self._missing_parts():
+                await asyncio.sleep(RETRY_MIN_S)
 
     def _missing_parts(self) -> str:
         """Says what a node that starts still waits for, or nothing."""

@@ -74,6 +74,8 @@ class StaticPods:
                 async with asyncio.timeout(API_WAIT_S):
                     await self._manager.wait_known()
             while True:
+                if self._wanted:
+                    await self._registration.wait_for_images()
                 self._wake.clear()
                 self._reconcile()
                 self._mirrors.look_now()

@@ -246,3 +246,17 @@ async def test_faults_are_told_by_events_of_the_node(world: World, folder: Folde
     world.api.fail = lambda *_: None
     await world.running(MIRROR)
     assert world.container(MIRROR)["image"] == "busybox:1"
+
+
+@scene(play, start=False)
+async def test_it_waits_for_the_images_that_a_starting_node_is_given(world: World) -> None:
+    """The sandbox's is one of them: the runtime would ask a registry for it."""
+    folder = Folder()
+    folder.has(written())
+    world.manifests = [folder]
+    world.start(pinned_images=("example/pause:1",))
+    await asyncio.sleep(15)
+    assert running(world) == []
+    await world.runtime.pull_image("docker.io/example/pause:1", None, None)
+    await asyncio.sleep(2)
+    assert len(running(world)) == 1
