@@ -79,7 +79,7 @@ def lists(api: HTTPSConnection) -> list[str]:
     for folder in ("/api/v1", *(f"/apis/{group['preferredVersion']['groupVersion']}" for group in groups)):
         resources = read(api, folder)["resources"]
         found += [f"{folder}/{item['name']}" for item in resources if "list" in item["verbs"]]
-    return found
+    return [path for path in found if path != "/api/v1/componentstatuses"]  # made anew for each answer
 
 
 def objects(cluster: Cluster) -> dict[str, list[dict]]:

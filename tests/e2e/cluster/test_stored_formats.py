@@ -15,6 +15,7 @@ import pytest
 import yaml
 
 from argosy.deploy.spec import addon_objects
+from argosy.objects import meta
 from argosy.testing import Cluster
 from tests.root import ROOT
 from tests.stored import FORMATS, write
@@ -70,7 +71,7 @@ def test_a_cluster_opens_whole(opened: tuple[Cluster, dict]) -> None:
         for obj in objects:
             if obj.get("kind") == "Event" or path.endswith("/events"):
                 continue
-            if withdrawn(path, obj):
+            if withdrawn(path, obj) or meta.is_mirror(obj):  # a node makes its mirrors anew
                 continue
             name = f"{path} {obj['metadata']['name']}"
             assert obj["metadata"]["uid"] in there, name
