@@ -208,6 +208,7 @@ class Informer:
         self._handlers: list[Handler] = []
         self._cache = Cache()
         self._synced = asyncio.Event()
+        self._forbidden = asyncio.Event()
         self._backoff_s = BACKOFF_MIN_S
         for name, function in (indexes or {}).items():
             self.add_index(name, function)
@@ -268,6 +269,10 @@ class Informer:
         """Until the first list is in the cache and its handlers were told."""
         await self._synced.wait()
 
+    async def wait_forbidden(self) -> None:
+        """Until a list or watch was answered with 403. It goes on trying."""
+        await self._forbidden.wait()
+
     async def run(self) -> None:
         """Keep the cache until cancelled. Whatever fails is tried again, with growing pauses."""
         relist = True
@@ -280,6 +285,8 @@ class Informer:
                     relist, consistent = False, False
                 await self._watch()
             except ApiError as error:
+                if error.code == 403:
+                    self._forbidden.set()
                 expired = error.code == 410 or error.reason in ("Expired", "Gone")
                 consistent = consistent or expired or "ResourceVersionTooLarge" in str(error.status)
                 # Who is away for a moment still knows the changes since: the watch goes on where it was.

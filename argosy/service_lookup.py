@@ -7,11 +7,11 @@ with a pod's host name before it, too. Every other host is taken as it is.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from typing import Final
 
 from argosy.informer import Informer, InformerFactory
-from argosy.objects.endpoint_slice import is_ready, service_key
+from argosy.objects.endpoint_slice import by_service, is_ready
 from argosy.objects.types import JsonObject
 
 SLICES: Final = ("discovery.k8s.io", "v1", "endpointslices")
@@ -27,7 +27,7 @@ class ServiceLookup:
 
     def __init__(self, slices: Informer) -> None:
         self._slices = slices
-        slices.add_index(_INDEX, _service_of)
+        slices.add_index(_INDEX, by_service)
 
     @classmethod
     def of(cls, informers: InformerFactory) -> ServiceLookup:
@@ -78,8 +78,3 @@ class ServiceLookup:
 def _port(item: JsonObject, wanted: int) -> int:
     ports = [int(port["port"]) for port in item.get("ports") or () if port.get("port")]
     return wanted if wanted in ports or not ports else ports[0]
-
-
-def _service_of(item: JsonObject) -> Iterable[str]:
-    key = service_key(item)
-    return (key,) if key else ()

@@ -1,4 +1,4 @@
-"""Regular expressions that users write, in schemas and in CEL.
+"""Regular expressions that users write, in schemas, in CEL and in configuration.
 
 They are Go's, so that Google's RE2 reads them: Python's own engine spells some things otherwise, and can be kept busy
 for hours by a bad pattern. RE2 takes time in proportion to the text.
@@ -34,6 +34,10 @@ class PatternError(ValueError):
 
 class Match(Protocol):
     def __getitem__(self, group: int) -> str: ...
+
+    def groups(self, default: str) -> tuple[str, ...]: ...
+
+    def groupdict(self, default: str) -> dict[str, str]: ...
 
 
 class Pattern(Protocol):

@@ -13,7 +13,6 @@ from argosy.control_plane.dns.plugins.base import Surroundings
 from argosy.control_plane.dns.plugins.chains import Chains
 from argosy.events import EventRecorder
 from argosy.informer import Informer
-from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
 log = logs.get("dns.reloader")
@@ -24,7 +23,7 @@ PATIENCE_S: Final = 1.0
 
 class Reloader:
     def __init__(self, client: Client, around: Surroundings) -> None:
-        self._around, self._config_maps = around, client.configmaps
+        self._around = around
         self._events = EventRecorder(client, around.host, COMPONENT)
         self._informers = {
             name: Informer(
@@ -59,18 +58,12 @@ class Reloader:
 
     async def _begin_if_refused(self) -> None:
         """During an upgrade the API server may still be one that has no role for these ConfigMaps, nor a Corefile."""
-        while True:
-            await asyncio.sleep(PATIENCE_S)
-            try:
-                await self._config_maps.list(
-                    namespace=config_maps.NAMESPACE, fields=f"metadata.name={config_maps.NAME}"
-                )
-            except ApiError as error:
-                if error.code == 403:
-                    log.warning("the Corefile may not be read; the default holds until it may", error=error.message)
-                    self._load()
-                    self.loaded.set()
-                    return
+        await self._informers[config_maps.NAME].wait_forbidden()
+        # One that has just started may only not have made the role yet.
+        await asyncio.sleep(PATIENCE_S)
+        log.warning("the Corefile may not be read; the default holds until it may")
+        self._load()
+        self.loaded.set()
 
     def _load(self) -> None:
         found = {

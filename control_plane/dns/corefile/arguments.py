@@ -5,8 +5,9 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Sequence
-from typing import Any, Final
+from typing import Final
 
+from argosy.cel.patterns import Pattern, PatternError, compile_pattern
 from argosy.control_plane.dns import names
 from argosy.control_plane.dns.corefile.syntax import CorefileError, Directive
 from argosy.control_plane.dns.wire import RCODES
@@ -74,13 +75,8 @@ def rcode(item: Directive, word: str) -> int:
     return number(item, word, 0, len(RCODES) - 1)
 
 
-def regex(item: Directive, word: str) -> Any:
-    """Go's, so RE2 reads it: no name that a client makes up can keep that busy."""
-    import re2
-
-    options = re2.Options()
-    options.log_errors = False
+def regex(item: Directive, word: str) -> Pattern:
     try:
-        return re2.compile(word, options)
-    except re2.error:
+        return compile_pattern(word)
+    except PatternError:
         raise item.error(f"{word} is no regular expression") from None

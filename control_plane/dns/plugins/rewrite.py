@@ -8,10 +8,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, Final
+from typing import Final
 
 from dnslib import QTYPE, RR, DNSLabel, DNSRecord
 
+from argosy.cel.patterns import Pattern
 from argosy.control_plane.dns import names, wire
 from argosy.control_plane.dns.corefile import arguments
 from argosy.control_plane.dns.corefile.syntax import Directive
@@ -108,7 +109,7 @@ def _rename(item: Directive, kind: str, old: str, new: str) -> Rename:
     return lambda name: name.replace(old, new) if old in name else None
 
 
-def _by_regex(pattern: Any, new: str, name: str) -> str | None:
+def _by_regex(pattern: Pattern, new: str, name: str) -> str | None:
     found = pattern.search(name)
     if found is None:
         return None

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import re
-from typing import Any, Final
+from typing import Final
 
 from dnslib import CLASS, QTYPE, RR
 
+from argosy.cel.patterns import Pattern
 from argosy.control_plane.dns import names, wire
 from argosy.control_plane.dns.corefile import arguments
 from argosy.control_plane.dns.corefile.syntax import Directive
@@ -37,7 +38,7 @@ class _Template:
             raise item.error("wants a class and a type first, such as IN A or ANY ANY")
         self._class, self._type = kinds
         self._zones = arguments.zones(item, item.arguments[2:], setup.zones)
-        self._patterns: list[Any] = []
+        self._patterns: list[Pattern] = []
         self._records: list[tuple[str, str]] = []
         self._rcode = 0
         self._fallthrough: arguments.Zones = ()

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any, Final
+from typing import Final
 
-import re2
 import yaml
 
+from argosy.cel.patterns import Pattern, PatternError, compile_pattern
 from argosy.client import Resource
 from argosy.control_plane.autoscaler.nodes.status import NAMESPACE
 from argosy.control_plane.autoscaler.nodes.up.expanders import cheapest
@@ -18,11 +18,9 @@ from argosy.objects.types import JsonObject
 
 CONFIG_MAP: Final = "cluster-autoscaler-priority-expander"
 KEY: Final = "priorities"
-_QUIET: Final = re2.Options()
-_QUIET.log_errors = False
 
 
-def parse(text: str) -> list[tuple[int, Any]]:
+def parse(text: str) -> list[tuple[int, Pattern]]:
     """Each expression, as Go reads it, with its priority. Raises ValueError."""
     try:
         # All as text: a group may be called `on` or `007`.
@@ -39,8 +37,8 @@ def parse(text: str) -> list[tuple[int, Any]]:
             raise ValueError(f"priority {key} must have a list of regular expressions")
         for pattern in patterns:
             try:
-                rules.append((int(key), re2.compile(pattern, _QUIET)))
-            except re2.error:
+                rules.append((int(key), compile_pattern(pattern)))
+            except PatternError:
                 raise ValueError(f"{pattern!r} of priority {key} is no regular expression") from None
     return rules
 
