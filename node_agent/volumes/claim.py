@@ -2,27 +2,23 @@
 
 Upstream: the kubelet's desired_state_of_world_populator (which claims a pod may use) and the volume plug-ins `local`
 and `host_path`. The volume's own path is given to the containers: nothing is mounted in the pod's folder but for
-`nfs` and `mountOptions`.
+`nfs`, `mountOptions` and disks.
 """
 
 from __future__ import annotations
 
-import asyncio
 import os
-import stat
+from pathlib import Path
 
 from argosy.node_agent.pod_spec.containers import named_containers
-from argosy.node_agent.volumes import mount_options, nfs
+from argosy.node_agent.volumes import local_disk, mount_options, nfs
 from argosy.node_agent.volumes.bounded_io import ANSWER_S, ask
 from argosy.node_agent.volumes.host_path import provide
-from argosy.node_agent.volumes.source import Setting
+from argosy.node_agent.volumes.ownership import give_to_group
+from argosy.node_agent.volumes.source import Setting, is_read_only
 from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
 from argosy.scheduling import volume_binding as matching
-
-OWN_S = 3600.0
-"""How long a volume's files may take to be given to a group: there may be millions."""
-OWN_QUIETLY_S = 30.0
 
 
 class _Claimed:
@@ -56,25 +52,17 @@ class _Claimed:
         options = mount_options.of_volume(volume)
         if kind == "nfs":
             return await nfs.mount(setting, spec[kind], options)
-        if kind == "hostPath":
-            if options:
-                raise setting.error("Mount options are not supported for this volume type")
-            path = str(spec[kind].get("path", ""))
-            type_ = str(spec[kind].get("type") or "")
-            complaint = _outside(path) or await ask(path, ANSWER_S, provide, path, type_)
-        elif kind == "local":
-            path = str(spec[kind].get("path", ""))
-            complaint = _outside(path) or await ask(path, ANSWER_S, _missing, path)
-        else:
+        if kind == "local":
+            return await _local_files(setting, spec[kind], options)
+        if kind != "hostPath":
             what = f"volume source {kind} of PersistentVolume {name!r}"
             raise setting.error(f"{what} is not supported on this node", final=True)
+        if options:
+            raise setting.error("Mount options are not supported for this volume type")
+        path = str(spec[kind].get("path", ""))
+        complaint = _outside(path) or await ask(path, ANSWER_S, provide, path, str(spec[kind].get("type") or ""))
         if complaint:
             raise setting.error(complaint)
-        if kind == "local" and setting.fs_group is not None and setting.is_new:
-            await give_to_group(setting, path, setting.fs_group)
-        if options:
-            mount_options.bind(path, setting.path, mount_options.flags(options))
-            return setting.path
         return path
 
 
@@ -118,6 +106,41 @@ def _check_use(setting: Setting, volume: JsonObject) -> None:
             raise setting.error(f"volume {setting.name} has volumeMode {mode}, but is specified in {field}")
 
 
+async def _local_files(setting: Setting, source: JsonObject, options: list[str]) -> str:
+    """A folder, or the file system of a disk. Raises VolumeError, OSError, ValueError."""
+    path = str(source.get("path", ""))
+    if _outside(path):
+        raise setting.error(_outside(path))
+    if await ask(path, ANSWER_S, Path(path).is_block_device):
+        await local_disk.mount(setting, path, str(source.get("fsType") or ""), options)
+        await _share(setting, path, setting.path)
+        return setting.path
+    if not await ask(path, ANSWER_S, os.path.isdir, path):
+        is_there = await ask(path, ANSWER_S, os.path.exists, path)
+        raise setting.error(f'path "{path}" {"is no folder or block device" if is_there else "does not exist"}')
+    await _share(setting, path, path)
+    if not options:
+        return path
+    mount_options.bind(path, setting.path, mount_options.flags(options))
+    return setting.path
+
+
+async def _share(setting: Setting, source: str, files: str) -> None:
+    """Only the first pod's group gets the files: a later one would take them from a pod that runs."""
+    uid, group = meta.uid(setting.pod), setting.fs_group
+    users = setting.local_users.setdefault(source, {})
+    users[uid] = group
+    if group is None or not setting.is_new or is_read_only(setting.volume):
+        return
+    first, its_group = next(iter(users.items()))
+    owner = (await ask(files, ANSWER_S, os.stat, files)).st_gid
+    if first == uid or its_group == group != owner:  # the first one may still be at it
+        await give_to_group(setting, files, group)
+    elif owner != group and setting.warn is not None:
+        message = f"The requested fsGroup is {group}, but the volume {setting.name} has GID {owner}."
+        setting.warn("AlreadyMountedVolume", f"{message} The volume may not be shareable.")
+
+
 async def _local_device(setting: Setting, volume: JsonObject) -> str:
     """Raises VolumeError, OSError."""
     spec = meta.spec(volume)
@@ -136,63 +159,3 @@ def _outside(path: str) -> str:
         if path.startswith("/") and ".." not in path.split("/")
         else f"path {path!r} must be absolute, without '..'"
     )
-
-
-def _missing(path: str) -> str:
-    return "" if os.path.isdir(path) else f'path "{path}" does not exist'
-
-
-def _change_policy(pod: JsonObject) -> str:
-    return str((meta.spec(pod).get("securityContext") or {}).get("fsGroupChangePolicy") or "Always")
-
-
-async def give_to_group(setting: Setting, path: str, group: int) -> None:
-    """Raises OSError."""
-
-    def tell() -> None:
-        if setting.warn is not None:
-            message = f"Setting volume ownership for {path} is taking longer than expected, "
-            setting.warn("VolumePermissionChangeInProgress", message + "consider using OnRootMismatch")
-
-    telling = asyncio.get_running_loop().call_later(OWN_QUIETLY_S, tell)
-    try:
-        await ask(path, OWN_S, own_tree, path, group, _change_policy(setting.pod))
-    finally:
-        telling.cancel()
-
-
-def _is_owned(status: os.stat_result, group: int) -> bool:
-    return status.st_gid == group and status.st_mode & 0o2070 == 0o2070
-
-
-def own_tree(path: str, group: int, policy: str) -> None:
-    """Give a tree to a group, which may then read and write all of it (upstream `SetVolumeOwnership`).
-
-    Links are not followed: a container may have made them. Raises OSError.
-    """
-    if policy == "OnRootMismatch" and _is_owned(os.stat(path), group):
-        return
-    for folder, names, files, descriptor in os.fwalk(path, follow_symlinks=False):
-        del folder, names
-        for name in files:
-            _own(name, group, descriptor)
-        status = os.fstat(descriptor)
-        if not _is_owned(status, group):
-            os.fchown(descriptor, -1, group)
-            os.fchmod(descriptor, stat.S_IMODE(status.st_mode) | 0o2770)
-
-
-def _own(name: str, group: int, folder: int) -> None:
-    """A file, or a link, which has no mode of its own; what vanished meanwhile is passed over."""
-    try:
-        status = os.stat(name, dir_fd=folder, follow_symlinks=False)
-        if status.st_gid != group:
-            os.chown(name, -1, group, dir_fd=folder, follow_symlinks=False)
-        if stat.S_ISREG(status.st_mode) and status.st_mode & 0o060 != 0o060:
-            descriptor = os.open(name, os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=folder)
-            try:
-                os.chmod(f"/proc/self/fd/{descriptor}", stat.S_IMODE(status.st_mode) | 0o660)
-            finally:
-                os.close(descriptor)
-    except FileNotFoundError:
-        return

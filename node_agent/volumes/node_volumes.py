@@ -82,6 +82,7 @@ class NodeVolumes:
         self._tokens = Tokens(objects, clock)
         self._paths: dict[tuple[str, str], str] = {}
         """Paths on the node by pod uid and volume name."""
+        self._local_users: dict[str, dict[str, int | None]] = {}
 
     async def run(self) -> None:
         if self._csi is not None:
@@ -97,9 +98,8 @@ class NodeVolumes:
             if (uid, name) not in self._paths and atomic.is_written(path):
                 self._paths[uid, name] = path
             is_new = (uid, name) not in self._paths and not _has_begun(pod)
-            setting = Setting(
-                pod, volume, path, around, self._objects, self._tokens, self._clock, is_new, warn, self._csi
-            )
+            node = (self._objects, self._tokens, self._clock)
+            setting = Setting(pod, volume, path, around, *node, is_new, warn, self._csi, self._local_users)
             try:
                 self._paths[uid, name] = await self._one(source, setting)
             except VolumeError as error:
@@ -251,9 +251,16 @@ class NodeVolumes:
         return self._tokens.renew_in_s(meta.uid(pod))
 
     async def release(self, pod_uid: str, warn: Warn) -> None:
+        self._leave_local(pod_uid)
         if self._manager is not None:
             await self._hide_sub_paths(pod_uid)
             await self._manager.release(pod_uid, warn)
+
+    def _leave_local(self, pod_uid: str) -> None:
+        for path, users in list(self._local_users.items()):
+            users.pop(pod_uid, None)
+            if not users:
+                del self._local_users[path]
 
     async def _hide_sub_paths(self, pod_uid: str) -> None:
         """They would keep a volume busy that its driver is to unmount. What is stuck is told by `_delete`."""
@@ -265,6 +272,7 @@ class NodeVolumes:
         if self._manager is not None:
             await self._hide_sub_paths(pod_uid)
             self._manager.let_go(pod_uid)
+        self._leave_local(pod_uid)
         self._tokens.forget(pod_uid)
         for key in [key for key in self._paths if key[0] == pod_uid]:
             del self._paths[key]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Protocol
 
 from argosy.host import Clock
@@ -48,6 +48,8 @@ class Setting:
     """No container has had the volume yet: from then on owners and modes in it are the pod's business."""
     warn: Warn | None = None
     csi: CsiVolumes | None = None
+    local_users: dict[str, dict[str, int | None]] = field(default_factory=dict)
+    """By a `local` volume's path, the uids of the pods that have it, as they came, each with its fsGroup."""
 
     @property
     def name(self) -> str:
@@ -92,7 +94,7 @@ class Source(Protocol):
 
 def is_read_only(volume: JsonObject) -> bool:
     """By what the pod says of it. A PersistentVolume's own `readOnly` is for its attachment."""
-    return any((volume.get(field) or {}).get("readOnly") for field in ("persistentVolumeClaim", "csi", "nfs"))
+    return any((volume.get(kind) or {}).get("readOnly") for kind in ("persistentVolumeClaim", "csi", "nfs"))
 
 
 def checked_path(setting: Setting, path: str) -> str:

@@ -17,7 +17,6 @@ from argosy import logs
 from argosy.node_agent.machine.machine import NodeLinks
 from argosy.node_agent.pod.machine_interfaces import VolumeError
 from argosy.node_agent.runtime.agent_metrics import AgentMetrics
-from argosy.node_agent.volumes.claim import give_to_group
 from argosy.node_agent.volumes.csi import attachment
 from argosy.node_agent.volumes.csi.driver import Can, CsiError, Driver
 from argosy.node_agent.volumes.csi.drivers import Drivers
@@ -26,6 +25,7 @@ from argosy.node_agent.volumes.csi.in_use import VolumesInUse
 from argosy.node_agent.volumes.csi.layout import Place
 from argosy.node_agent.volumes.csi.publication import Publication
 from argosy.node_agent.volumes.csi.use import ONE_POD, Offer, Use
+from argosy.node_agent.volumes.ownership import give_to_group
 from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
 from argosy.pb import csi_pb2 as pb

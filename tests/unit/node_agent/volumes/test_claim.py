@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import stat
+import struct
+import subprocess
 import threading
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -12,8 +16,8 @@ import pytest
 
 from argosy.node_agent.pod.machine_interfaces import VolumeError
 from argosy.node_agent.runtime.interface import Device
-from argosy.node_agent.volumes import claim as claims
-from argosy.node_agent.volumes.claim import own_tree
+from argosy.node_agent.volumes import mounts, ownership
+from argosy.node_agent.volumes.ownership import own_tree
 from argosy.objects import storage
 from argosy.objects.types import JsonObject
 from tests.scene import real_time, scene
@@ -205,8 +209,8 @@ async def test_a_change_of_owners_that_takes_long_is_told_of(
 ) -> None:
     node, told, heard = Node(tmp_path), [], threading.Event()
     bound(node, {"local": {"path": str(tmp_path)}})
-    monkeypatch.setattr(claims, "OWN_QUIETLY_S", 0.0)
-    monkeypatch.setattr(claims, "own_tree", lambda *_: heard.wait(30))
+    monkeypatch.setattr(ownership, "OWN_QUIETLY_S", 0.0)
+    monkeypatch.setattr(ownership, "own_tree", lambda *_: heard.wait(30))
 
     def warn(reason: str, _message: str) -> None:
         told.append(reason)
@@ -214,3 +218,73 @@ async def test_a_change_of_owners_that_takes_long_is_told_of(
 
     await node.volumes.set_up(with_volume(CLAIMED, securityContext={"fsGroup": 1234}), AROUND, warn)
     assert told == ["VolumePermissionChangeInProgress"]
+
+
+def grouped(group: int, uid: str, **claim: Any) -> JsonObject:
+    pod = with_volume({"persistentVolumeClaim": {"claimName": "c", **claim}}, securityContext={"fsGroup": group})
+    pod["metadata"]["uid"] = uid
+    return pod
+
+
+@needs_root
+def test_a_local_folder_behind_a_link_belongs_to_its_first_writer_while_that_has_it(tmp_path: Path) -> None:
+    node, data, warned = Node(tmp_path / "node"), tmp_path / "data", []
+    data.mkdir()
+    (tmp_path / "link").symlink_to(data)
+    bound(node, {"local": {"path": str(tmp_path / "link")}})
+    node.set_up(grouped(1, "uid-1", readOnly=True))
+    assert data.stat().st_gid == 0
+    node.tear_down()
+    node.set_up(grouped(2, "uid-1"))
+    assert data.stat().st_gid == 2
+    asyncio.run(node.volumes.set_up(grouped(3, "uid-2"), AROUND, lambda reason, _: warned.append(reason)))
+    assert (data.stat().st_gid, warned) == (2, ["AlreadyMountedVolume"])
+    node.tear_down()
+    asyncio.run(node.volumes.tear_down("uid-2"))
+    node.set_up(grouped(3, "uid-3"))
+    assert data.stat().st_gid == 3
+
+
+@pytest.fixture
+def disk(tmp_path: Path) -> Iterator[str]:
+    """An empty loop device."""
+    with open(tmp_path / "image", "wb") as file:
+        file.truncate(16 << 20)
+    device = subprocess.check_output(["losetup", "--find", "--show", tmp_path / "image"], text=True).strip()
+    yield device
+    mounts.unmount_all(str(tmp_path))
+    subprocess.run(["losetup", "--detach", device], check=True)
+
+
+@needs_root
+def test_an_empty_disk_is_formatted_once_for_all_its_pods(tmp_path: Path, disk: str) -> None:
+    node, first, second = Node(tmp_path / "node"), grouped(7, "uid-1"), grouped(7, "uid-2")
+    bound(node, {"local": {"path": disk}}, mountOptions=["noexec"])
+
+    async def both() -> None:
+        await asyncio.gather(node.volumes.set_up(first, AROUND), node.volumes.set_up(second, AROUND))
+
+    asyncio.run(both())
+    (node.path(first) / "file").write_text("kept")
+    assert (node.path(second) / "file").stat().st_gid == 7
+    assert os.statvfs(node.path(second)).f_flag & os.ST_NOEXEC
+    node.tear_down()
+    asyncio.run(node.volumes.tear_down("uid-2"))
+    bound(node, {"local": {"path": disk, "fsType": "xfs"}})
+    assert "it holds ext4" in complaint(node)
+    bound(node, {"local": {"path": disk, "fsType": "ext4"}})
+    node.set_up(first)
+    assert (node.path(first) / "file").read_text() == "kept"
+
+
+@needs_root
+def test_a_disk_is_not_formatted_for_a_reader_over_partitions_or_by_any_program(tmp_path: Path, disk: str) -> None:
+    node = Node(tmp_path / "node")
+    bound(node, {"local": {"path": disk}})
+    assert "unformatted" in complaint(node, {"persistentVolumeClaim": {"claimName": "c", "readOnly": True}})
+    with open(disk, "r+b") as file:
+        file.seek(446)
+        file.write(struct.pack("<4xB3xII48x", 0x83, 2048, 4096) + b"\x55\xaa")
+    assert "it holds partitions" in complaint(node)
+    bound(node, {"local": {"path": disk, "fsType": "d/../x"}})
+    assert "no file system's name" in complaint(node)

@@ -1,0 +1,75 @@
+"""A `local` volume whose path is a block device, for a claim that wants files: formatted if it is empty, checked,
+and mounted for each pod (upstream `SafeFormatAndMount`)."""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+import os
+import re
+import weakref
+from collections.abc import Sequence
+from typing import Final
+
+from argosy.node_agent.network.command import CommandError, run
+from argosy.node_agent.runtime.shield import finish_despite_cancel
+from argosy.node_agent.volumes import mounts
+from argosy.node_agent.volumes.bounded_io import ANSWER_S, ask
+from argosy.node_agent.volumes.source import Setting, is_read_only
+
+DEFAULT_TYPE: Final = "ext4"
+_FORMAT_FLAGS: Final = {"ext3": ("-F", "-m0"), "ext4": ("-F", "-m0"), "xfs": ("-f",)}
+_NOTHING_FOUND: Final = 2
+"""blkid's exit code."""
+_USABLE: Final = (0, 1, 2, 3)
+"""fsck's exit codes for a file system that had no errors, or whose errors were corrected."""
+
+_turns: Final[weakref.WeakValueDictionary[int, asyncio.Lock]] = weakref.WeakValueDictionary()
+"""By device: two pods must not both find it empty."""
+
+
+@finish_despite_cancel
+async def mount(setting: Setting, device: str, fs_type: str, options: Sequence[str]) -> None:
+    """At `setting.path`, unless it is there. Raises VolumeError, OSError."""
+    if mounts.is_mounted(setting.path):
+        return
+    fs_type = fs_type or DEFAULT_TYPE
+    if not re.fullmatch(r"[a-z][a-z0-9]*", fs_type):
+        raise setting.error(f"fsType {fs_type!r} is no file system's name, such as ext4 or xfs", final=True)
+    try:
+        async with _turns.setdefault(os.stat(device).st_rdev, asyncio.Lock()):
+            if await ask(device, ANSWER_S, _is_idle, device):
+                await _prepare(device, fs_type, read_only="ro" in options or is_read_only(setting.volume))
+            os.makedirs(setting.path, mode=0o750, exist_ok=True)
+            await run(["mount", "-t", fs_type, "-o", ",".join(options) or "defaults", device, setting.path])
+    except CommandError as error:
+        raise setting.error(f"local: failed to mount device {device} (fstype: {fs_type}): {error}") from None
+
+
+def _is_idle(device: str) -> bool:
+    """Neither mounted nor held otherwise. Raises OSError for one that cannot be read: blkid calls that empty."""
+    try:
+        descriptor = os.open(device, os.O_RDONLY | os.O_EXCL | os.O_CLOEXEC)
+    except OSError as error:
+        if error.errno == errno.EBUSY:
+            return False
+        raise
+    try:
+        os.read(descriptor, 4096)
+    finally:
+        os.close(descriptor)
+    return True
+
+
+async def _prepare(device: str, fs_type: str, *, read_only: bool) -> None:
+    """Whatever is on it already, a table of partitions too, stays. Raises CommandError."""
+    found = await run(["blkid", "-p", "-o", "export", device], allowed=(0, _NOTHING_FOUND))
+    facts = dict(line.partition("=")[::2] for line in found.splitlines())
+    if "TYPE" not in facts and "PTTYPE" not in facts:
+        if read_only:
+            raise CommandError("an unformatted disk cannot be mounted read-only")
+        await run([f"mkfs.{fs_type}", *_FORMAT_FLAGS.get(fs_type, ()), device])
+    elif facts.get("TYPE") != fs_type:
+        raise CommandError(f"it holds {facts.get('TYPE') or 'partitions'}; name another fsType or device")
+    elif not read_only:
+        await run(["fsck", "-a", device], allowed=_USABLE)
