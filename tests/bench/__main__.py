@@ -13,7 +13,8 @@
     api        reads, writes and memory of the API server over REST, beside kube-apiserver where PEERS names it
     api_only   `argosy up --api-only` beside kube-apiserver and etcd, where PEERS names them
     recording  what a recording adds to a cluster's processor time
-    scheduler  pods bound per second
+    scheduler  pods created and bound per second, beside kube-scheduler where PEERS names it
+    crowd      2,000 pods on 500 hollow nodes, until all are ready
     ingress    requests/s through the ingress beside a plain nginx before the same pods
     proxy      the service rules of 1,000 services
     chain      load, more pods, a further node, and back: the steps of `tests.spike --hpa`
@@ -37,7 +38,7 @@ from tests.bench.table import Table, machine
 
 NAMES = (
     *("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch"),
-    *("store", "api", "api_only", "recording", "scheduler", "ingress", "proxy", "chain", "page"),
+    *("store", "api", "api_only", "recording", "scheduler", "crowd", "ingress", "proxy", "chain", "page"),
 )
 """In this order: the cluster is young for `idle`, and gone before `store` and what follows."""
 ON_THE_CLUSTER = ("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch")

@@ -1,7 +1,7 @@
 """Kubernetes' own API server and etcd, started from the folder that the environment variable PEERS names.
 
-It holds the programs `kube-apiserver` and `etcdx`, which is etcd started as `etcdx CONFIG.yaml`. They listen on
-loopback, keep their files in the bench's folder, and end with the bench.
+It holds the programs `kube-apiserver` and `etcdx`, which is etcd started as `etcdx CONFIG.yaml`, and for one bench
+`kube-scheduler`. They listen on loopback, keep their files in the bench's folder, and end with the bench.
 """
 
 from __future__ import annotations
@@ -64,6 +64,27 @@ def kube_apiserver(programs: Path, files: Path) -> Iterator[tuple[Cluster, tuple
         yield cluster, (running[1].pid, running[0].pid)
     finally:
         terminate(running)
+
+
+@contextlib.contextmanager
+def kube_scheduler(programs: Path, files: Path) -> Iterator[int]:
+    """The pid of a scheduler for the `kube_apiserver` of that folder, without its client's limit of 50 requests a
+    second. Raises CannotMeasure."""
+    if not os.access(programs / "kube-scheduler", os.X_OK):
+        raise CannotMeasure(f"PEERS={programs} has no program kube-scheduler")
+    settings = {
+        "apiVersion": "kubescheduler.config.k8s.io/v1",
+        "kind": "KubeSchedulerConfiguration",
+        "clientConnection": {"kubeconfig": str(files / "kubeconfig"), "qps": -1},
+        "leaderElection": {"leaderElect": False},
+    }
+    (files / "scheduler.yaml").write_text(yaml.safe_dump(settings))
+    line = [str(programs / "kube-scheduler"), "--config", str(files / "scheduler.yaml"), "--secure-port", "0"]
+    process = _spawn(line, files / "kube-scheduler.log")
+    try:
+        yield process.pid
+    finally:
+        terminate([process])
 
 
 def _spawn(line: Sequence[str], log: Path) -> subprocess.Popen[bytes]:

@@ -5,10 +5,12 @@ h2load asks, so that the load costs little beside what is measured.
 
 from __future__ import annotations
 
+import contextlib
 import json
 import re
 import subprocess
-from collections.abc import Sequence
+import urllib.request
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -16,11 +18,13 @@ from typing import Any
 import yaml
 
 from argosy.testing import Cluster
+from argosy.wire.http import trusting_context
 from tests.bench import usage
 from tests.bench.bench import CannotMeasure
 
 NAMESPACE = "bench"
 LABELS = {"bench": "yes"}
+SILENT_S = 60.0
 
 
 def collection(namespace: str = NAMESPACE) -> str:
@@ -52,6 +56,13 @@ class Server:
     def names(self, count: int) -> list[str]:
         listed = json.loads(self.cluster.kubectl("get", "--raw", f"{collection()}?limit={count}"))
         return [item["metadata"]["name"] for item in listed["items"]]
+
+    @contextlib.contextmanager
+    def watch(self, path: str) -> Iterator[Iterable[bytes]]:
+        """The lines of a watch, undecoded."""
+        request = urllib.request.Request(self._address + path, headers={"Authorization": f"Bearer {self._token}"})
+        with urllib.request.urlopen(request, context=trusting_context(), timeout=SILENT_S) as answer:
+            yield answer
 
     def memory_mib(self) -> list[float]:
         found = [usage.read(pid, memory=True) for pid in self.pids]

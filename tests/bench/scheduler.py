@@ -1,130 +1,142 @@
-"""Pods bound per second: a control plane without real nodes, 500 Node objects, pods created as fast as they go in.
+"""Pods created and bound per second by a store, an API server and a scheduler, with 500 and 5,000 Node objects.
 
-The whole way is measured (API server, store, watch, scheduling, binding), as upstream's scheduler_perf does.
+The whole way is measured, as upstream's scheduler_perf does: h2load creates pods as fast as they go in, and a watch
+counts those that have a node. Where PEERS names a folder with the programs, etcd, kube-apiserver and kube-scheduler
+are measured in the same run, by the same client; each figure is the median of rounds taken in turn.
 """
 
 from __future__ import annotations
 
-import asyncio
+import contextlib
 import time
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
 from pathlib import Path
 
-from argosy.client import Client
 from argosy.objects.types import JsonObject
 from argosy.testing import Cluster
-from tests.bench import usage
-from tests.bench.bench import Bench
+from tests.bench import peers, usage
+from tests.bench.bench import Bench, CannotMeasure, median, need
+from tests.bench.rest import Server
 from tests.bench.table import Table
 from tests.ports import free_ports
 
-NODES = 500
+NODES = (500, 5000)
 PODS = 1000
-WRITERS = 16
-UPSTREAM = 239.0
-"""kube-scheduler 1.36, scheduler_perf basic at 500 nodes, pods/s."""
-NAMESPACE = "default"
+ROUNDS = 3
+AT_ONCE = 32
+WARM_UP_PODS = 50
+QUIET = ("controllers-1", "autoscaler-1", "metrics-1", "dns-1")
+
+AMOUNTS = {"cpu": "32", "memory": "64Gi", "pods": "110", "ephemeral-storage": "100Gi"}
+NODE: JsonObject = {
+    "apiVersion": "v1",
+    "kind": "Node",
+    "metadata": {"generateName": "node-"},
+    "status": {"capacity": AMOUNTS, "allocatable": AMOUNTS, "conditions": [{"type": "Ready", "status": "True"}]},
+}
+POD: JsonObject = {
+    "apiVersion": "v1",
+    "kind": "Pod",
+    "metadata": {"generateName": "pod-"},
+    "spec": {
+        "containers": [
+            {"name": "main", "image": "busybox", "resources": {"requests": {"cpu": "100m", "memory": "100Mi"}}}
+        ],
+        # New nodes have this taint, and no controller runs that would take it away.
+        "tolerations": [{"key": "node.kubernetes.io/not-ready", "operator": "Exists"}],
+    },
+}
+
+
+@dataclass(frozen=True)
+class Stack:
+    server: Server
+    scheduler_pid: int
+
+    def cpu_s(self) -> list[float]:
+        """Of API server, store and scheduler."""
+        found = [usage.read(pid) for pid in (*self.server.pids, self.scheduler_pid)]
+        return [item.cpu_s for item in found if item is not None]
 
 
 def measure(bench: Bench) -> Iterator[Table]:
+    need("h2load", "kubectl")
     bench.need_root()
-    cluster = Cluster(f"{bench.name}-s", Path(bench.folder) / "kubeconfig-s", "kubectl")
+    programs = peers.folder()
+    with contextlib.ExitStack() as running:
+        stacks = [running.enter_context(_argosy(bench))]
+        if programs is not None:
+            stacks.append(running.enter_context(_upstream(programs, bench.folder)))
+        for stack in stacks:
+            stack.server.prepare()
+        there = 0
+        for nodes in NODES:
+            for stack in stacks:
+                stack.server.rate(["/api/v1/nodes"], nodes - there, AT_ONCE, "POST", NODE)
+                _round(stack, f"warm-{nodes}", WARM_UP_PODS)
+            there = nodes
+            yield _compare(stacks, nodes)
+
+
+def _compare(stacks: Sequence[Stack], nodes: int) -> Table:
+    rounds = [[_round(stack, f"round-{nodes}-{number}", PODS) for stack in stacks] for number in range(ROUNDS)]
+    columns = ("", *(stack.server.name for stack in stacks), *("ratio" for _ in stacks[1:]))
+    table = Table(f"scheduler: {PODS:,} pods on {nodes:,} nodes", columns)
+    costs = [f"processor ms a pod, {process}" for process in ("API server", "store", "scheduler")]
+    for at, what in enumerate(("pods/s created and bound", "the same, with their events written", *costs)):
+        figures = [[figure[at] for figure in seen] for seen in rounds]
+        ratios = [median([seen[0] / seen[1] for seen in figures]) for _ in stacks[1:]]
+        table.add(what, *(median(seen) for seen in zip(*figures, strict=True)), *ratios)
+    return table
+
+
+def _round(stack: Stack, namespace: str, count: int) -> list[float]:
+    """Pods/s until the last is bound and until the last event is written; each process's milliseconds a pod."""
+    server, cluster = stack.server, stack.server.cluster
+    cluster.kubectl("create", "namespace", namespace)
+    cluster.kubectl("create", "serviceaccount", "default", "-n", namespace)
+    pods = f"/api/v1/namespaces/{namespace}/pods"
+    with ThreadPoolExecutor() as threads:
+        bound = threads.submit(_until_seen, server, f"{pods}?watch=1&fieldSelector=spec.nodeName%21%3D", count)
+        before, begun = stack.cpu_s(), time.monotonic()
+        server.rate([pods], count, AT_ONCE, "POST", POD)
+        bound_s = bound.result() - begun
+    events = f"/api/v1/namespaces/{namespace}/events?watch=1&fieldSelector=reason%3DScheduled"
+    told_s = _until_seen(server, events, count) - begun
+    costs_ms = [1000 * (after - first) / count for first, after in zip(before, stack.cpu_s(), strict=True)]
+    return [count / bound_s, count / told_s, *costs_ms]
+
+
+def _until_seen(server: Server, path: str, count: int) -> float:
+    """When a watch has told of so many objects. Raises CannotMeasure."""
+    with server.watch(path) as lines:
+        for number, _ in enumerate(lines, 1):
+            if number == count:
+                return time.monotonic()
+    raise CannotMeasure(f"{server.name}: {path} ended before it told of {count} objects")
+
+
+@contextlib.contextmanager
+def _argosy(bench: Bench) -> Iterator[Stack]:
+    """What else a cluster has is kept down."""
+    cluster = Cluster(f"{bench.name}-s", bench.folder / "kubeconfig-s", "kubectl")
     try:
-        # Nobody renews the nodes' leases: they must not be taken for dead. And each gets a /24 for pods.
-        flags = ("--flag", "controllers:--node-monitor-grace-period=3600")
-        flags += ("--flag", "controllers:--cluster-cidr=10.240.0.0/12")
-        cluster.argosy("up", "--no-uplink", "--nodes", "0", "--port", str(free_ports(1)[0]), *flags, timeout_s=120.0)
-        pid = cluster.processes()["scheduler-1"].pid
-        nodes_s, bound_s, cpu_s = asyncio.run(_schedule(cluster.client, pid))
+        flags = ("--no-uplink", "--nodes", "0", "--stores", "1", "--port", str(free_ports(1)[0]))
+        cluster.argosy("up", *flags, timeout_s=120.0)
+        cluster.argosy("chaos kill", *QUIET, "--hold")
+        pids = {name: process.pid for name, process in cluster.processes().items()}
+        server = Server("argosy", cluster, (pids["apiserver-1"], pids["etcd-1"]), bench.folder)
+        yield Stack(server, pids["scheduler-1"])
     finally:
         cluster.argosy("down", timeout_s=60.0)
-    table = Table(f"scheduler: {PODS:,} pods on {NODES} hollow nodes", ("", "pods/s", "kube-scheduler"))
-    table.add("created and bound", PODS / bound_s, UPSTREAM)
-    table.add("the scheduler's own processor time allows", PODS / cpu_s, None)
-    table.notes.append(
-        f"{NODES} nodes registered in {nodes_s:.1f} s; kube-scheduler's figure was measured once, elsewhere"
-    )
-    yield table
 
 
-async def _schedule(connect: Callable[[], Client], scheduler: int) -> tuple[float, float, float]:
-    """Seconds to make the nodes, seconds until every pod is bound, the scheduler's processor seconds."""
-    api = connect()
-    nodes, pods = api.resource("", "v1", "nodes"), api.resource("", "v1", "pods")
-    try:
-        begun = time.monotonic()
-
-        async def add_node(number: int) -> None:
-            await nodes.create(_node(number))
-            # Without a resourceVersion: a controller may have given the node its pod range in between.
-            await nodes.update_status(_node(number))
-
-        await _spread(add_node, NODES)
-        nodes_s = time.monotonic() - begun
-        async with asyncio.timeout(60):
-            while not all(
-                node["spec"].get("podCIDR") and not _not_ready(node) for node in (await nodes.list()).items
-            ):
-                await asyncio.sleep(0.2)
-        version = (await pods.list(namespace=NAMESPACE)).resource_version
-        bound: set[str] = set()
-
-        async def follow() -> float:
-            async for event in pods.watch(namespace=NAMESPACE, resource_version=version):
-                if event.object["spec"].get("nodeName"):
-                    bound.add(event.object["metadata"]["name"])
-                if len(bound) == PODS:
-                    break
-            return time.monotonic()
-
-        following = asyncio.create_task(follow())
-        before = usage.read(scheduler)
-        begun = time.monotonic()
-
-        async def add_pod(number: int) -> None:
-            await pods.create(_pod(number))
-
-        await _spread(add_pod, PODS)
-        async with asyncio.timeout(180):
-            bound_s = await following - begun
-        after = usage.read(scheduler)
-        assert before is not None and after is not None
-        return nodes_s, bound_s, after.cpu_s - before.cpu_s
-    finally:
-        await api.close()
-
-
-async def _spread(work: Callable[[int], Awaitable[None]], count: int) -> None:
-    numbers = iter(range(count))
-
-    async def worker() -> None:
-        for number in numbers:
-            await work(number)
-
-    await asyncio.gather(*(worker() for _ in range(WRITERS)))
-
-
-def _not_ready(node: JsonObject) -> bool:
-    return any(taint["key"] == "node.kubernetes.io/not-ready" for taint in node["spec"].get("taints") or [])
-
-
-def _node(number: int) -> JsonObject:
-    amounts = {"cpu": "32", "memory": "64Gi", "pods": "110", "ephemeral-storage": "100Gi"}
-    name = f"hollow-{number}"
-    return {
-        "apiVersion": "v1",
-        "kind": "Node",
-        "metadata": {"name": name, "labels": {"kubernetes.io/hostname": name}},
-        "status": {
-            "capacity": amounts,
-            "allocatable": amounts,
-            "conditions": [{"type": "Ready", "status": "True", "reason": "Hollow", "message": ""}],
-        },
-    }
-
-
-def _pod(number: int) -> JsonObject:
-    requests = {"cpu": "100m", "memory": "100Mi"}
-    container = {"name": "main", "image": "busybox", "resources": {"requests": requests}}
-    metadata = {"name": f"pod-{number}", "namespace": NAMESPACE}
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": {"containers": [container]}}
+@contextlib.contextmanager
+def _upstream(programs: Path, folder: Path) -> Iterator[Stack]:
+    with (
+        peers.kube_apiserver(programs, folder / "peer-s") as (cluster, pids),
+        peers.kube_scheduler(programs, folder / "peer-s") as pid,
+    ):
+        yield Stack(Server("upstream", cluster, pids, folder), pid)
