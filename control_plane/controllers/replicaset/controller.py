@@ -5,7 +5,8 @@ Upstream: `pkg/controller/replicaset/replica_set.go`, which serves both kinds, t
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
+from itertools import chain
 from typing import ClassVar, Final
 
 from argosy.control_plane.controllers.base import (
@@ -27,6 +28,7 @@ from argosy.control_plane.controllers.common.ownership import claim
 from argosy.control_plane.controllers.common.pod_control import PodControl
 from argosy.control_plane.controllers.common.pod_deletion_order import deletion_order
 from argosy.control_plane.controllers.common.workloads import selector_of, wanted_replicas
+from argosy.control_plane.controllers.replicaset.census import Census, sample
 from argosy.control_plane.controllers.replicaset.pods import new_pod, new_status
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
@@ -57,6 +59,7 @@ class ReplicaSetController(Controller):
         self._sets.add_handler(
             added=self.enqueue, updated=lambda _old, new: self.enqueue(new), deleted=self._set_deleted
         )
+        self._census = Census(self._pods, self.kind)
         OwnedPods(self._sets, self.kind, selector_of, self.expectations, self.enqueue).follow(self._pods)
 
     @property
@@ -80,30 +83,36 @@ class ReplicaSetController(Controller):
             return None
         satisfied = self.expectations.satisfied(key)
         mine = await self._claim(replica_set)
-        active = [pod for pod in mine if pod_status.is_active(pod)]
-        ending = sum(pod_status.is_terminating(pod) for pod in mine)
+        living = [pods for pods in mine if pod_status.is_active(sample(pods))]
+        active = [(sample(pods), len(pods)) for pods in living]
+        ending = sum(len(pods) for pods in mine if pod_status.is_terminating(sample(pods)))
         failure: Exception | None = None
         if satisfied and not meta.is_deleting(replica_set):
-            failure = await self._manage(key, replica_set, active)
+            failure = await self._manage(key, replica_set, living)
         await self._write_status(replica_set, new_status(replica_set, active, ending, failure, self.host.clock.now()))
         if failure is not None:
             raise failure
         if not self.expectations.satisfied(key):
             return TIMEOUT_S
-        return pod_status.next_available_s(replica_set, active, self.host.clock.now())
+        return pod_status.next_available_s(replica_set, (pod for pod, _ in active), self.host.clock.now())
 
-    async def _claim(self, replica_set: JsonObject) -> list[JsonObject]:
-        candidates = self._pods.by_index(CONTROLLER_INDEX, meta.uid(replica_set))
+    async def _claim(self, replica_set: JsonObject) -> list[Collection[JsonObject]]:
+        """Its pods, in groups that count alike. Those of the census hold until the next await."""
+        selector, groups = selector_of(replica_set), self._census.of(replica_set)
         orphans = self._pods.by_index(ORPHAN_INDEX, meta.namespace(replica_set))
-        candidates += [pod for pod in orphans if pod_status.is_active(pod)]
-        return await claim(
-            replica_set, selector_of(replica_set), candidates, self.reader(self.resource), self.writer(PODS)
-        )
+        orphans = [pod for pod in orphans if selector.matches(meta.labels(pod)) and pod_status.is_active(pod)]
+        if not orphans and all(selector.matches(meta.labels(sample(pods))) for pods in groups):
+            return groups
+        candidates = [*chain.from_iterable(groups), *orphans]
+        mine = await claim(replica_set, selector, candidates, self.reader(self.resource), self.writer(PODS))
+        return [(pod,) for pod in mine]
 
-    async def _manage(self, key: str, replica_set: JsonObject, active: Sequence[JsonObject]) -> Exception | None:
+    async def _manage(
+        self, key: str, replica_set: JsonObject, active: Sequence[Collection[JsonObject]]
+    ) -> Exception | None:
         """Make or delete pods. Gives what failed, so that the status can tell of it before it is raised."""
-        wanted = wanted_replicas(replica_set)
-        missing = min(BURST_REPLICAS, wanted - len(active))
+        wanted, there = wanted_replicas(replica_set), sum(map(len, active))
+        missing = min(BURST_REPLICAS, wanted - there)
         if missing > 0:
             self.expectations.expect(key, creations=missing)
             pod = new_pod(replica_set)
@@ -111,10 +120,10 @@ class ReplicaSetController(Controller):
             for _ in range(missing - created):
                 self.expectations.created(key)
             return error
-        surplus = min(BURST_REPLICAS, len(active) - wanted)
+        surplus = min(BURST_REPLICAS, there - wanted)
         if surplus <= 0:
             return None
-        order = deletion_order(active, self._related_pods(replica_set), self.host.clock.now())
+        order = deletion_order([*chain.from_iterable(active)], self._related_pods(replica_set), self.host.clock.now())
         doomed = order[:surplus]
         self.expectations.expect(key, deletions=[meta.uid(pod) for pod in doomed])
         return first_error(

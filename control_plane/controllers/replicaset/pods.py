@@ -5,13 +5,20 @@ Upstream: `pkg/controller/replicaset/replica_set_utils.go`.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from argosy.control_plane.controllers.common import pod_status
 from argosy.control_plane.controllers.common.workloads import wanted_replicas
 from argosy.objects import conditions, meta, selectors
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
+
+Counted = tuple[JsonObject, int]
+"""A pod, and how many it stands for."""
+
+
+def total(pods: Iterable[Counted]) -> int:
+    return sum(count for _, count in pods)
 
 
 def new_pod(replica_set: JsonObject) -> JsonObject:
@@ -30,7 +37,7 @@ def new_pod(replica_set: JsonObject) -> JsonObject:
 
 
 def new_status(
-    replica_set: JsonObject, active: Sequence[JsonObject], ending: int, failure: Exception | None, now: float
+    replica_set: JsonObject, active: Sequence[Counted], ending: int, failure: Exception | None, now: float
 ) -> JsonObject:
     """Counts and the ReplicaFailure condition. Zero counts are left out as upstream does, but for `replicas` and
     those that end."""
@@ -39,12 +46,14 @@ def new_status(
     labelled = selectors.from_labels(template_labels)
     min_ready_s = int(spec.get("minReadySeconds", 0))
     counts = {
-        "fullyLabeledReplicas": sum(labelled.matches(meta.labels(pod)) for pod in active),
-        "readyReplicas": sum(pod_status.is_ready(pod) for pod in active),
-        "availableReplicas": sum(pod_status.available_in(pod, min_ready_s, now) == 0 for pod in active),
+        "fullyLabeledReplicas": sum(count for pod, count in active if labelled.matches(meta.labels(pod))),
+        "readyReplicas": sum(count for pod, count in active if pod_status.is_ready(pod)),
+        "availableReplicas": sum(
+            count for pod, count in active if pod_status.available_in(pod, min_ready_s, now) == 0
+        ),
     }
     status: JsonObject = {
-        "replicas": len(active),
+        "replicas": total(active),
         "terminatingReplicas": ending,
         "observedGeneration": meta.generation(replica_set),
     }
@@ -52,7 +61,7 @@ def new_status(
     old = meta.status(replica_set).get("conditions") or []
     kept = conditions.without(old, "ReplicaFailure")
     if failure is not None:
-        reason = "FailedCreate" if len(active) < wanted_replicas(replica_set) else "FailedDelete"
+        reason = "FailedCreate" if total(active) < wanted_replicas(replica_set) else "FailedDelete"
         if conditions.get(replica_set, "ReplicaFailure") is None:
             kept = [*kept, conditions.make("ReplicaFailure", True, rfc3339(now), reason, str(failure))]
         else:
