@@ -30,6 +30,7 @@ from argosy.sdk.resource import ObjectList as ObjectList
 from argosy.sdk.resource import PatchType as PatchType
 from argosy.sdk.resource import Resource as Resource
 from argosy.sdk.resource import object_of
+from argosy.sdk.traffic import Traffic
 from argosy.wire.rpc import Channel, Code, Network, RpcError, Tls
 
 if TYPE_CHECKING:
@@ -85,6 +86,7 @@ class Client(BuiltinResources):
         self._metadata = {"authorization": f"Bearer {token}"} if token else {}
         self._field_manager = field_manager
         self.patience_s = patience_s
+        self.traffic = Traffic()
         self._closed = False
         self._answered = asyncio.Event()
         """Cleared when a server cannot be reached."""
@@ -187,6 +189,15 @@ class Client(BuiltinResources):
     async def call(self, method: str, request: bytes, *, read: bool) -> bytes:
         """One unary call. A server that is away is left for the next one; reads are tried on each, and again until
         the client's patience is over; so is whatever a server asks to be asked later."""
+        if read:
+            return await self._call(method, request, read=True)
+        self.traffic.began()
+        try:
+            return await self._call(method, request, read=False)
+        finally:
+            self.traffic.ended()
+
+    async def _call(self, method: str, request: bytes, *, read: bool) -> bytes:
         loop = asyncio.get_running_loop()
         deadline_s = loop.time() + self.patience_s
         tried, pause_s = 0, RETRY_MIN_S

@@ -6,6 +6,9 @@
 `event` only enqueues; `run()` writes, best effort: events are never worth waiting for. The rules that keep a noisy
 component bearable are client-go's `tools/record/events_cache.go`: equal events count up, many alike ones are
 combined, and each object has a budget.
+
+While the client has a rush of other writes, Normal events give way to them (`argosy/sdk/traffic.py`), and keep their
+times. A Warning goes at once, and takes along what is before it.
 """
 
 from __future__ import annotations
@@ -23,12 +26,15 @@ from argosy.objects.errors import ApiError
 from argosy.objects.names import check_subdomain
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
+from argosy.sdk.traffic import SPARE_WRITES
 
 log = logs.get("argosy.events")
 
 T = TypeVar("T")
 
-QUEUE_EVENTS: Final = 1000
+QUEUE_EVENTS: Final = 10_000
+GIVE_WAY_S: Final = 20.0
+"""No event gives way for longer, nor any once the queue is half full."""
 CACHE_ENTRIES: Final = 4096
 SIMILAR_EVENTS: Final = 10
 """More different messages than this, otherwise alike, are combined into one event."""
@@ -59,7 +65,8 @@ class EventCorrelator:
     def __init__(self) -> None:
         self._similar: OrderedDict[str, _Similar] = OrderedDict()
         self._budgets: OrderedDict[str, _Budget] = OrderedDict()
-        self._written: OrderedDict[str, JsonObject] = OrderedDict()
+        self._written: OrderedDict[str, tuple[str, int, str]] = OrderedDict()
+        """Name, count and firstTimestamp."""
 
     def correlate(self, event: JsonObject, now_s: float) -> tuple[JsonObject, str] | None:
         """(the event to write, its key for `remember`); None when its object's budget is spent.
@@ -77,12 +84,12 @@ class EventCorrelator:
         before = _touch(self._written, key)
         if before is None:
             return event, key
-        metadata = {**event["metadata"], "name": meta.name(before)}
-        counts = {"count": before["count"] + 1, "firstTimestamp": before["firstTimestamp"]}
-        return {**event, "metadata": metadata, **counts}, key
+        name, count, first = before
+        metadata = {**event["metadata"], "name": name}
+        return {**event, "metadata": metadata, "count": count + 1, "firstTimestamp": first}, key
 
     def remember(self, key: str, written: JsonObject) -> None:
-        _put(self._written, key, written)
+        _put(self._written, key, (meta.name(written), written["count"], written["firstTimestamp"]))
 
     def forget(self, key: str) -> None:
         self._written.pop(key, None)
@@ -119,7 +126,12 @@ class EventRecorder:
         self._component = component
         self._node = node
         self._correlator = EventCorrelator()
-        self._queue: deque[JsonObject] = deque()
+        self._traffic = client.traffic
+        self._queue: deque[tuple[float, JsonObject]] = deque()
+        """Each with the moment until which it gives way, on the monotonic clock."""
+        self._urgent = 0
+        """So many at the queue's head give way to nothing."""
+        self._go = asyncio.Event()
         self._wake = asyncio.Event()
         self._idle = asyncio.Event()
         self._idle.set()
@@ -168,9 +180,15 @@ class EventRecorder:
             "firstTimestamp": rfc3339(now),
             "lastTimestamp": rfc3339(now),
         }
-        self._queue.append(event)
+        self._queue.append((self._host.clock.monotonic() + GIVE_WAY_S, event))
+        if type != "Normal" or len(self._queue) > QUEUE_EVENTS // 2:
+            self._hurry()
         self._idle.clear()
         self._wake.set()
+
+    def _hurry(self) -> None:
+        self._urgent = len(self._queue)
+        self._go.set()
 
     def _name(self, involved: str) -> str:
         """The object's name and the time; an id of its own where that makes no name (roles have colons in theirs)."""
@@ -183,11 +201,27 @@ class EventRecorder:
             await self._wake.wait()
             self._wake.clear()
             while self._queue:
-                await self._record(self._queue.popleft())
+                if not self._urgent:
+                    await self._traffic.give_way(self._queue[0][0] - self._host.clock.monotonic(), self._go)
+                events = self._take()
+                await (self._record(*events) if len(events) == 1 else asyncio.gather(*map(self._record, events)))
             self._idle.set()
+
+    def _take(self) -> list[JsonObject]:
+        """The next ones that can be written at once: those of one object keep their order, and may count up."""
+        taken: dict[tuple[str, str], JsonObject] = {}
+        while self._queue and len(taken) < SPARE_WRITES:
+            event = self._queue[0][1]
+            involved = meta.namespace(event), event["involvedObject"]["name"]
+            if involved in taken:
+                break
+            taken[involved] = self._queue.popleft()[1]
+        self._urgent = max(0, self._urgent - len(taken))
+        return list(taken.values())
 
     async def flush(self, timeout_s: float) -> None:
         """Wait until what was told so far is written, at most `timeout_s`. For a process that ends."""
+        self._hurry()
         try:
             async with asyncio.timeout(timeout_s):
                 await self._idle.wait()
@@ -202,7 +236,9 @@ class EventRecorder:
         final, key = correlated
         for attempt in range(ATTEMPTS):
             try:
-                self._correlator.remember(key, await self._write(final))
+                async with self._traffic.spare():
+                    await self._write(final)
+                self._correlator.remember(key, final)
                 return
             except ApiError as error:
                 if error.code < 500 and error.code != 429:
@@ -213,15 +249,16 @@ class EventRecorder:
         self._correlator.forget(key)
         self.dropped += 1
 
-    async def _write(self, event: JsonObject) -> JsonObject:
+    async def _write(self, event: JsonObject) -> None:
         if event["count"] > 1:
             changes = {field: event[field] for field in ("count", "lastTimestamp", "message")}
             try:
-                return await self._events.patch(meta.name(event), changes, namespace=meta.namespace(event))
+                await self._events.patch(meta.name(event), changes, namespace=meta.namespace(event))
+                return
             except ApiError as error:
                 if error.code != 404:
                     raise
-        return await self._events.create(event)
+        await self._events.create(event)
 
 
 def reference(obj: JsonObject, field_path: str = "") -> JsonObject:

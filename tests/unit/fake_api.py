@@ -9,6 +9,7 @@ from typing import Any
 from argosy.client import Event, EventType, ObjectList
 from argosy.objects import meta
 from argosy.sdk.builtin_resources import Builtin, BuiltinResources
+from argosy.sdk.traffic import Traffic
 
 
 class FakeSource:
@@ -39,6 +40,9 @@ class FakeSource:
         for watcher in self._watchers:
             watcher.put_nowait(event)
 
+    def lean(self) -> FakeSource:
+        return self
+
     async def pause(self, seconds: float) -> None:
         await asyncio.sleep(min(seconds, 0.1))
 
@@ -62,6 +66,7 @@ class FakeApi(BuiltinResources):
 
     def __init__(self) -> None:
         self._sources: dict[str, FakeSource] = {}
+        self.traffic = Traffic()
 
     def resource(self, group: str, version: str, plural: str) -> FakeSource:
         return self._sources.setdefault(plural, FakeSource(plural))

@@ -1,6 +1,7 @@
 """Writes one pod's status, and deletes its object at the end; level-triggered, the newest status wins.
 
-A task of its own per pod, so that an API server that is away holds up no container.
+A task of its own per pod, so that an API server that is away holds up no container. While the client has a rush of
+writes, the status of a pod that is still starting gives way to them: it is likely to be outdated before it arrives.
 """
 
 from __future__ import annotations
@@ -21,6 +22,7 @@ RETRY_MIN_S = 0.2
 RETRY_MAX_S = 10.0
 REPEAT_S = 30.0
 """The same status is not written again sooner, should the server keep it in another form."""
+GIVE_WAY_S = 3.0
 
 
 def is_newer(new: JsonObject, old: JsonObject) -> bool:
@@ -38,9 +40,13 @@ class Reporter:
         self.gone = False
         """The object no longer exists, or another one has its name."""
         self._wanted: JsonObject | None = None
+        self._local: tuple[JsonObject, JsonObject] | None = None
+        """`pod`, and `local` as it was made of that: all ask for it."""
         self._written: JsonObject | None = None
         self._written_at = 0.0
         self._dirty = asyncio.Event()
+        self._go = asyncio.Event()
+        """Ends the giving way."""
         self._clean = asyncio.Event()
         self._clean.set()
 
@@ -54,10 +60,14 @@ class Reporter:
     @property
     def local(self) -> JsonObject:
         """The pod with the status that is being written."""
-        return self.pod if self._wanted is None else with_status(self.pod, self._wanted)
+        if self._wanted is None:
+            return self.pod
+        if self._local is None or self._local[0] is not self.pod:
+            self._local = (self.pod, with_status(self.pod, self._wanted))
+        return self._local[1]
 
     def report(self, status: JsonObject) -> None:
-        self._wanted = status
+        self._wanted, self._local = status, None
         self._mark()
 
     def stop_reporting(self) -> None:
@@ -72,23 +82,28 @@ class Reporter:
     def _mark(self) -> None:
         if self.gone:
             return
-        if self._change() is not None:
+        if self._dirty.is_set() or self._change() is not None:
             self._clean.clear()
             self._dirty.set()
+            if not self._can_wait():
+                self._go.set()
+
+    def _can_wait(self) -> bool:
+        return self._wanted is not None and self._wanted.get("phase") == "Pending" and not meta.is_deleting(self.pod)
 
     def _change(self) -> JsonObject | None:
         if self._wanted is None:
             return None
-        change = status_patch(self.pod, self._wanted)
-        if change is None:
+        if self._wanted == self._written and self._host.clock.monotonic() - self._written_at < REPEAT_S:
             return None
-        recent = self._host.clock.monotonic() - self._written_at < REPEAT_S
-        return None if recent and self._wanted == self._written else change
+        return status_patch(self.pod, self._wanted)
 
     async def run(self) -> None:
         """Write until cancelled."""
         while True:
             await self._dirty.wait()
+            if self._can_wait():
+                await self._pods.client.traffic.give_way(GIVE_WAY_S, self._go)
             self._dirty.clear()
             await self._write()
             if not self._dirty.is_set():

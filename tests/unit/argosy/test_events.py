@@ -1,14 +1,16 @@
 """The event recorder: repeats count up, floods are combined and cut, failures never reach the caller."""
 
 import asyncio
+import contextlib
 from collections.abc import Awaitable, Callable
 
-from argosy.events import EventRecorder
+from argosy.events import GIVE_WAY_S, EventRecorder
 from argosy.host import SeededRng
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
+from tests.rush import rush
 from tests.scene import scene
 from tests.sim import virtual
 
@@ -19,14 +21,15 @@ POD: JsonObject = {
 }
 
 
-def run(body: Callable[[MemoryApi, EventRecorder], Awaitable[None]]) -> None:
+def run(body: Callable[[MemoryApi, EventRecorder], Awaitable[None]], *, in_a_rush: bool = False) -> None:
     async def main() -> None:
         host = virtual.virtual_host(asyncio.get_running_loop(), 1)
         api = MemoryApi(host)
         client = await api.client(MemoryNetwork(SeededRng(1)).host("one"))
         recorder = EventRecorder(client, host, "tester", node="node-1")
         task = asyncio.get_running_loop().create_task(recorder.run())
-        await body(api, recorder)
+        with rush(client.traffic) if in_a_rush else contextlib.nullcontext():
+            await body(api, recorder)
         task.cancel()
         await asyncio.gather(task, return_exceptions=True)
 
@@ -117,3 +120,48 @@ async def test_an_object_whose_name_makes_no_event_name_is_told_of_all_the_same(
     events = api.all("events", "default")
     assert len(events) == 2
     assert all(":" not in each["metadata"]["name"] and len(each["metadata"]["name"]) == 36 for each in events)
+
+
+def pod(number: int) -> JsonObject:
+    return {**POD, "metadata": {"name": f"web-{number}", "namespace": "prod", "uid": f"u{number}"}}
+
+
+def run_in_a_rush(body: Callable[[MemoryApi, EventRecorder], Awaitable[None]]) -> None:
+    run(body, in_a_rush=True)
+
+
+@scene(run_in_a_rush)
+async def test_events_give_way_to_a_rush_for_a_while_and_keep_their_times(
+    api: MemoryApi, recorder: EventRecorder
+) -> None:
+    for reason in ("Created", "Started"):
+        recorder.event(POD, "Normal", reason, "m")
+    await asyncio.sleep(GIVE_WAY_S - 1)
+    assert api.all("events") == []
+    await asyncio.sleep(2)
+    written = [(event["reason"], event["firstTimestamp"]) for event in api.all("events")]
+    assert written == [("Created", "2027-01-15T08:00:00Z"), ("Started", "2027-01-15T08:00:00Z")]
+
+
+@scene(run_in_a_rush)
+async def test_a_warning_gives_no_way_and_takes_along_what_is_before_it(
+    api: MemoryApi, recorder: EventRecorder
+) -> None:
+    recorder.event(POD, "Normal", "Pulling", "m")
+    await asyncio.sleep(1)
+    recorder.event(POD, "Warning", "Failed", "m")
+    recorder.event(POD, "Normal", "BackOff", "m")
+    await asyncio.sleep(1)
+    assert [event["reason"] for event in api.all("events")] == ["Pulling", "Failed"]
+    await recorder.flush(1)
+    assert len(api.all("events")) == 3
+
+
+@scene(run_in_a_rush)
+async def test_no_event_is_lost_by_giving_way(api: MemoryApi, recorder: EventRecorder, *, monkeypatch) -> None:
+    monkeypatch.setattr("argosy.events.QUEUE_EVENTS", 20)
+    for number in range(100):
+        recorder.event(pod(number), "Normal", "Scheduled", "m")
+        await asyncio.sleep(0.01)
+    await recorder.flush(1)
+    assert (len(api.all("events")), recorder.dropped) == (100, 0)

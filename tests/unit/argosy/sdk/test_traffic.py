@@ -1,0 +1,71 @@
+"""A rush of writes: when there is one, and how long others give way to it."""
+
+import asyncio
+
+import pytest
+
+from argosy.sdk.traffic import CALM_S, RUSH_WRITES, SPARE_WRITES, Traffic
+from tests.rush import rush
+from tests.sim import virtual
+
+
+async def waited_s(traffic: Traffic, most_s: float, go: asyncio.Event | None = None) -> float:
+    loop = asyncio.get_running_loop()
+    begun_s = loop.time()
+    await traffic.give_way(most_s, go or asyncio.Event())
+    return loop.time() - begun_s
+
+
+def test_a_few_writes_hold_up_nobody() -> None:
+    async def main() -> None:
+        traffic = Traffic()
+        for _ in range(RUSH_WRITES - 1):
+            traffic.began()
+        assert await waited_s(traffic, 10) == 0
+
+    virtual.run(main())
+
+
+def test_waves_are_one_rush_which_ends_soon_after_the_last() -> None:
+    async def main() -> None:
+        traffic = Traffic()
+
+        async def waves() -> None:
+            for _ in range(10):
+                with rush(traffic):
+                    await asyncio.sleep(0.1)
+                await asyncio.sleep(0.1)
+
+        _, seconds = await asyncio.gather(waves(), waited_s(traffic, 10))
+        assert 1.9 < seconds <= 1.9 + 2 * CALM_S
+
+    virtual.run(main())
+
+
+def test_a_rush_without_an_end_holds_up_for_the_time_given_or_until_told() -> None:
+    async def main() -> None:
+        traffic, go = Traffic(), asyncio.Event()
+        with rush(traffic):
+            assert await waited_s(traffic, 3) == pytest.approx(3)
+            asyncio.get_running_loop().call_later(1, go.set)
+            assert await waited_s(traffic, 3, go) == pytest.approx(1)
+
+    virtual.run(main())
+
+
+def test_writes_that_can_wait_make_no_rush_and_run_some_at_a_time() -> None:
+    async def main() -> None:
+        traffic, loop = Traffic(), asyncio.get_running_loop()
+
+        async def write() -> None:
+            async with traffic.spare():
+                traffic.began()
+                assert not traffic.is_rush
+                await asyncio.sleep(1)
+                traffic.ended()
+
+        begun_s = loop.time()
+        await asyncio.gather(*(write() for _ in range(3 * SPARE_WRITES)))
+        assert loop.time() - begun_s == pytest.approx(3)
+
+    virtual.run(main())
