@@ -76,7 +76,7 @@ class NodeAgent:
         self._service_informer = informers.services()
         self.recorder = EventRecorder(client, host, "kubelet", node=name)
         self.objects = ReferencedObjects(client, informers.single, self._wake, self._labels)
-        self.relister = Relister(machine.runtime, host, config.runtime_relist_s, self._wake, machine.metrics)
+        self.relister = Relister(machine.runtime, host, config.runtime_relist_s, self._relisted, machine.metrics)
         sources = StatusSources(
             machine.runtime,
             self.relister,
@@ -227,6 +227,11 @@ class NodeAgent:
 
     def _wake(self, pod_uid: str) -> None:
         self.pods.wake(pod_uid)
+
+    def _relisted(self, pod_uid: str) -> None:
+        worker = self.pods.workers.get(pod_uid)
+        if worker is not None and not worker.has_started(self.relister.states_of(pod_uid)):
+            worker.wake()
 
     def _network_problem(self) -> str:
         if self.config.other_cni:

@@ -17,6 +17,7 @@ from argosy.node_agent.pod.container_stopper import clear
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.resize import allocation
 from argosy.node_agent.pod.status.pod_status import Failure
+from argosy.node_agent.pod.status.status_patch import is_echo
 from argosy.node_agent.pod.worker import PodWorker
 from argosy.node_agent.pod_spec import security
 from argosy.node_agent.pod_spec.resources import shortage
@@ -240,8 +241,13 @@ class PodManager:
         elif not self._registration.shutting_down or shutdown.ends_for_good(pod, hands_over=self._hands_over):
             self.begin(pod)
 
-    def _updated(self, _old: JsonObject, pod: JsonObject) -> None:
-        self._added(pod)
+    def _updated(self, old: JsonObject, pod: JsonObject) -> None:
+        worker = self._workers.get(meta.uid(pod))
+        if worker is not None and is_echo(old, pod):
+            # No reason for a pass. Where somebody else has written these fields, the reporter puts them right.
+            worker.reporter.observed(pod)
+        else:
+            self._added(pod)
 
     def _deleted(self, pod: JsonObject) -> None:
         worker = self._workers.get(meta.uid(pod))

@@ -16,6 +16,7 @@ worker from all other pods. Here it holds up its own pod only.
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Mapping
 from dataclasses import dataclass
 
 from argosy import logs
@@ -27,7 +28,7 @@ from argosy.node_agent.pod.resize.allocation import grows
 from argosy.node_agent.pod.runner import IDLE_S, RETRY_MAX_S, RETRY_MIN_S, PodRunner
 from argosy.node_agent.pod.status.pod_status import Failure, rejected_status
 from argosy.node_agent.pod.terminator import PodTerminator
-from argosy.node_agent.runtime.interface import RuntimeFailure
+from argosy.node_agent.runtime.interface import RuntimeFailure, State
 from argosy.node_agent.runtime.pod_state import PodState
 from argosy.objects import meta
 from argosy.objects.times import parse_rfc3339
@@ -168,6 +169,14 @@ class PodWorker:
     async def free_disk(self) -> None:
         """The node is short of disk: a pod that is over keeps nothing. Raises RuntimeFailure, OSError."""
         await self._terminator.free_disk()
+
+    def has_started(self, states: Mapping[str, object]) -> bool:
+        """Whether a list of the runtime's only shows what the last pass has left running, which is no news."""
+        if not self._steady or self._termination() or meta.status(self.reporter.local).get("phase") != "Running":
+            return False
+        seen = self.observer.last
+        living: dict[str, object] = {item.id: True for item in seen.sandboxes if item.ready}
+        return states == living | {item.id: item.state for item in seen.containers if item.state is State.RUNNING}
 
     def wake(self) -> None:
         self._wake.set()

@@ -6,7 +6,7 @@ Events make it prompt, a relist now and then makes it certain: only the differen
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 
 from argosy import logs
@@ -90,6 +90,10 @@ class Relister:
         finally:
             listening.cancel()
             await asyncio.gather(listening, return_exceptions=True)
+
+    def states_of(self, pod_uid: str) -> Mapping[str, object]:
+        """By id, as of the last list: whether a sandbox is ready, a container's State."""
+        return self._snapshot.get(pod_uid, {})
 
     async def _settle(self) -> None:
         """Relist until everything that an event was about shows it, or was given time enough."""

@@ -55,6 +55,8 @@ class Resizer:
         """By container id, of those that were started before the last change of what is granted."""
         self._seen: tuple[JsonObject, JsonObject] | None = None
         """The pod as it asks, and as it was granted: made once for each of its versions, as all ask for it."""
+        self._limits: tuple[JsonObject, PodLimits] | None = None
+        """A granted spec and the limits that follow from it: each pass asks twice."""
         self.pending: Note | None = None
         """Why the node does not grant what the pod asks for by now."""
         self.progress: Note | None = None
@@ -151,10 +153,18 @@ class Resizer:
 
     def limits(self, pod: JsonObject, seen: PodState) -> PodLimits:
         """Of the pod's own group while its containers are not all as they were granted."""
+        if not self._actual:
+            return self._granted_limits(pod)
         has = self.actual(pod, seen)
         present = {item.name: has[item.id] for item in reversed(seen.containers) if item.id in has}
         granted = self.allocated_pod(pod)
-        return allocation.ceiling(pod_limits(allocation.with_allocation(granted, present)), pod_limits(granted))
+        return allocation.ceiling(pod_limits(allocation.with_allocation(granted, present)), self._granted_limits(pod))
+
+    def _granted_limits(self, pod: JsonObject) -> PodLimits:
+        spec = meta.spec(granted := self.allocated_pod(pod))
+        if self._limits is None or self._limits[0] != spec:
+            self._limits = (spec, pod_limits(granted))
+        return self._limits[1]
 
     def must_restart(self, pod: JsonObject, seen: PodState) -> dict[str, str]:
         """Ids of running containers that only a new start gives what they were granted, and what is said then."""
@@ -183,7 +193,7 @@ class Resizer:
                 await self._update(granted, container, status)
             if restarting:
                 return None
-            limits = self._context.assignments.pod_limits(self._uid, pod_limits(granted))
+            limits = self._context.assignments.pod_limits(self._uid, self._granted_limits(pod))
             self._context.cgroups.make(self._uid, qos_class(granted), limits)
         except (RuntimeFailure, MemoryInUse, OSError) as error:
             self._failed(pod, str(error))

@@ -15,10 +15,8 @@ AGENT_FIELDS = (
     "phase", "qosClass", "startTime", "hostIP", "hostIPs", "podIP", "podIPs", "reason", "message",
     "initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses", "observedGeneration",
 )  # fmt: skip
-AGENT_CONDITIONS = (
-    "PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled", "DisruptionTarget",
-    "AllContainersRestarting",
-)  # fmt: skip
+EVERY_PODS_CONDITIONS = ("PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled")
+AGENT_CONDITIONS = (*EVERY_PODS_CONDITIONS, "DisruptionTarget", "AllContainersRestarting")
 
 RESIZE_CONDITIONS = (RESIZE_PENDING, RESIZE_IN_PROGRESS)
 """The agent's too, and gone when they are over."""
@@ -70,3 +68,18 @@ def with_status(pod: JsonObject, new: JsonObject) -> JsonObject:
     ]
     merged["conditions"] = [*theirs, *kept, *ours]
     return {**pod, "status": merged}
+
+
+def is_echo(old: JsonObject, new: JsonObject) -> bool:
+    """Whether two versions of a pod differ in nothing but what the agent tells of every pod."""
+    return _foreign(old) == _foreign(new)
+
+
+def _foreign(pod: JsonObject) -> tuple[object, ...]:
+    status = meta.status(pod)
+    return (
+        meta.spec(pod),
+        {**meta.metadata(pod), "resourceVersion": "", "managedFields": None},
+        {field: value for field, value in status.items() if field not in AGENT_FIELDS and field != "conditions"},
+        [item for item in status.get("conditions") or () if item.get("type") not in EVERY_PODS_CONDITIONS],
+    )
