@@ -122,6 +122,14 @@ class Snapshot:
         """Per row how many pods hold that term."""
         return self.columns.ints(("held", held))
 
+    def image_bytes(self, name: str) -> Ints:
+        """Per row the size of an image that some node has; made when asked for, as nodes have many."""
+        is_new = ("image", name) not in self.columns
+        column = self.columns.ints(("image", name))
+        if is_new:
+            column[list(self.images[name])] = list(self.images[name].values())
+        return column
+
     def node(self, row: int) -> JsonObject:
         return self.nodes[self.names[row]]
 
@@ -311,6 +319,9 @@ class Snapshot:
                 rows.pop(row, None)
                 if not rows:
                     self.images.pop(name, None)
+                self.columns.drop(("image", name))
         for name, size in sizes.items():
             self.images.setdefault(name, {})[row] = size
+            if (column := self.columns.find(("image", name))) is not None:
+                column[row] = size
         self._row_images[row] = tuple(sizes)

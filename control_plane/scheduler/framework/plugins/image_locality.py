@@ -24,16 +24,12 @@ class ImageLocality:
 
     def score(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Ints | None:
         """An image that few nodes have counts less, so that one node does not draw every pod."""
-        total = np.zeros(snapshot.columns.capacity, np.float64)
-        found = False
-        for image in info.images:
-            holders = snapshot.images.get(normalised_name(image), {})
-            spread = len(holders) / max(len(snapshot), 1)
-            for row, size_bytes in holders.items():
-                total[row] += size_bytes * spread
-                found = True
-        if not found:
+        held = [name for name in map(normalised_name, info.images) if name in snapshot.images]
+        if not held:
             return None
+        total = np.zeros(len(rows), np.float64)
+        for name in held:
+            total += snapshot.image_bytes(name)[rows] * (len(snapshot.images[name]) / len(snapshot))
         most = MAX_BYTES_PER_CONTAINER * len(info.images)
-        clipped = np.clip(total[rows].astype(np.int64), MIN_BYTES, most)
+        clipped = np.clip(total.astype(np.int64), MIN_BYTES, most)
         return MAX_SCORE * (clipped - MIN_BYTES) // (most - MIN_BYTES)

@@ -194,6 +194,12 @@ def test_images_draw_pods() -> None:
     assert isinstance(decision, cycle.Placement)
     assert decision.node_name == "n1"
     assert decision.scores["ImageLocality"] > 0
+    for comes, goes in (("n2", "n1"), ("n0", "n2")):
+        snapshot.put_node(node(comes, images=[big]))
+        assert snapshot.image_bytes("app:2")[snapshot.rows[comes]] == big["sizeBytes"]
+        snapshot.put_node(node(goes))
+        decision = cycle.decide(info, snapshot, default_profile(), SeededRng(1))
+        assert isinstance(decision, cycle.Placement) and decision.node_name == comes
 
 
 def test_images_of_volumes_draw_pods_too() -> None:
