@@ -49,14 +49,14 @@ async def _bind(context: Context, request: Request, binding: JsonObject, old: En
         raise errors.conflict("", "pods/binding", name, f'pod {name} is already assigned to node "{bound}"')
     if meta.spec(pod).get("schedulingGates"):
         raise errors.conflict("", "pods", name, f"pod {name} has non-empty .spec.schedulingGates")
-    new = meta.copy_object(pod)
-    new["spec"]["nodeName"] = node
+    # What stays as it is, the versions share: none is changed once it is stored.
+    new = {**pod, "metadata": dict(pod["metadata"]), "spec": {**pod["spec"], "nodeName": node}}
     for field in ("annotations", "labels"):
         given = binding["metadata"].get(field)
         if given:
             new["metadata"][field] = {**(pod["metadata"].get(field) or {}), **given}
     now = rfc3339(context.host.clock.now())
-    status = new.setdefault("status", {})
+    status = new["status"] = dict(meta.status(pod))
     scheduled = conditions.make("PodScheduled", True, now)
     scheduled["lastProbeTime"] = None
     status["conditions"] = conditions.with_condition(status.get("conditions") or (), scheduled)
