@@ -84,11 +84,12 @@ def by_orphanhood(obj: JsonObject) -> Iterable[str]:
 class Context(Generic[C]):
     """What a process hands to each of its controllers."""
 
-    def __init__(self, config: C, host: Host, client: Client) -> None:
+    def __init__(self, config: C, host: Host, client: Client, *, lean: bool = False) -> None:
+        """`lean`: objects in the caches have no managedFields."""
         self.config = config
         self.host = host
         self.client = client
-        self.informers = InformerFactory(client, host)
+        self.informers = InformerFactory(client, host, lean=lean)
         self.recorders: list[EventRecorder] = []
 
     def recorder(self, component: str) -> EventRecorder:

@@ -39,6 +39,8 @@ Objects = list[JsonObject]
 Keys = list[str]
 _Listed = tuple[str, str, JsonObject]
 """Key, resourceVersion and what is kept of an object."""
+_Index = dict[str, dict[str, None]]
+"""Keys by value."""
 IndexFunction = Callable[[JsonObject], Iterable[str]]
 """The values under which an object is found; pure."""
 
@@ -107,12 +109,15 @@ def by_label(label: str) -> IndexFunction:
 
 
 class Cache:
-    """Objects by `namespace/name`, with indexes. Every answer is in order of insertion."""
+    """Objects by `namespace/name`, with indexes. Every answer is in order of insertion.
+
+    An index is made when it is first asked, and kept from then on: most are for what a cluster never has.
+    """
 
     def __init__(self) -> None:
         self._objects: dict[str, JsonObject] = {}
         self._functions: dict[str, IndexFunction] = {}
-        self._indexes: dict[str, dict[str, dict[str, None]]] = {}
+        self._indexes: dict[str, _Index] = {}
         self.add_index(NAMESPACE_INDEX, by_namespace)
         self.add_index(OWNER_INDEX, by_owner_uid)
 
@@ -124,12 +129,7 @@ class Cache:
 
     def add_index(self, name: str, function: IndexFunction) -> None:
         """Adding the same name again keeps the first function."""
-        if name in self._functions:
-            return
-        self._functions[name] = function
-        self._indexes[name] = {}
-        for key, obj in self._objects.items():
-            self._index(name, key, obj)
+        self._functions.setdefault(name, function)
 
     def get(self, key: str) -> JsonObject | None:
         return self._objects.get(key)
@@ -142,45 +142,56 @@ class Cache:
 
     def by_index(self, name: str, value: str) -> Objects:
         """Raises KeyError for an index that was never added."""
-        return [self._objects[key] for key in self._indexes[name].get(value, ())]
+        return [self._objects[key] for key in self._index(name).get(value, ())]
 
     def count(self, name: str, value: str) -> int:
         """How many objects `by_index` gives."""
-        return len(self._indexes[name].get(value, ()))
+        return len(self._index(name).get(value, ()))
 
     def index_values(self, name: str) -> Keys:
-        return list(self._indexes[name])
+        return list(self._index(name))
 
     def put(self, key: str, obj: JsonObject) -> JsonObject | None:
         """The object that it replaces."""
         old = self._objects.get(key)
-        if old is not None:
-            self._unindex(key, old)
         self._objects[key] = obj
-        for name in self._functions:
-            self._index(name, key, obj)
+        for name, index in self._indexes.items():
+            function = self._functions[name]
+            before, after = () if old is None else function(old), function(obj)
+            if before != after:
+                _take_out(index, key, before)
+                _enter(index, key, after)
         return old
 
     def pop(self, key: str) -> JsonObject | None:
         old = self._objects.pop(key, None)
         if old is not None:
-            self._unindex(key, old)
+            for name, index in self._indexes.items():
+                _take_out(index, key, self._functions[name](old))
         return old
 
-    def _index(self, name: str, key: str, obj: JsonObject) -> None:
-        index = self._indexes[name]
-        for value in self._functions[name](obj):
-            index.setdefault(value, {})[key] = None
+    def _index(self, name: str) -> _Index:
+        index = self._indexes.get(name)
+        if index is None:
+            function, index = self._functions[name], {}
+            for key, obj in self._objects.items():
+                _enter(index, key, function(obj))
+            self._indexes[name] = index
+        return index
 
-    def _unindex(self, key: str, obj: JsonObject) -> None:
-        for name, function in self._functions.items():
-            index = self._indexes[name]
-            for value in function(obj):
-                keys = index.get(value)
-                if keys is not None:
-                    keys.pop(key, None)
-                    if not keys:
-                        del index[value]
+
+def _enter(index: _Index, key: str, values: Iterable[str]) -> None:
+    for value in values:
+        index.setdefault(value, {})[key] = None
+
+
+def _take_out(index: _Index, key: str, values: Iterable[str]) -> None:
+    for value in values:
+        keys = index.get(value)
+        if keys is not None:
+            keys.pop(key, None)
+            if not keys:
+                del index[value]
 
 
 class Informer:
@@ -413,7 +424,9 @@ class Informer:
 class InformerFactory:
     """The informers of one process: whoever asks for the same resource and selectors gets the same one."""
 
-    def __init__(self, client: Client, host: Host) -> None:
+    def __init__(self, client: Client, host: Host, *, lean: bool = False) -> None:
+        """`lean`: their objects have no managedFields."""
+        self._lean = lean
         self._client = client
         self._host = host
         self._informers: dict[tuple[str, ...], Informer] = {}
@@ -434,8 +447,9 @@ class InformerFactory:
         key = (group, version, plural, namespace, labels, fields)
         found = self._informers.get(key)
         if found is None:
+            source = self._client.resource(group, version, plural)
             found = self._informers[key] = Informer(
-                self._client.resource(group, version, plural),
+                source.lean() if self._lean else source,
                 self._host,
                 namespace=namespace,
                 labels=labels,

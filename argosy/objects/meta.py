@@ -28,7 +28,9 @@ def copy_object(obj: JsonObject) -> JsonObject:
 
 def without_managed_fields(obj: JsonObject) -> JsonObject:
     """For informers: often half of an object, and of use to the API server only."""
-    return {**obj, "metadata": {key: value for key, value in metadata(obj).items() if key != "managedFields"}}
+    kept = dict(metadata(obj))
+    kept.pop("managedFields", None)
+    return {**obj, "metadata": kept}
 
 
 def outline(obj: JsonObject) -> JsonObject:
@@ -81,7 +83,10 @@ def owner_references(obj: JsonObject) -> list[JsonObject]:
 
 def controller_of(obj: JsonObject) -> JsonObject | None:
     """The owner reference with `controller: true`."""
-    return next((owner for owner in owner_references(obj) if owner.get("controller")), None)
+    for owner in owner_references(obj):
+        if owner.get("controller"):
+            return owner
+    return None
 
 
 def is_controlled_by(obj: JsonObject, owner: JsonObject) -> bool:

@@ -60,17 +60,32 @@ class ObjectList:
 class Resource:
     """One resource of one API group and version, e.g. `client.resource("apps", "v1", "deployments")`."""
 
-    def __init__(self, client: Client, group: str, version: str, plural: str, *, metadata_only: bool = False) -> None:
+    def __init__(
+        self,
+        client: Client,
+        group: str,
+        version: str,
+        plural: str,
+        *,
+        metadata_only: bool = False,
+        lean: bool = False,
+    ) -> None:
         self._client = client
         self.group = group
         self.version = version
         self.plural = plural
         self._metadata_only = metadata_only
+        self._lean = lean
 
     def outlines(self) -> Resource:
         """The same, but lists and watches give of each object only apiVersion, kind and metadata, and of that neither
         annotations nor managedFields; an aggregated API may give all."""
         return Resource(self._client, self.group, self.version, self.plural, metadata_only=True)
+
+    def lean(self) -> Resource:
+        """The same, but lists and watches give objects without managedFields, which is often half of them; an
+        aggregated API may give it. An update of such an object leaves its managedFields as they are."""
+        return Resource(self._client, self.group, self.version, self.plural, lean=True)
 
     @property
     def client(self) -> Client:
@@ -135,6 +150,7 @@ class Resource:
             limit=limit,
             limit_bytes=LIST_BYTES,
             metadata_only=self._metadata_only,
+            without_managed_fields=self._lean,
         )
         setattr(request, "continue", continue_)
         body = await self._client.call("List", request.SerializeToString(), read=True)
@@ -194,6 +210,7 @@ class Resource:
             allow_bookmarks=bookmarks,
             send_initial_events=initial_events,
             metadata_only=self._metadata_only,
+            without_managed_fields=self._lean,
         )
         async for message in self._client.stream("Watch", request.SerializeToString()):
             events: list[Event] = []

@@ -14,7 +14,7 @@ from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.manager import AutoscalerManager
 from argosy.control_plane.autoscaler.nodes.provider import Prices
 from argosy.control_plane.autoscaler.nodes.provider_choice import open_provider
-from argosy.daemon import flags
+from argosy.daemon import flags, process_memory
 from argosy.daemon.entry import client_of, until_signalled
 from argosy.host import Host, real_host
 from argosy.wire.http2.network import Http2Network
@@ -24,6 +24,7 @@ from argosy.wire.rpc import Tls
 def main() -> int:
     options = flags.parse(Config, "argosy-autoscaler", "Argosy's autoscalers.")
     logs.setup(options.log_level, options.log_file)
+    process_memory.search_seldom()
     host = real_host()
     try:
         options.validate()

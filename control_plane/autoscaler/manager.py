@@ -64,4 +64,4 @@ class AutoscalerManager:
             from argosy.control_plane.autoscaler.nodes.controller import NodeAutoscaler
 
             kinds.append(NodeAutoscaler)
-        await run_controllers(Context(self._config, self._host, self._client), kinds)
+        await run_controllers(Context(self._config, self._host, self._client, lean=True), kinds)

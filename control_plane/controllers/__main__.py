@@ -13,7 +13,7 @@ from argosy import logs, work_queue
 from argosy.control_plane.controllers.base import Measured
 from argosy.control_plane.controllers.config import Config
 from argosy.control_plane.controllers.manager import ControllerManager, select
-from argosy.daemon import flags
+from argosy.daemon import flags, process_memory
 from argosy.daemon.api_calls import ApiCalls
 from argosy.daemon.component_server import ComponentServer
 from argosy.daemon.entry import client_of, together, until_signalled
@@ -24,6 +24,7 @@ from argosy.host import Host, real_host
 def main() -> int:
     options = flags.parse(Config, "argosy-controllers", "Argosy's controller manager.")
     logs.setup(options.log_level, options.log_file)
+    process_memory.search_seldom()
     try:
         options.validate()
         select(options.controllers, snapshots=options.volume_snapshots)

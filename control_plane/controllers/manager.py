@@ -50,7 +50,8 @@ class ControllerManager:
 
     async def _lead(self) -> None:
         try:
-            await run_controllers(Context(self._config, self._host, self._client), self._selected, self._began)
+            context = Context(self._config, self._host, self._client, lean=True)
+            await run_controllers(context, self._selected, self._began)
         finally:
             self.controllers = []
 

@@ -15,7 +15,7 @@ from argosy.control_plane.aggregated.server import AggregatedServer
 from argosy.control_plane.metrics import node_tls
 from argosy.control_plane.metrics.config import Config
 from argosy.control_plane.metrics.server import MetricsServer
-from argosy.daemon import flags
+from argosy.daemon import flags, process_memory
 from argosy.daemon.entry import client_of, until_signalled
 from argosy.host import Host, real_host
 from argosy.wire.http_pool import PooledHttp
@@ -24,6 +24,7 @@ from argosy.wire.http_pool import PooledHttp
 def main() -> int:
     options = flags.parse(Config, "argosy-metrics", "Argosy's metrics server.")
     logs.setup(options.log_level, options.log_file)
+    process_memory.search_seldom()
     try:
         options.validate()
     except ValueError as error:

@@ -42,9 +42,9 @@ class MetricsServer:
         self._config = config
         self._host = host
         self._http = http
-        self._informers = InformerFactory(client, host)
+        self._informers = InformerFactory(client, host, lean=True)
         self._nodes = self._informers.of(client.nodes)
-        self._pods = self._informers.of(client.pods)
+        self._pods = self._informers.metadata_informer("", "v1", "pods")
         self._services = ServiceLookup.of(self._informers)
         self._settings = self._informers.of(
             client.configmaps, fields=f"metadata.name={config.adapter_config.partition('/')[2]}"

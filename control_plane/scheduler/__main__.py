@@ -9,7 +9,7 @@ import uvloop
 from argosy import logs
 from argosy.control_plane.scheduler.config import Config
 from argosy.control_plane.scheduler.scheduler import Scheduler
-from argosy.daemon import flags
+from argosy.daemon import flags, process_memory
 from argosy.daemon.api_calls import ApiCalls
 from argosy.daemon.component_server import ComponentServer
 from argosy.daemon.entry import client_of, together, until_signalled
@@ -32,6 +32,7 @@ async def serve(config: Config) -> None:
 def main() -> None:
     config = flags.parse(Config, "scheduler", "Gives each pod a node.")
     logs.setup(config.log_level, config.log_file)
+    process_memory.search_seldom()
     try:
         uvloop.run(serve(config))
     except UserError as error:

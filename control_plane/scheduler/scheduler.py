@@ -83,7 +83,7 @@ class Scheduler:
         self._config = config = settings.beneath(config)
         self._host = host
         self._client = client
-        self._factory = InformerFactory(client, host)
+        self._factory = InformerFactory(client, host, lean=True)
         self._recorders = {item.name: EventRecorder(client, host, item.name) for item in settings.profiles}
         self._writer = Writer(client, host, self._recorders, config.parallel_binds)
         self._extenders = Extenders(settings.extenders, http or StreamHttp(), self._factory)

@@ -24,6 +24,7 @@ import uvloop
 
 from argosy import logs
 from argosy.client import Client
+from argosy.daemon import process_memory
 from argosy.daemon.flags import option, parse
 from argosy.host import Host, real_host
 from argosy.node_agent.agent import NodeAgent
@@ -252,6 +253,7 @@ if __name__ == "__main__":
         "Nodes that only pretend to run their pods, many in one process.",
     )
     logs.setup(settings.log_level, settings.log_file)
+    process_memory.search_seldom()
     try:
         uvloop.run(main(settings))
     except (OSError, ValueError) as error:

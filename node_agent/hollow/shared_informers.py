@@ -143,9 +143,9 @@ class SharedInformers:
 
     def __init__(self, client: Client, host: Host) -> None:
         """`run` must run for the nodes to see anything."""
-        bound = Informer(client.pods, host, fields="spec.nodeName!=")
+        bound = Informer(client.pods.lean(), host, fields="spec.nodeName!=")
         self._pods = SharedInformer(bound, lambda pod: str(meta.spec(pod).get("nodeName") or ""))
-        self._nodes = SharedInformer(Informer(client.nodes, host), meta.name)
+        self._nodes = SharedInformer(Informer(client.nodes.lean(), host), meta.name)
         services = Informer(client.services, host, transform=service_essence)
         self._services = SharedInformer(services, lambda _service: "")
 

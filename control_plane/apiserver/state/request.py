@@ -55,6 +55,8 @@ class ListOptions:
     """Of our own wire, which has a limit of its own: about so much is given at a time, at any resourceVersion."""
     metadata_only: bool = False
     """Also of our own wire: what is given of each object is its outline."""
+    without_managed_fields: bool = False
+    """Likewise."""
     continue_: str = ""
     timeout_s: float | None = None
     allow_bookmarks: bool = False

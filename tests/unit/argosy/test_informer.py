@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable
 
 from argosy.client import Client
 from argosy.host import SeededRng
-from argosy.informer import InformerFactory, by_label
+from argosy.informer import Cache, InformerFactory, by_label
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.wire.memory import MemoryNetwork
@@ -223,3 +223,17 @@ async def test_it_goes_on_at_once_when_a_server_answers_others_again(
         api.remove("configmaps", "default/a")
         await asyncio.sleep(0.5)
         assert informer.keys() == []
+
+
+def test_an_index_costs_nothing_until_it_is_asked_and_is_right_from_then_on() -> None:
+    cache, asked = Cache(), []
+    cache.add_index("app", lambda obj: asked.append(obj) or [obj["app"]])
+    for key, app in (("a", "web"), ("b", "web"), ("a", "db"), ("c", "web")):
+        cache.put(key, {"name": key, "app": app})
+    cache.pop("b")
+    assert asked == []
+    assert [obj["name"] for obj in cache.by_index("app", "web")] == ["c"]
+    cache.put("a", {"name": "a", "app": "web"})
+    cache.put("c", {"name": "c", "app": "web", "changed": True})
+    assert [obj["name"] for obj in cache.by_index("app", "web")] == ["c", "a"]
+    assert cache.index_values("app") == ["web"]

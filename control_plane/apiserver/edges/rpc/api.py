@@ -39,8 +39,9 @@ from argosy.control_plane.apiserver.state.request import (
     WatchItem,
     WriteOptions,
 )
-from argosy.objects import errors
+from argosy.objects import errors, meta
 from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
 from argosy.wire.rpc import Call, Code, Methods, RpcError, count_within
 
@@ -233,6 +234,7 @@ class GrpcApi:
             limit=message.limit,
             limit_bytes=message.limit_bytes,
             metadata_only=message.metadata_only,
+            without_managed_fields=message.without_managed_fields,
             continue_=getattr(message, "continue"),
         )
         if remote := self._aggregated.remote(message.target):
@@ -245,6 +247,8 @@ class GrpcApi:
         served, version = result.served, result.served.api_version
         if options.metadata_only:
             items = [entry.outline(version) for entry in result.entries]
+        elif options.without_managed_fields:
+            items = [_lean(entry.form(served.convert, version)[0]) for entry in result.entries]
         else:
             items = [entry.form(served.convert, version)[1] for entry in result.entries]
         answer = pb.ObjectList(
@@ -328,6 +332,7 @@ class GrpcApi:
                 resource_version_match="NotOlderThan" if message.send_initial_events else "",
                 allow_bookmarks=message.allow_bookmarks or message.send_initial_events,
                 metadata_only=message.metadata_only,
+                without_managed_fields=message.without_managed_fields,
                 send_initial_events=True if message.send_initial_events else None,
             )
             if remote := self._aggregated.remote(message.target):
@@ -388,13 +393,19 @@ def _messages(request: Request, batch: Sequence[WatchItem], counted: Callable[[b
         if request.options.metadata_only and item.item is not None:
             kind, json = item.item.type, item.item.entry.outline(request.served.api_version)
         else:
-            kind, _, json = line(request, item)
+            kind, obj, json = line(request, item)
+            if request.options.without_managed_fields and item.item is not None:
+                json = _lean(obj)
         if size and size + len(json) > MESSAGE_BYTES:
             yield message.SerializeToString()
             message, size = pb.WatchEvents(), 0
         message.events.add(type=_EVENTS[kind], json=counted(json))
         size += len(json)
     yield message.SerializeToString()
+
+
+def _lean(obj: JsonObject) -> bytes:
+    return orjson.dumps(meta.without_managed_fields(obj))
 
 
 def _options(message: pb.WriteOptions, force: bool = False) -> WriteOptions:

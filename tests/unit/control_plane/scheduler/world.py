@@ -14,6 +14,7 @@ from argosy.kinds import KINDS
 from argosy.objects import conditions, errors, field_selectors, meta
 from argosy.objects.types import JsonObject
 from argosy.sdk.builtin_resources import Builtin, BuiltinResources
+from argosy.sdk.traffic import Traffic
 from argosy.wire.http import MemoryHttp
 from tests.sim import virtual
 
@@ -46,6 +47,9 @@ class FakeResource:
     def __init__(self, api: "FakeApi", group: str, version: str, plural: str) -> None:
         self.api, self.group, self.version, self.plural = api, group, version, plural
         self.kind = KINDS.resource(group, plural)
+
+    def lean(self) -> "FakeResource":
+        return self
 
     async def list(self, **options: Any) -> ObjectList:
         matches = self._matcher(options)
@@ -131,6 +135,7 @@ class FakeApi(BuiltinResources):
     pods = Builtin()
 
     def __init__(self) -> None:
+        self.traffic = Traffic()
         self.objects: dict[tuple[str, str], JsonObject] = {}
         self.history: list[tuple[int, str, JsonObject | None, JsonObject | None]] = []
         self.revision = 1

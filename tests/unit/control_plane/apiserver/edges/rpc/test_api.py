@@ -128,6 +128,20 @@ async def test_outlines_are_short_however_large_the_objects_are(api, *, monkeypa
 
 
 @scene("with_api")
+async def test_lean_objects_lack_managed_fields_alone_and_an_update_of_one_keeps_them(api) -> None:
+    made = await api.configmaps.create({**config_map("one"), "data": {"a": "1"}})
+    owners = made["metadata"].pop("managedFields")
+    listed = await api.configmaps.lean().list(namespace="default", fields="metadata.name=one")
+    assert listed.items == [made]
+    updated = await api.configmaps.update({**made, "metadata": {**made["metadata"], "labels": {"a": "b"}}})
+    assert updated["metadata"].pop("managedFields")[0]["fieldsV1"].items() >= owners[0]["fieldsV1"].items()
+    watch = api.configmaps.lean().watch(resource_version=listed.resource_version)
+    (event,) = await take(watch, 1)
+    assert event.object == updated
+    await watch.aclose()
+
+
+@scene("with_api")
 async def test_others_have_their_turn_while_a_long_list_is_decoded(api, *, monkeypatch) -> None:
     monkeypatch.setattr(sdk_resource, "DECODE_ITEMS", 3)
     for number in range(12):
