@@ -56,12 +56,19 @@ Answering = Callable[[StatusRequest], Awaitable[StatusResponse]]
 class StatusServer:
     """`run` serves until cancelled. An address that is taken is tried again: the process has other work to do."""
 
-    def __init__(self, address: str, answer: Answering, tls: Callable[[], ssl.SSLContext] | None = None) -> None:
+    def __init__(
+        self,
+        address: str,
+        answer: Answering,
+        tls: Callable[[], ssl.SSLContext] | None = None,
+        most_connections: int = MAX_CONNECTIONS,
+    ) -> None:
         """`address` is IP:PORT."""
         self._address = address
         self._answer = answer
         self._tls = tls
         self._connections = 0
+        self._most_connections = most_connections
         self.port = 0
         self.listening = asyncio.Event()
 
@@ -104,7 +111,7 @@ class StatusServer:
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._connections += 1
         try:
-            if self._connections <= MAX_CONNECTIONS:
+            if self._connections <= self._most_connections:
                 while await self._exchange(reader, writer):
                     pass
         except (OSError, TimeoutError, asyncio.IncompleteReadError, asyncio.LimitOverrunError):

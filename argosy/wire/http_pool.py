@@ -50,7 +50,8 @@ class _Idle:
 
 
 class PooledHttp:
-    def __init__(self) -> None:
+    def __init__(self, idle_max: int = IDLE_MAX) -> None:
+        self._idle_max = idle_max
         self._idle: dict[Target, list[_Idle]] = {}
         self._count = 0
         self._trusting: ssl.SSLContext | None = None
@@ -163,7 +164,7 @@ class PooledHttp:
     def _keep(self, target: Target, connection: Connection) -> None:
         kept = self._idle.setdefault(target, [])
         is_old = asyncio.get_running_loop().time() - connection.made_s > OLD_S
-        if is_old or len(kept) >= IDLE_PER_TARGET or self._count >= IDLE_MAX or connection.reader.at_eof():
+        if is_old or len(kept) >= IDLE_PER_TARGET or self._count >= self._idle_max or connection.reader.at_eof():
             connection.writer.close()
             if not kept:
                 del self._idle[target]

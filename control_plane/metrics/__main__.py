@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import resource
 import sys
 
 import uvloop
@@ -41,7 +42,9 @@ async def _run(options: Config, host: Host) -> None:
 
 async def _serve(options: Config, host: Host, client: Client) -> None:
     to_nodes = node_tls.context(options.ca, options.certificate, options.key) if options.ca else None
-    runtime = MetricsServer(options, host, client, PooledHttp(), to_nodes)
+    # A connection to each node is kept, as far as there are descriptors: a handshake costs more than a scrape.
+    http = PooledHttp(idle_max=resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 2)
+    runtime = MetricsServer(options, host, client, http, to_nodes)
     trust, access = Trust(client, host.clock), Access(client, host.clock)
     server = AggregatedServer(runtime.api.groups(), runtime.api.answer, trust, access, host.clock)
     working = asyncio.ensure_future(runtime.run())

@@ -17,13 +17,16 @@ log = logs.get("metrics.scraper")
 
 AT_ONCE = 32
 MAX_TEXT_BYTES = 8 << 20
+UNREAD = ("#", "pod_", "container_swap_", "container_start_")
+"""Most lines of a node's answer begin so; to parse them is most of a scrape."""
 
 
 def samples(text: str) -> Iterator[Sample]:
-    """Prometheus' text form. Raises ValueError for anything else."""
+    """Prometheus' text form, but for what nobody reads. Raises ValueError for anything else."""
     from prometheus_client.parser import text_string_to_metric_families
 
-    for family in text_string_to_metric_families(text):
+    wanted = "\n".join(line for line in text.split("\n") if not line.startswith(UNREAD))
+    for family in text_string_to_metric_families(wanted):
         for item in family.samples:
             yield Sample(item.name, item.labels, item.value, float(item.timestamp or 0.0))
 

@@ -19,7 +19,7 @@ import orjson
 from argosy import logs
 from argosy.client import Client
 from argosy.daemon.exposition import CONTENT_TYPE, process, text
-from argosy.daemon.status_server import NOT_FOUND, StatusRequest, StatusResponse, StatusServer
+from argosy.daemon.status_server import MAX_CONNECTIONS, NOT_FOUND, StatusRequest, StatusResponse, StatusServer
 from argosy.host import Clock
 from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.kubelet_api import cadvisor, metrics
@@ -32,6 +32,8 @@ from argosy.node_agent.network.command import CommandError, run
 
 log = logs.get("node_agent.hollow.hollow_server")
 
+NODE_CONNECTIONS: Final = 5
+"""Collectors keep theirs: the metrics server one to each node, Prometheus one for each path."""
 NOTHING: Final = GroupUsage(0, 0, 0, 0, 0, 0, 0, 0, 0)
 Agents = Callable[[str], tuple[str, NodeAgent | None]]
 """A node's name by its address, and its agent while it has power. Raises KeyError."""
@@ -68,7 +70,8 @@ class HollowServer:
         self._clock = clock
         self._access: dict[str, Access] = {}
         """Of the nodes that were asked."""
-        self.server = StatusServer(f"[::]:{port}" if ":" in addresses.first else f"0.0.0.0:{port}", self.answer, tls)
+        listen = f"[::]:{port}" if ":" in addresses.first else f"0.0.0.0:{port}"
+        self.server = StatusServer(listen, self.answer, tls, MAX_CONNECTIONS + NODE_CONNECTIONS * addresses.count)
 
     async def run(self) -> None:
         """Until cancelled."""
