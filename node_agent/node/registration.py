@@ -118,6 +118,8 @@ class Registration:
         """The Node after the last write, as the API server answered it."""
         self._written: JsonObject = {}
         self._written_at: float | None = None
+        self._made: JsonObject | None = None
+        """The Node that this agent has just created, until it has a lease."""
         self._poke = asyncio.Event()
         self.on_deleted: Callable[[], None] = lambda: None
         """Called when the Node turns out to be gone, before it is made anew."""
@@ -182,6 +184,8 @@ class Registration:
                     if error.code != 404:
                         raise
                 node = await self._nodes.create(wanted)
+                self._made = node
+                self._written, self._written_at = wanted["status"], self._host.clock.monotonic()
                 log.info("node registered", node=self._config.node_name)
                 self._recorder.event(self.reference(), "Normal", "Starting", "Starting kubelet.")
                 return node
@@ -349,26 +353,35 @@ class Registration:
             "leaseDurationSeconds": self._config.node_lease_duration_s,
             "renewTime": rfc3339_micro(self._host.clock.now()),
         }
+        made, self._made = self._made, None
+        if lease is None and made is not None:
+            try:
+                return await self._create_lease(renewal, _as_owner(made))
+            except ApiError as error:
+                if error.code != 409:
+                    raise
         if lease is None:
             try:
                 lease = await self._leases.get(name, namespace=LEASE_NAMESPACE)
             except ApiError as error:
                 if error.code != 404:
                     raise
-                metadata = {"name": name, "namespace": LEASE_NAMESPACE, "ownerReferences": [await self._owner()]}
-                new = {
-                    "apiVersion": "coordination.k8s.io/v1",
-                    "kind": "Lease",
-                    "metadata": metadata,
-                    "spec": renewal,
-                }
-                return await self._leases.create(new)
+                return await self._create_lease(renewal, await self._owner())
         lease = {**lease, "spec": {**meta.spec(lease), **renewal}}
         if not meta.metadata(lease).get("ownerReferences"):
             lease["metadata"] = {**meta.metadata(lease), "ownerReferences": [await self._owner()]}
         return await self._leases.update(lease)
 
+    async def _create_lease(self, spec: JsonObject, owner: JsonObject) -> JsonObject:
+        metadata = {"name": self._config.node_name, "namespace": LEASE_NAMESPACE, "ownerReferences": [owner]}
+        return await self._leases.create(
+            {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata, "spec": spec}
+        )
+
     async def _owner(self) -> JsonObject:
         """Of the lease: without one it would outlive its Node for ever. Raises ApiError, NotFound without a Node."""
-        node = await self._nodes.get(self._config.node_name)
-        return {"apiVersion": "v1", "kind": "Node", "name": meta.name(node), "uid": meta.uid(node)}
+        return _as_owner(await self._nodes.get(self._config.node_name))
+
+
+def _as_owner(node: JsonObject) -> JsonObject:
+    return {"apiVersion": "v1", "kind": "Node", "name": meta.name(node), "uid": meta.uid(node)}

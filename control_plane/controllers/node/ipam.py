@@ -116,6 +116,8 @@ class NodeIpamController(Controller):
         """What nodes had that are gone, by name. One whose agent runs on comes back, best with the same addresses."""
         self._wanting: dict[str, None] = {}
         """Nodes that got none, as all were taken."""
+        self._tried: set[str] = set()
+        """Holders that were to get shares, until the cache shows these."""
         self._nodes = self.informer(NODES)
         self._nodes.add_handler(added=self._seen, updated=lambda _old, new: self._seen(new), deleted=self._gone)
 
@@ -123,6 +125,7 @@ class NodeIpamController(Controller):
         if not self._sets:
             return
         if cidrs(node):
+            self._tried.discard(_holder(node))
             self._occupy(node)
         elif not meta.is_deleting(node):
             self.enqueue(node)
@@ -134,6 +137,7 @@ class NodeIpamController(Controller):
         if len(self._former) > MAX_FORMER:
             del self._former[next(iter(self._former))]
         self._wanting.pop(meta.name(node), None)
+        self._tried.discard(_holder(node))
         for name in self._wanting:
             self.queue.add(name)
 
@@ -174,11 +178,14 @@ class NodeIpamController(Controller):
         node = self._nodes.get(key)
         if node is None or cidrs(node) or meta.is_deleting(node):
             return None
-        live = await self.reader(NODES).get(key)
-        if meta.uid(live) != meta.uid(node) or cidrs(live):
-            self._seen(live)
-            return None
-        holder = _holder(node)
+        holder, live = _holder(node), node
+        # The write names the version that it goes by. Only after an earlier try may the cache be behind what is held.
+        if holder in self._tried:
+            live = await self.reader(NODES).get(key)
+            if meta.uid(live) != meta.uid(node) or cidrs(live):
+                self._seen(live)
+                return None
+        self._tried.add(holder)
         self._release(node)
         former = self._former.get(key) or [()] * len(self._sets)
         shares = [each.allocate(holder, had) for each, had in zip(self._sets, former, strict=True)]

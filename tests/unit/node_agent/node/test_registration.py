@@ -51,6 +51,17 @@ async def test_a_node_with_an_agent_is_registered_and_leased(world: World) -> No
 
 
 @scene(play, start=False)
+async def test_a_new_node_is_not_told_again_what_it_was_created_with(world: World) -> None:
+    world.api.pod_cidr = ""
+    world.start()
+    await asyncio.sleep(5)
+    world.api.give_range(NODE, "10.244.1.0/24")
+    await world.until(lambda: conditions.is_true(world.api.one("nodes", NODE) or {}, "Ready"))
+    writes = [call[:2] for call in world.api.calls if call[1] != "events"]
+    assert writes == [("create", "nodes"), ("create", "leases"), ("patch", "nodes")]
+
+
+@scene(play, start=False)
 async def test_a_lease_has_its_node_as_owner_also_when_none_wrote_it_before(world: World) -> None:
     world.api.put("leases", {"metadata": {"name": NODE, "namespace": "kube-node-lease"}, "spec": {}})
     world.start()

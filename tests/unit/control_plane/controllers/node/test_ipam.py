@@ -86,6 +86,20 @@ async def test_a_stale_cache_gives_no_network_twice(world: World) -> None:
 
 
 @scene(run)
+async def test_a_cache_that_is_behind_its_own_write_frees_no_network(world: World) -> None:
+    manager = world.controllers(IPAM, cluster_cidr=("10.244.0.0/23",))
+    await world.settle()
+    [controller] = manager.controllers
+    controller._nodes._apply = lambda _obj: None  # type: ignore[attr-defined]
+    for name in ("a", "a", "b", "c"):
+        if world.api.one("nodes", name) is None:
+            controller._nodes._cache.put(name, world.api.put("nodes", node(name)))  # type: ignore[attr-defined]
+        controller.queue.add(name)
+        await world.settle()
+    assert networks(world) == {"a": ["10.244.0.0/24"], "b": ["10.244.1.0/24"], "c": []}
+
+
+@scene(run)
 async def test_a_write_of_unknown_outcome_keeps_its_network_reserved(world: World) -> None:
     world.controllers(IPAM, cluster_cidr=("10.244.0.0/16",))
     world.api.fail = lambda verb, _resource, obj: (
