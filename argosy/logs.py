@@ -8,6 +8,7 @@ Lines go to stderr, or with a file name to a file that rotates at 10 MiB, three 
 
 from __future__ import annotations
 
+import functools
 import json
 import logging
 import logging.handlers
@@ -20,8 +21,14 @@ KEPT_FILES = 3
 class Log:
     """A named logger whose records carry key=value pairs."""
 
-    def __init__(self, logger: logging.Logger) -> None:
-        self._logger = logger
+    def __init__(self, name: str) -> None:
+        self._name = name
+
+    @functools.cached_property
+    def _logger(self) -> logging.Logger:
+        """Not before it is used: `setup` writes to every logger that there is, and a forked process would have to
+        copy the pages of hundreds that only others use."""
+        return logging.getLogger(self._name)
 
     def is_debugging(self) -> bool:
         """For lines whose pairs take time to work out."""
@@ -50,7 +57,7 @@ class Log:
 
 
 def get(name: str) -> Log:
-    return Log(logging.getLogger(name))
+    return Log(name)
 
 
 def setup(level: str = "info", file: str = "") -> None:

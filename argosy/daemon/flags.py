@@ -22,6 +22,14 @@ from argosy.objects import booleans, durations
 
 C = TypeVar("C")
 FAULT_CONTROLS: Final = "--fault-controls"
+_PLAIN_TYPES: Final[dict[object, Any]] = {
+    "str": str,
+    "int": int,
+    "float": float,
+    "bool": bool,
+    "tuple[str, ...]": tuple[str, ...],
+}
+"""By the text of their annotations, which `get_type_hints` would compile one by one."""
 
 
 def option(
@@ -88,10 +96,9 @@ class _Repeated(argparse.Action):
 def parser(config: type[object], program: str, description: str) -> argparse.ArgumentParser:
     """The argument parser of a dataclass."""
     result = argparse.ArgumentParser(prog=program, description=description, allow_abbrev=False)
-    hints = get_type_hints(config)
     for item in dataclasses.fields(cast(Any, config)):
         flag = _flag(item.name)
-        hint = hints[item.name]
+        hint = _PLAIN_TYPES.get(item.type) or get_type_hints(config)[item.name]
         required = item.default is dataclasses.MISSING and item.default_factory is dataclasses.MISSING
         text = item.metadata.get("help", "")
         default = None if required else item.default
