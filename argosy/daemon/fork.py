@@ -21,10 +21,14 @@ def module_of(arguments: Sequence[str]) -> str:
 def become(arguments: Sequence[str]) -> None:
     """Run such a command line as the main program, on the modules that are here already."""
     gc.enable()
+    take(arguments)
+    runpy.run_module(module_of(arguments), run_name="__main__", alter_sys=True)
+
+
+def take(arguments: Sequence[str]) -> None:
+    """Have such a command line from now on."""
     show(arguments)
-    module = module_of(arguments)
     sys.argv = list(arguments[arguments.index("-m") + 1 :])
-    runpy.run_module(module, run_name="__main__", alter_sys=True)
 
 
 def be_known_as(name: str) -> None:

@@ -6,6 +6,7 @@ uncompressed: they are loaded once, from a local file, and unpacking is what tak
 
 from __future__ import annotations
 
+import functools
 import hashlib
 import io
 import json
@@ -70,8 +71,10 @@ def archive(images: Sequence[Image], *, arch: str = "") -> bytes:
     arch = arch or architecture()
     blobs: dict[str, bytes] = {}
 
+    digest_of = functools.cache(digest)
+
     def put(blob: bytes) -> dict[str, Any]:
-        name = digest(blob)
+        name = digest_of(blob)
         blobs[name] = blob
         return {"digest": name, "size": len(blob)}
 

@@ -7,19 +7,20 @@ from __future__ import annotations
 
 import contextlib
 import os
-import subprocess
 import sys
 from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any, Final
 
 from argosy.deploy.lifecycle import control_socket
+from argosy.deploy.lifecycle.head_start import HeadStart
 from argosy.deploy.linux import children, locks
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec import cluster, node_stop
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
 from argosy.deploy.spec.cluster import current as current
 from argosy.deploy.spec.layout import Layout
+from argosy.deploy.spec.processes import SUPERVISOR
 from argosy.errors import UserError
 from argosy.host import real_host
 from argosy.places import which
@@ -88,12 +89,11 @@ def is_running(layout: Layout) -> bool:
 
 
 def prepare(config: ClusterConfig, layout: Layout) -> None:
-    """Everything that is on disk before the first process starts: configuration, certificates, bytecode."""
+    """Everything that is on disk before the first process starts: configuration, certificates."""
     from argosy.deploy.images import local_registry
     from argosy.deploy.lifecycle import cleanup
     from argosy.deploy.lifecycle.credentials import certificates
     from argosy.deploy.network.network import topology_of
-    from argosy.deploy.nodes import node
 
     cleanup.forget_logs(layout)
     for folder, mode in ((layout.state, 0o700), (layout.run, 0o700), (layout.logs, 0o755)):
@@ -101,32 +101,21 @@ def prepare(config: ClusterConfig, layout: Layout) -> None:
     cluster.save(config, layout)
     certificates.ensure(layout, config, topology_of(layout, config), real_host())
     local_registry.prepare(layout, config)
-    node.compile_packages()
 
 
-def start_supervisor(layout: Layout) -> None:
-    """Start it, detached, and wait until it answers. Raises LaunchError with the end of its log."""
+def start_supervisor(layout: Layout, begun: HeadStart | None = None) -> None:
+    """Start it, detached, or let one go on that has `begun`, and wait until it answers.
+
+    Raises LaunchError with the end of its log."""
     os.makedirs(layout.logs, exist_ok=True)
-    with open(layout.error_log("supervisor"), "ab") as output:
-        process = subprocess.Popen(
-            [
-                sys.executable,
-                "-m",
-                "argosy.deploy.supervisor",
-                "--name",
-                layout.name,
-                "--log-file",
-                layout.log("supervisor"),
-            ],
-            stdin=subprocess.DEVNULL,
-            stdout=output,
-            stderr=output,
-            start_new_session=True,
-            cwd="/",
-        )
-    up = wait_until(lambda: process.poll() is not None or is_running(layout), SUPERVISOR_UP_S)
-    if process.poll() is not None or not up:
-        raise LaunchError(f"the supervisor did not come up: {tail(layout.log('supervisor'))}")
+    line = [sys.executable, "-m", SUPERVISOR, "--name", layout.name, "--log-file", layout.log("supervisor")]
+    with begun or HeadStart() as head_start, open(layout.error_log("supervisor"), "ab") as output:
+        head_start.go_on(line, output.fileno())
+        process = head_start.process
+        up = wait_until(lambda: process.poll() is not None or is_running(layout), SUPERVISOR_UP_S)
+        if process.poll() is not None or not up:
+            said = head_start.errors() or tail(layout.log("supervisor"))
+            raise LaunchError(f"the supervisor did not come up: {said}")
 
 
 def check_supervised(layout: Layout) -> None:
@@ -204,7 +193,10 @@ def _end_supervisor(layout: Layout, *, remove: bool, within_s: float = STOP_S) -
 
 def reload(config: ClusterConfig, layout: Layout) -> None:
     """Make a changed configuration true. Raises ControlError."""
+    from argosy.deploy.nodes import node
+
     prepare(config, layout)
+    node.compile_packages()
     control_socket.call(layout, "reload")
 
 

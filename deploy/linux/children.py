@@ -51,6 +51,18 @@ def inherit_environment(names: Sequence[str]) -> dict[str, str]:
     return {name: os.environ[name] for name in names if name in os.environ}
 
 
+def environment() -> dict[str, str]:
+    """Of a cluster's processes on the host."""
+    return {**inherit_environment(("PATH", "HOME", "LANG", "PYTHONPATH")), **FRUGAL}
+
+
+def kill_session(leader: subprocess.Popen[bytes]) -> None:
+    """End a child that began a session, and what it forked in that."""
+    with contextlib.suppress(ProcessLookupError):
+        os.killpg(leader.pid, signal.SIGKILL)
+    leader.wait()
+
+
 def become_subreaper() -> None:
     """Orphans below this process become its children, so that none stays as a zombie."""
     ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)

@@ -7,6 +7,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import importlib.util
 import json
 import os
@@ -26,7 +27,7 @@ from argosy.deploy.linux.files import write_private
 from argosy.deploy.nodes import containerd, disks, loop_devices
 from argosy.deploy.spec import node_stop
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
-from argosy.deploy.spec.layout import AGENT_PORT, Layout
+from argosy.deploy.spec.layout import AGENT_PORT, GO_AHEAD, Layout
 from argosy.deploy.spec.topology import NodePlace, Topology
 from argosy.errors import UserError
 from argosy.ip_families import IPV6, host_port
@@ -189,6 +190,7 @@ def services(config: ClusterConfig, topology: Topology, node: NodeConfig, cni_bi
             "log": f"{LOGS_IN_NODE}/{log}",
             "stop_order": stop_order,
             "hold": f"{CONTROLS_IN_NODE}/{name}.hold",
+            "after": f"{CONTROLS_IN_NODE}/{GO_AHEAD}" if name in CONTROLLED else "",
         }
 
     runtime = [containerd.program(), "--config", containerd.CONFIG]
@@ -263,6 +265,18 @@ def boot_spec(
             "PYTHONDONTWRITEBYTECODE": "1",
         },
     }
+
+
+def keep_back(layout: Layout, name: str) -> None:
+    """When this node boots, only its containerd starts: who asks an API server that is not there yet pauses longer
+    each time, and would be late when it comes."""
+    with contextlib.suppress(FileNotFoundError):
+        os.unlink(layout.go_ahead_file(name))
+
+
+def let_go(layout: Layout, name: str) -> None:
+    """Its agent and proxy may start, now and at each boot. Raises OSError."""
+    write_private(layout.go_ahead_file(name), "")
 
 
 def boot(spec_file: str, log: int) -> str:

@@ -67,6 +67,7 @@ MAX_SEGMENTS: Final = 9
 """The nodes of the second have 10.77.8.0/24, those of the last 10.77.15.0/24."""
 FIRST_HOLLOW_IP: Final = "10.77.16.1"
 HOLLOW_RANGE: Final = "10.77.16.0/20"
+GO_AHEAD: Final = "go-ahead"
 HOLLOW_LABEL: Final = "argosy.dev/hollow=true"
 MAX_HOLLOW_NODES: Final = 3500
 """Each has a /24 of the wide cluster network, and the real ones have theirs."""
@@ -246,6 +247,10 @@ class Layout:
     def hold_file(self, process: str) -> str:
         """There while a fault keeps a process from being started."""
         return f"{self.controls(process)}.hold"
+
+    def go_ahead_file(self, node: str) -> str:
+        """A node's agent and proxy are not started before it is there."""
+        return f"{self.controls(node)}/{GO_AHEAD}"
 
     @property
     def recording(self) -> str:

@@ -11,11 +11,13 @@ from argosy.deploy.spec import cluster
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.supervisor.listening_sockets import CannotListen
 from argosy.deploy.supervisor.supervisor import AlreadyRunning, Config, Supervisor
+from argosy.deploy.supervisor.zygote import Zygote
 
 log = logs.get("deploy.supervisor")
 
 
-def main() -> None:
+def main(zygote: Zygote | None = None) -> None:
+    """Without a zygote, every process of the cluster is executed."""
     flags = parse(Config, "argosy.deploy.supervisor", "Keeps a cluster running.")
     logs.setup(flags.log_level, flags.log_file)
     try:
@@ -23,7 +25,7 @@ def main() -> None:
         config = cluster.load(layout)
         if config is None:
             sys.exit(f"there is no cluster {flags.name!r}: {layout.config_file} is missing")
-        asyncio.run(Supervisor(config, layout).run())
+        asyncio.run(Supervisor(config, layout, zygote).run())
     except (AlreadyRunning, CannotListen, ValueError, cluster.ConfigError) as error:
         log.error("not started", error=error)
         sys.exit(str(error))

@@ -26,24 +26,23 @@ log = logs.get("deploy.spawner")
 
 
 class Spawner:
-    def __init__(self, layout: Layout) -> None:
-        self.environment = {
-            **children.inherit_environment(("PATH", "HOME", "LANG", "PYTHONPATH")),
-            **children.FRUGAL,
-        }
+    def __init__(self, layout: Layout, zygote: Zygote | None) -> None:
+        self.environment = children.environment()
         """Of every process."""
         self._layout = layout
-        self._zygote: Zygote | None = None
+        self._zygote = zygote
 
-    def begin_zygote(self, specs: Sequence[Process], *, with_nodes: bool) -> None:
+    def plan(self, specs: Sequence[Process], *, with_nodes: bool) -> None:
         """All modules are loaded once, for the time in which the cluster starts."""
+        if self._zygote is None:
+            return
         own = [spec for spec in specs if processes.is_own(spec)]
         modules = [
             *(forked.module_of(spec.arguments) for spec in own if spec.stage == 0),
             *(IN_NODES if with_nodes else ()),
             *(forked.module_of(spec.arguments) for spec in own if spec.stage > 0),
         ]
-        self._zygote = Zygote(self._layout.error_log("zygote"), list(dict.fromkeys(modules)), self.environment)
+        self._zygote.plan(self._layout.error_log("zygote"), list(dict.fromkeys(modules)))
 
     async def end_zygote(self) -> None:
         """What starts later gets the code that is there then, and the memory is free."""

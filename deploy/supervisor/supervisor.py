@@ -42,6 +42,7 @@ from argosy.deploy.supervisor.node_removal import NodeRemovals
 from argosy.deploy.supervisor.recorder import Recorder
 from argosy.deploy.supervisor.spawner import Spawner
 from argosy.deploy.supervisor.unit import FAILED_STARTS, Hooks, Unit
+from argosy.deploy.supervisor.zygote import Zygote
 from argosy.errors import UserError
 from argosy.host import real_host
 from argosy.ip_families import IPV6
@@ -59,7 +60,7 @@ NODE_STOP_ORDER: Final = 1
 CHANGING: Final = ("relay", "autoscaler", "controllers", "ingress", "registry")
 """Kinds of processes that are started again when they are to have other flags or ports, while the cluster runs."""
 STAGE_S: Final = 10.0
-STAGE_POLL_S: Final = 0.03
+STAGE_POLL_S: Final = 0.02
 
 log = logs.get("deploy.supervisor")
 
@@ -83,7 +84,7 @@ def _store_of(api_server: Process) -> str:
 class Supervisor:
     """Keeps one cluster; `run` ends after SIGTERM or a `stop` request."""
 
-    def __init__(self, config: ClusterConfig, layout: Layout) -> None:
+    def __init__(self, config: ClusterConfig, layout: Layout, zygote: Zygote | None = None) -> None:
         self.config = config
         """As it was read last; never changed in place."""
         self.layout = layout
@@ -104,7 +105,7 @@ class Supervisor:
         """One change at a time. What is read meanwhile is brought about by the next round, which waits here."""
         self._begun_s = 0.0
         self._node_removals = NodeRemovals(layout, self._bring_about, self._clear_node)
-        self._spawner = Spawner(layout)
+        self._spawner = Spawner(layout, zygote)
         self._recorder = Recorder(layout, self.units, lambda: self.config)
         self._registries: RegistryGateway | None = None
 
@@ -135,8 +136,9 @@ class Supervisor:
             adoptable = adoption.adoptable(self.layout)
             adoptees = {item.pid for item in adoptable.values()}
             await asyncio.to_thread(orphans.end, self.layout, self.specs.values(), adoptees)
-            if not adoptable:
-                self._spawner.begin_zygote(list(self.specs.values()), with_nodes=bool(self.config.nodes))
+            if adoptable:
+                await self._spawner.end_zygote()
+            self._spawner.plan(list(self.specs.values()), with_nodes=bool(self.config.nodes))
             groups = await self._serve_groups()
             await self._reconcile(adoptable)
             self._node_removals.attend(self.config)
@@ -273,13 +275,16 @@ class Supervisor:
         for spec in first:
             self._begin(spec.name, spec.stop_order, self._process_hooks(spec), adoptable)
         self._step("store and API server started")
-        if fresh:
-            await self._until(self._stores_answer)
-        for item in nodes.values():
-            self._begin(item.name, NODE_STOP_ORDER, self._node_hooks(item), adoptable)
+        booting = [name for name in nodes if name not in self.units]
+        for name in booting:
+            if fresh and name not in adoptable:
+                node.keep_back(self.layout, name)
+            self._begin(name, NODE_STOP_ORDER, self._node_hooks(nodes[name]), adoptable)
         self._step("nodes started")
         if fresh and self.config.has_control_plane:
             await self._until(self._api_answers)
+        for name in booting:
+            node.let_go(self.layout, name)
         for spec in later:
             self._begin(spec.name, spec.stop_order, self._process_hooks(spec), adoptable)
         self._step("control plane started")
@@ -292,13 +297,6 @@ class Supervisor:
             if loop.time() >= deadline_s or self._stopping.is_set():
                 return
             await asyncio.sleep(STAGE_POLL_S)
-
-    def _stores_answer(self) -> bool:
-        return all(
-            netns.accepts(spec.namespace, spec.probe.host, spec.probe.port)
-            for spec in self.specs.values()
-            if spec.kind == "etcd" and spec.probe is not None
-        )
 
     def _api_answers(self) -> bool:
         return netns.accepts_unix(self.layout.api_socket())

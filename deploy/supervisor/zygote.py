@@ -1,14 +1,15 @@
 """Many Python processes started at once: one loads their modules, and each begins as a fork of it.
 
-A cluster's start is bound by a dozen processes that load much the same modules. `python -m
-argosy.deploy.supervisor.zygote` loads them once, in the order in which they are needed. What it forks is as `python
--m MODULE` would be: the supervisor's child, in a session of its own, with its own network namespace, log, sockets and
+A cluster's start is bound by a dozen processes that load much the same modules. The zygote, an early fork of the
+supervisor (`head_start`), loads them once, in the order in which they are needed. What it forks is as `python -m
+MODULE` would be: the supervisor's child, in a session of its own, with its own network namespace, log, sockets and
 command line; only its memory is shared with the others as long as nobody writes to it. A node's PID 1 is forked, too,
 and forks its agent and proxy in turn. No thread runs and no event loop was made where a fork begins.
 """
 
 from __future__ import annotations
 
+import functools
 import gc
 import importlib
 import json
@@ -16,15 +17,15 @@ import os
 import select
 import signal
 import socket
-import subprocess
 import sys
 import threading
 from collections import deque
 from collections.abc import Mapping, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from typing import Final
 
 from argosy.daemon import fork as forked
+from argosy.daemon import shared_pages
 from argosy.daemon.loading import without_authorities
 from argosy.deploy.linux import children, netns
 from argosy.deploy.linux.children import Running, SpawnError
@@ -36,8 +37,6 @@ QUIET_S: Final = 0.02
 """Orders come one by one; after so long a pause the next module is loaded ahead of its own."""
 LARGEST: Final = 1 << 16
 MOST_FDS: Final = 16
-ROOM: Final = 8192
-"""Bytes for the command line of what is forked: it stands where the zygote's own does."""
 BOOT: Final = "argosy.deploy.nodes.boot"
 IN_NODES: Final = ("argosy.node_agent", "argosy.node_agent.proxy", "argosy.node_agent.init")
 
@@ -45,31 +44,18 @@ IN_NODES: Final = ("argosy.node_agent", "argosy.node_agent.proxy", "argosy.node_
 class Zygote:
     """The supervisor's end. Its methods block, for one caller after the other."""
 
-    def __init__(self, log: str, modules: Sequence[str], environment: Mapping[str, str]) -> None:
-        """Start it; it loads `modules` while nothing is asked of it. Raises OSError."""
+    def __init__(self, link: socket.socket, pid: int) -> None:
+        """Of a child of this process that is in `run`, with the other end of `link`."""
         self._lock = threading.Lock()
-        self._link, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        self._link, self._pid = link, pid
         self._link.settimeout(ANSWER_S)
-        line = [
-            sys.executable,
-            "-m",
-            "argosy.deploy.supervisor.zygote",
-            "--log-file",
-            log,
-            str(theirs.fileno()),
-            *modules,
-        ]
-        with theirs, open(log, "ab") as output:
-            self._process = subprocess.Popen(
-                [*line, " " * ROOM],
-                stdin=subprocess.DEVNULL,
-                stdout=output,
-                stderr=output,
-                pass_fds=(theirs.fileno(),),
-                start_new_session=True,
-                env=dict(environment),
-                cwd="/",
-            )
+
+    def plan(self, log: str, modules: Sequence[str]) -> None:
+        """Before the first fork: where it prints, and what it loads while nothing is asked of it.
+
+        One that does not hear this refuses the first fork."""
+        with suppress(OSError), open(log, "ab") as output:
+            socket.send_fds(self._link, [json.dumps({"log": log, "ahead": modules}).encode()], [output.fileno()])
 
     def spawn(
         self, arguments: Sequence[str], *, namespace: str, log: str, sockets: Mapping[str, socket.socket]
@@ -113,30 +99,43 @@ class Zygote:
                 numbers = dict(zip(names, answer["sockets"], strict=True))
                 return Running(pid, children.start_ticks(pid), os.pidfd_open(pid), numbers)
             except (OSError, ValueError, KeyError) as error:
-                self._process.kill()
+                self._end()
                 raise SpawnError(f"{forked.module_of(arguments)}: no fork: {error!r}") from None
 
     def close(self) -> None:
         """What it forked lives on."""
         with self._lock:
+            self._end()
+
+    def _end(self) -> None:
+        if self._link.fileno() >= 0:
             self._link.close()
-            self._process.kill()
-            self._process.wait()
+            os.kill(self._pid, signal.SIGKILL)
+            os.waitpid(self._pid, 0)
 
 
 def serve(link: socket.socket, modules: Sequence[str]) -> list[str] | None:
     """Fork for each order. Returns in what was forked, with its command line; and None when nobody will ask again."""
-    waiting = deque(modules)
+    waiting, pause_s, prepared = deque(modules), 0.0, 0
     while True:
-        while waiting and not select.select([link], [], [], QUIET_S)[0]:
+        while waiting and not select.select([link], [], [], pause_s)[0]:
+            pause_s = 0.0
             _load(waiting.popleft())
         data, fds, _, _ = socket.recv_fds(link, LARGEST, MOST_FDS)
         if not data:
             return None
         order = json.loads(data)
+        if "ahead" in order:
+            waiting = deque(order["ahead"])
+            _belong_to(order["log"], fds[0])
+            continue
+        pause_s = QUIET_S
         for module in order["loads"]:
             _load(module)
         gc.freeze()
+        if len(sys.modules) != prepared:
+            shared_pages.prepare()
+            prepared = len(sys.modules)
         sockets = fds[3:] if order["enters"] else fds[2:]
         pid = _fork_orphan()
         if pid == 0:
@@ -155,6 +154,16 @@ def serve(link: socket.socket, modules: Sequence[str]) -> list[str] | None:
         link.send(json.dumps({"pid": pid, "sockets": sockets}).encode())
 
 
+def _belong_to(log: str, output: int) -> None:
+    """By its log it is known as a process of its cluster, to whoever cleans up."""
+    os.setsid()
+    forked.show([sys.executable, "-m", __name__, "--log-file", log])
+    for number in (1, 2):
+        os.dup2(output, number)
+    os.close(output)
+
+
+@functools.cache
 def _load(module: str) -> None:
     """What `module` needs; itself it is run later, as the main one, and must not be there already."""
     with without_authorities():
@@ -183,15 +192,11 @@ def _fork_orphan() -> int:
     return pid
 
 
-def main() -> None:
-    link, modules = socket.socket(fileno=int(sys.argv[3])), sys.argv[4:-1]
+def run(link: socket.socket, modules: Sequence[str]) -> None:
+    """Be the zygote, beginning with `modules`; in what it forks, be that. The process is to end afterwards."""
     gc.disable()
     arguments = serve(link, modules)
     if arguments is not None and forked.module_of(arguments) == BOOT:
         arguments = boot.main(arguments[-1], execute=False)
     if arguments is not None:
         forked.become(arguments)
-
-
-if __name__ == "__main__":
-    main()

@@ -21,6 +21,7 @@ from argosy.cli.progress import Progress
 
 if TYPE_CHECKING:
     from argosy.deploy.config.file_settings import FileSettings
+    from argosy.deploy.lifecycle.head_start import HeadStart
     from argosy.deploy.lifecycle.manifests import Manifest
     from argosy.deploy.spec.cluster import ClusterConfig
     from argosy.deploy.spec.external_store import Files
@@ -36,6 +37,20 @@ def register(app: typer.Typer) -> None:
 
 def up(options: Options) -> None:
     """Start a cluster of real nodes on this machine and write a kubeconfig context for it."""
+    with _head_start(options) as begun:
+        _up(options, begun)
+
+
+def _head_start(options: Options) -> contextlib.AbstractContextManager[HeadStart | None]:
+    """Unless it is plain to see that no supervisor will be started."""
+    if options.api_only or os.geteuid() != 0 or places.api_sockets(options.name or DEFAULT_NAME):
+        return contextlib.nullcontext()
+    from argosy.deploy.lifecycle import head_start
+
+    return head_start.HeadStart(head_start.OF_CONTROL_PLANES)
+
+
+def _up(options: Options, begun: HeadStart | None) -> None:
     from argosy.cli.cluster_config import changes
     from argosy.cli.startup import manifests, other_cni, processes
     from argosy.deploy.lifecycle import launch
@@ -69,7 +84,7 @@ def up(options: Options) -> None:
             config = changes.applied(existing, layout, options, wanted)
             objects = objects or manifests.read_again(existing)
         is_changed = _keep_registries(layout, registries) or config != existing
-        processes.start(layout, config, progress, files, is_changed=is_changed)
+        processes.start(layout, config, progress, files, is_changed=is_changed, begun=begun)
         processes.wait(layout, config, progress, ready_s)
         if wanted.storage_class:
             _ensure_class(layout, config, wanted.storage_class)

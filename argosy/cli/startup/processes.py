@@ -16,6 +16,7 @@ from argosy.ip_families import host_port
 from argosy.places import which as which
 
 if TYPE_CHECKING:
+    from argosy.deploy.lifecycle.head_start import HeadStart
     from argosy.deploy.spec.cluster import ClusterConfig, Endpoint
     from argosy.deploy.spec.external_store import Files
     from argosy.deploy.spec.layout import Layout
@@ -26,16 +27,23 @@ SUPERVISED_S = 1.0
 
 
 def start(
-    layout: Layout, config: ClusterConfig, progress: Progress, files: Files | None = None, *, is_changed: bool = False
+    layout: Layout,
+    config: ClusterConfig,
+    progress: Progress,
+    files: Files | None = None,
+    *,
+    is_changed: bool = False,
+    begun: HeadStart | None = None,
 ) -> None:
     """Processes run, images are on disk. A cluster that runs already is brought to its configuration if `is_changed`.
 
-    `files` are those of an external store.
+    `files` are those of an external store; `begun` becomes the supervisor, if one is needed.
     """
     from argosy.deploy.images import builtin as builtin_images
     from argosy.deploy.lifecycle import image_loading, launch, upgrade
     from argosy.deploy.lifecycle.credentials import user_kubeconfigs
     from argosy.deploy.lifecycle.host_access import published_ports
+    from argosy.deploy.nodes import node
     from argosy.deploy.spec import external_store
 
     running = not upgrade.end_former_supervisor(layout) and launch.is_running(layout)
@@ -48,7 +56,7 @@ def start(
     if not running:
         published_ports.check_start(layout, config)
         with progress.step(f"{_parts(config)} start"):
-            launch.start_supervisor(layout)
+            launch.start_supervisor(layout, begun)
     elif is_changed:
         from argosy.deploy.lifecycle import registry_update
 
@@ -58,6 +66,8 @@ def start(
     archive = image_loading.builtin_archive(layout)
     if (config.nodes or config.node_groups) and not os.path.exists(archive):
         builtin_images.write_archive(archive)
+    if config.nodes or config.node_groups:
+        node.compile_packages()
 
 
 def api_url(config: ClusterConfig) -> str:

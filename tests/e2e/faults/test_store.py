@@ -26,7 +26,7 @@ from tests.root import ROOT
 
 LIES = """
 import sys
-if sys.orig_argv[1:3] in (["-m", "argosy.etcd"], ["-m", "argosy.deploy.supervisor.zygote"]):
+if sys.orig_argv[1:3] in (["-m", "argosy.etcd"], ["-m", "argosy.deploy.supervisor.head_start"]):
     import argosy.etcd.storage.record_disk
     argosy.etcd.storage.record_disk.RecordingFile.datasync = lambda self: None
 """

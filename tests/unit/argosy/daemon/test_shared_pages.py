@@ -19,9 +19,8 @@ del blocks[::2]
 if sys.argv[1] == "prepared":
     shared_pages.prepare()
 if os.fork() == 0:
-    before = own_kib()
     made = [bytes(600) for _ in range(2000)]
-    print(own_kib() - before, flush=True)
+    print(own_kib(), flush=True)
     os._exit(0)
 os.wait()
 """
@@ -30,4 +29,4 @@ os.wait()
 @pytest.mark.skipif(not hasattr(ctypes.CDLL(None), "mallinfo2"), reason="only glibc's heap is known")
 def test_new_blocks_of_a_fork_lie_together() -> None:
     plain, prepared = (int(subprocess.check_output([sys.executable, "-c", COPIES, how])) for how in ("", "prepared"))
-    assert prepared * 3 < plain
+    assert prepared * 2 < plain

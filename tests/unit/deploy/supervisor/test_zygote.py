@@ -7,12 +7,14 @@ import json
 import os
 import signal
 import socket
+import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from argosy.deploy.lifecycle.head_start import ROOM
 from argosy.deploy.linux import children, netns
 from argosy.deploy.linux.children import Running, SpawnError
 from argosy.deploy.linux.polling import wait_until
@@ -21,6 +23,7 @@ from argosy.deploy.supervisor.zygote import Zygote
 from argosy.places import PACKAGES
 
 PR_SET_CHILD_SUBREAPER = 36
+RUNS = "import socket; from argosy.deploy.supervisor import zygote; zygote.run(socket.socket(fileno={}), [])"
 SAYS = """
 import json, os, signal, sys
 loaded = os.getpid()
@@ -43,9 +46,18 @@ def zygote(tmp_path: Path) -> Iterator[Zygote]:
     (tmp_path / "broken.py").write_text("raise ImportError('of no use')\n")
     children.become_subreaper()
     path = os.pathsep.join((str(tmp_path), PACKAGES))
-    found = Zygote(str(tmp_path / "zygote.err"), ["says"], {"PATH": os.environ["PATH"], "PYTHONPATH": path})
+    ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    with theirs:
+        process = subprocess.Popen(
+            [sys.executable, "-c", RUNS.format(theirs.fileno()), " " * ROOM],
+            pass_fds=[theirs.fileno()],
+            env={"PATH": os.environ["PATH"], "PYTHONPATH": path},
+        )
+    found = Zygote(ours, process.pid)
+    found.plan(str(tmp_path / "zygote.err"), ["says"])
     yield found
     found.close()
+    process.wait()
     ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 0, 0, 0, 0)
 
 

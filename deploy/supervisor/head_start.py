@@ -1,0 +1,58 @@
+"""The supervisor's process as commands start it (`argosy.deploy.lifecycle.head_start`), before it knows its cluster.
+
+It loads what a supervisor needs and forks the zygote, which goes on with the modules that its arguments name. Then it
+waits to be told its command line, and is what `python -m argosy.deploy.supervisor` would be. Until then neither has
+touched a file, and both end when the command does.
+"""
+
+from __future__ import annotations
+
+import importlib
+import json
+import os
+import socket
+import sys
+from typing import Final
+
+from argosy.daemon import fork as forked
+from argosy.daemon import loading
+
+_OF_SUPERVISORS: Final = ("argosy.deploy.supervisor.status", "argosy.client", "argosy.wire.http2.network")
+"""Loaded sooner or later by both; here it is done once."""
+
+
+def main() -> None:
+    link = socket.socket(fileno=os.dup(0))
+    with open(os.devnull, "rb") as nothing:
+        os.dup2(nothing.fileno(), 0)
+    with loading.quickly():
+        from argosy.deploy.supervisor import __main__ as supervisor
+        from argosy.deploy.supervisor import zygote
+
+        for module in _OF_SUPERVISORS:
+            importlib.import_module(module)
+    ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    pid = os.fork()
+    if pid == 0:
+        link.close()
+        ours.close()
+        zygote.run(theirs, sys.argv[1:-1])
+        return
+    theirs.close()
+    with link, link.makefile("rb") as rest:
+        outputs = socket.recv_fds(link, 1, 1)[1]
+        told = rest.read()
+    if not told:
+        return
+    order = json.loads(told)
+    for number in (1, 2):
+        os.dup2(outputs[0], number)
+    os.close(outputs[0])
+    os.environ.clear()
+    os.environ.update(order["environment"])
+    forked.take(order["arguments"])
+    supervisor.main(zygote.Zygote(ours, pid))
+
+
+if __name__ == "__main__":
+    main()
