@@ -12,7 +12,6 @@ from typing import Final
 
 from argosy.control_plane.ingress.gateway import names as gateway
 from argosy.ip_families import family_of
-from argosy.kinds.networking.ingress import DEFAULT_CLASS
 from argosy.objects import meta
 from argosy.objects.endpoint_slice import (
     BUILT_IN,
@@ -65,6 +64,8 @@ def is_older_metrics(obj: JsonObject, authority: str) -> bool:
 
 def ingress_class() -> Resource:
     """The class whose Ingresses `control_plane.ingress` serves; what asks for no class gets it."""
+    from argosy.kinds.networking.ingress import DEFAULT_CLASS  # with it comes every kind, which no command needs
+
     metadata = {"name": "nginx", "annotations": {DEFAULT_CLASS: "true"}}
     obj = {"kind": "IngressClass", "metadata": metadata, "spec": {"controller": "argosy.dev/ingress-nginx"}}
     return "networking.k8s.io", "v1", "ingressclasses", {"apiVersion": "networking.k8s.io/v1", **obj}
