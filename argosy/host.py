@@ -94,6 +94,21 @@ _VARIANTS = "89ab"
 """The first digits of a UUID's fourth group (RFC 9562)."""
 
 
+_DRAWN_BYTES = 512
+_drawn: list[int] = []
+"""Numbers of 64 bits, each used once. A system call for each letter of a name was a twentieth of a create."""
+os.register_at_fork(after_in_child=_drawn.clear)
+
+
+def _draw() -> int:
+    try:
+        return _drawn.pop()
+    except IndexError:
+        first, *rest = memoryview(os.urandom(_DRAWN_BYTES)).cast("Q")
+        _drawn.extend(rest)
+        return first
+
+
 class RealRng:
     """The operating system's randomness."""
 
@@ -104,7 +119,8 @@ class RealRng:
         return self._random.random()
 
     def randrange(self, stop: int) -> int:
-        return self._random.randrange(stop)
+        # Below 2**16 no remainder of 64 bits is likelier than another by more than 2**-48.
+        return _draw() % stop if 0 < stop < 1 << 16 else self._random.randrange(stop)
 
     def choice(self, items: Sequence[T]) -> T:
         return self._random.choice(items)
@@ -113,7 +129,7 @@ class RealRng:
         return os.urandom(size_bytes)
 
     def uuid(self) -> str:
-        text = self.token(16).hex()
+        text = (_draw() << 64 | _draw()).to_bytes(16).hex()
         variant = _VARIANTS[int(text[16], 16) & 3]
         return f"{text[:8]}-{text[8:12]}-4{text[13:16]}-{variant}{text[17:20]}-{text[20:]}"
 

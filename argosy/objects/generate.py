@@ -15,7 +15,7 @@ MAX_BASE_CHARS = 63 - SUFFIX_CHARS
 
 
 def suffix(rng: Rng, length: int = SUFFIX_CHARS) -> str:
-    return "".join(ALPHABET[rng.randrange(len(ALPHABET))] for _ in range(length))
+    return "".join([ALPHABET[rng.randrange(len(ALPHABET))] for _ in range(length)])
 
 
 def name(base: str, rng: Rng) -> str:
