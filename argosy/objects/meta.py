@@ -13,12 +13,14 @@ STATIC_SOURCES = ("file", "http")
 
 def copy(value: Any) -> Any:
     """A deep copy of decoded JSON; several times faster than copy.deepcopy."""
-    # Most values are strings: they are spared a call.
     if isinstance(value, dict):
-        return {key: item if type(item) is str else copy(item) for key, item in value.items()}
-    if isinstance(value, list):
-        return [copy(item) for item in value]
-    return value
+        # Most values are strings: they are spared a call.
+        copied = {**value}
+        for key, item in value.items():
+            if type(item) is not str:
+                copied[key] = copy(item)
+        return copied
+    return list(map(copy, value)) if isinstance(value, list) else value
 
 
 def copy_object(obj: JsonObject) -> JsonObject:

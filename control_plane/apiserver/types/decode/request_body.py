@@ -71,7 +71,7 @@ def decode(body: bytes, content_type: str, *, expected: str = "", find_duplicate
 
 def media_type(content_type: str) -> str:
     """The bare type of a Content-Type header; JSON when there is none, as clients of old send none."""
-    return content_type.partition(";")[0].strip().lower() or JSON
+    return JSON if content_type == JSON else content_type.partition(";")[0].strip().lower() or JSON
 
 
 def unsupported_media(accepted: tuple[str, ...]) -> ApiError:

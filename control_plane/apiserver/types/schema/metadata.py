@@ -13,6 +13,7 @@ from argosy.host import Host
 from argosy.kinds.kind import Kind
 from argosy.objects import errors, generate, meta, names
 from argosy.objects.errors import FieldError
+from argosy.objects.memo import Memo
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
@@ -34,6 +35,8 @@ LENIENT_GROUPS: Final = frozenset(
 IMMUTABLE: Final = "field is immutable"
 KEPT_IF_LEFT_OUT: Final = ("uid", "deletionGracePeriodSeconds")
 IDENTITY: Final = ("name", "namespace", "uid", "deletionTimestamp", "deletionGracePeriodSeconds")
+_GOOD_LABELS: Final = Memo[tuple[str, str], None](1024)
+"""Most objects have those of many others, and keep them through every write."""
 
 
 def prepare_create(obj: JsonObject, kind: Kind, namespace: str, host: Host) -> None:
@@ -72,6 +75,8 @@ def prepare_update(new: JsonObject, old: JsonObject) -> None:
 def drop_repeated_owners(obj: JsonObject, *, patched: bool) -> str:
     """The same owner twice is once, in place; gives the warning about it (apiserver `endpoints/handlers/rest.go`)."""
     owners = obj["metadata"].get("ownerReferences") or []
+    if len(owners) < 2:
+        return ""
     kept: list[JsonObject] = []
     repeated: list[str] = []
     seen: set[bytes] = set()
@@ -111,35 +116,43 @@ def validate(obj: JsonObject, kind: Kind, *, created: bool = True) -> list[Field
     """Not `created`: the object has long had its name, and what the name was made of no longer matters."""
     metadata = obj["metadata"]
     found: list[FieldError] = []
-    name = metadata.get("name", "")
-    if metadata.get("generateName") and created:
-        found += [
-            errors.invalid_value("metadata.generateName", metadata["generateName"], text)
-            for text in name_complaints(kind, _mask_dash(metadata["generateName"]))
-        ]
-    if not name:
-        found.append(errors.required("metadata.name", "name or generateName is required"))
+    if created and (prefix := metadata.get("generateName")):
+        for text in name_complaints(kind, _mask_dash(prefix)):
+            found.append(errors.invalid_value("metadata.generateName", prefix, text))
+    if name := metadata.get("name"):
+        for text in name_complaints(kind, name):
+            found.append(errors.invalid_value("metadata.name", name, text))
     else:
-        found += [errors.invalid_value("metadata.name", name, text) for text in name_complaints(kind, name)]
+        found.append(errors.required("metadata.name", "name or generateName is required"))
     if kind.namespaced:
         space = metadata.get("namespace", "")
-        found += [errors.invalid_value("metadata.namespace", space, text) for text in names.check_label(space)]
+        for text in names.check_label(space):
+            found.append(errors.invalid_value("metadata.namespace", space, text))
     if metadata.get("generation", 0) < 0:
         found.append(errors.invalid_value("metadata.generation", metadata["generation"], names.NON_NEGATIVE_MESSAGE))
-    found += validate_labels(metadata.get("labels"), "metadata.labels")
-    found += validate_annotations(metadata.get("annotations"), "metadata.annotations")
-    found += _validate_owners(metadata.get("ownerReferences") or [])
-    found += _validate_finalizers(metadata.get("finalizers") or [], kind)
+    if labels := metadata.get("labels"):
+        found += validate_labels(labels, "metadata.labels")
+    if annotations := metadata.get("annotations"):
+        found += validate_annotations(annotations, "metadata.annotations")
+    if owners := metadata.get("ownerReferences"):
+        found += _validate_owners(owners)
+    if finalizers := metadata.get("finalizers"):
+        found += _validate_finalizers(finalizers, kind)
     return found
 
 
 def validate_labels(labels: dict[str, str] | None, path: str) -> list[FieldError]:
     found: list[FieldError] = []
-    for key, value in (labels or {}).items():
+    for label in (labels or {}).items():
+        if label in _GOOD_LABELS:
+            continue
         if errors.are_enough(found):
             break
+        key, value = label
         found += [errors.invalid_value(path, key, text) for text in names.check_qualified_name(key)]
         found += [errors.invalid_value(path, value, text) for text in names.check_label_value(value or "")]
+        if not found:
+            _GOOD_LABELS.keep(label, None)
     return found
 
 

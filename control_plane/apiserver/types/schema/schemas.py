@@ -41,6 +41,7 @@ class CompiledSchema:
     def __init__(self, group: str, version: str, kind: str, root: Type, check: checks.Check) -> None:
         self.group = group
         self.version = version
+        self.api_version = f"{group}/{version}" if group else version
         self.kind = kind
         self.type = root
         """Strategic-merge metadata, list types and map keys."""
@@ -49,10 +50,6 @@ class CompiledSchema:
         self.zero = zero_of(root)
         """What Go makes of no object at all: the structs that are held by value. Not to be changed."""
         self._check = check
-
-    @property
-    def api_version(self) -> str:
-        return f"{self.group}/{self.version}" if self.group else self.version
 
     def check(self, obj: JsonObject) -> CheckResult:
         """Prune, normalise and check a private object, in place."""

@@ -1,5 +1,8 @@
 """Names of every form, and upstream's words for wrong ones."""
 
+import itertools
+import re
+
 import pytest
 
 from argosy.objects import names
@@ -54,3 +57,17 @@ def test_complaints_are_upstreams() -> None:
     assert names.check_interface_address("10.9.8.7/24") == names.check_interface_address("2001:db8::1/64") == []
     assert names.check_label("x" * 64) == ["must be no more than 63 characters"]
     assert names.check_label("a.b") == ["must not contain dots"]
+
+
+def test_names_are_judged_as_by_the_patterns_that_messages_quote() -> None:
+    texts = ["".join(letters) for size in range(7) for letters in itertools.product("a-.A", repeat=size)]
+    for check, message in (
+        (names.check_label, names.LABEL_MESSAGE),
+        (names.check_subdomain, names.SUBDOMAIN_MESSAGE),
+    ):
+        quoted = re.compile(message.rpartition(" is '")[2].removesuffix("')"))
+        assert [text for text in texts if not check(text)] == list(filter(quoted.fullmatch, texts))
+
+
+def test_each_byte_of_an_address_ends_at_255() -> None:
+    assert [number for number in range(1000) if not names.check_ip(f"10.{number}.0.{number}")] == list(range(256))

@@ -1,0 +1,9 @@
+"""A memo is bounded."""
+
+from argosy.objects.memo import Memo
+
+
+def test_a_full_one_begins_anew() -> None:
+    memo = Memo[int, str](2)
+    assert [memo.keep(number, str(number)) for number in range(3)] == ["0", "1", "2"]
+    assert memo == {2: "2"}
