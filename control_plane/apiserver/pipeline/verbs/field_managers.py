@@ -62,9 +62,9 @@ def record(
     `new` is what was asked for, with defaults: what admission, allocation and the kind's own rules make of it
     afterwards belongs to nobody (apiserver `endpoints/handlers/create.go`).
     """
-    kind = request.served.kind
+    served, kind = request.served, request.served.kind
     forms = _Forms(schemas, kind, new, old)
-    found = forms.form(request.served.api_version if request.served.convert is not None else kind.api_version)
+    found = forms.form(served.api_version if served.convert is not None else kind.api_version)
     assert found is not None
     compiled, seen, before = found
     _record(request, seen, before, compiled, now_s, subresource, forms.change)

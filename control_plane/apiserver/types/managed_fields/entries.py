@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import Any
+from operator import itemgetter
+from typing import Any, NamedTuple
 
 from argosy.control_plane.apiserver.types.managed_fields.field_set import Node, difference, in_order, is_valid, union
 from argosy.objects.types import JsonObject
@@ -16,8 +17,7 @@ ANCIENT = "ancient-changes"
 BEFORE_FIRST_APPLY = "before-first-apply"
 
 
-@dataclass(frozen=True, slots=True, order=True)
-class FieldManager:
+class FieldManager(NamedTuple):
     """Who owns: appliers are the same manager whatever version they apply in."""
 
     operation: str
@@ -84,21 +84,23 @@ def encode(managed: Managers) -> list[JsonObject]:
         if not owned.fields:
             continue
         order = (manager.operation, owned.time, manager.name, owned.api_version, manager.subresource)
-        rows.append((order, owned.entry if owned.entry is not None else _entry(manager, owned)))
-    rows.sort(key=lambda row: row[0])
+        entry = owned.entry or entry_of(manager, in_order(owned.fields), owned.api_version, owned.time)
+        rows.append((order, entry))
+    rows.sort(key=itemgetter(0))
     return [entry for _, entry in rows]
 
 
-def _entry(manager: FieldManager, owned: Ownership) -> JsonObject:
+def entry_of(manager: FieldManager, fields: Node, api_version: str, time: str) -> JsonObject:
+    """`fields` are in order."""
     entry: JsonObject = {
         "manager": manager.name,
         "operation": manager.operation,
-        "apiVersion": owned.api_version,
-        "time": owned.time,
+        "apiVersion": api_version,
+        "time": time,
         "fieldsType": "FieldsV1",
-        "fieldsV1": in_order(owned.fields),
+        "fieldsV1": fields,
     }
-    if not owned.time:
+    if not time:
         del entry["time"]
     if manager.subresource:
         entry["subresource"] = manager.subresource
@@ -122,6 +124,8 @@ def is_reset(entries: Any) -> bool:
 
 def cap_updates(managed: Managers) -> None:
     """Fold the oldest Update managers of each version into one, so that there are no more than ten."""
+    if len(managed.owners) <= MAX_UPDATE_MANAGERS:
+        return
     updates = [manager for manager in managed.owners if manager.operation == UPDATE]
     surplus = len(updates) - MAX_UPDATE_MANAGERS
     if surplus <= 0:

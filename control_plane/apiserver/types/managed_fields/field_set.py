@@ -64,13 +64,15 @@ def _children(node: Node) -> Node:
 
 def difference(left: Node, right: Node) -> Node:
     """The members of `left` that are not members of `right`; children of removed members stay."""
-    if not right or not left:
+    if left.keys().isdisjoint(right):
         return left
     result: Node = {}
     for element, node in left.items():
         other = right.get(element)
         if other is None or element == SELF:
             result[element] = node
+            continue
+        if not node and not other:
             continue
         kept = join(is_member(node) and not is_member(other), difference(_children(node), _children(other)))
         if kept is not None:
@@ -108,6 +110,27 @@ def in_order(node: Node) -> Node:
     """The same with its elements sorted, as upstream writes them: some compare the text."""
     elements = _sort(node) if len(node) > 1 else node
     return {element: in_order(child) if (child := node[element]) else LEAF for element in elements}
+
+
+def union_in_order(left: Node, right: Node) -> Node:
+    """`in_order` of the union of two roots, of which `left` is in order. It costs what `right` holds, and is `left`
+    itself where that has it all."""
+    changed: Node = {}
+    for element, node in right.items():
+        mine = left.get(element)
+        if mine is None:
+            changed[element] = in_order(node)
+        elif mine and node:
+            if (joined := union_in_order(mine, node)) is not mine:
+                changed[element] = joined
+        elif not is_member(mine):
+            changed[element] = {**_SELF_NODE, **mine}
+        elif node:
+            changed[element] = in_order({**_SELF_NODE, **node})
+    if not changed:
+        return left
+    result = {**left, **changed}
+    return result if len(result) == len(left) else {element: result[element] for element in _sort(result)}
 
 
 def _sort(elements: Iterable[str]) -> list[str]:

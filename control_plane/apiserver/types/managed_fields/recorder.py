@@ -13,16 +13,23 @@ from argosy.control_plane.apiserver.types.managed_fields.applier import Applier
 from argosy.control_plane.apiserver.types.managed_fields.entries import (
     APPLY,
     UPDATE,
-    FieldManager,
     Managers,
     Ownership,
     cap_updates,
     decode,
     encode,
+    entry_of,
     is_reset,
     manager_of,
 )
-from argosy.control_plane.apiserver.types.managed_fields.field_set import Node, difference, union
+from argosy.control_plane.apiserver.types.managed_fields.field_set import (
+    Node,
+    difference,
+    in_order,
+    union,
+    union_in_order,
+)
+from argosy.control_plane.apiserver.types.managed_fields.known_sets import known_set, without_texts
 from argosy.control_plane.apiserver.types.managed_fields.walk import Comparison, ElementError, compare
 from argosy.control_plane.apiserver.types.schema.schemas import CompiledSchema
 from argosy.objects import meta
@@ -72,9 +79,14 @@ def record(
     of managedFields may be shared with `old` afterwards. An object whose managedFields were emptied stays without.
     Both are in the version that was written; `change_in` tells owners of another one what changed.
     """
-    before = meta.metadata(old or {}).get("managedFields")
     metadata = new.setdefault("metadata", {})
     given = metadata.pop("managedFields", None)
+    owner = manager_of(UPDATE, manager, compiled.api_version, subresource)
+    if old is None and given is None:
+        if fields := known_set(compiled, without_texts(new), lambda: _created(new, compiled)):
+            metadata["managedFields"] = [entry_of(owner, fields, compiled.api_version, rfc3339(now_s))]
+        return
+    before = meta.metadata(old or {}).get("managedFields")
     kept = before if subresource or given is None else given
     managed = _starting_point(given, before, old is None, bool(subresource))
     if managed is None:
@@ -83,25 +95,24 @@ def record(
         differences = compare(old if old is not None else compiled.zero, new, compiled.type)
     except ElementError:
         return  # as upstream: nobody owns anything of an object with a list whose elements cannot be told apart
-    touched = union(differences.added, differences.modified)
-    mine = strip(touched)
+    mine = strip(union(differences.added, differences.modified))
     if not mine and not differences.removed:
         if kept and kept is not given:
             metadata["managedFields"] = kept
         elif entries := encode(managed):
             metadata["managedFields"] = entries
         return
-    owner = manager_of(UPDATE, manager, compiled.api_version, subresource)
-    if mine and not strip(differences.removed) and _is_its_own(managed, owner, mine):
-        entry = managed.owners[owner].entry
-        assert entry is not None
-        metadata["managedFields"] = [{**entry, "time": rfc3339(now_s)}]
-        return
-    _take(managed, Comparison(touched, {}, differences.removed), compiled.api_version, change_in)
+    removed = strip(differences.removed)
+    previous = managed.owners.pop(owner, None) if mine else None
+    _take(managed, Comparison(mine, {}, removed), compiled.api_version, change_in)
     if mine:
-        previous = managed.owners.get(owner)
-        fields = union(previous.fields, mine) if previous is not None else mine
-        managed.owners[owner] = Ownership(fields, compiled.api_version, rfc3339(now_s))
+        if previous is None:
+            fields = known_set(None, mine, lambda: in_order(mine))
+        else:
+            held = previous.fields if previous.entry is not None else in_order(previous.fields)
+            fields = union_in_order(difference(held, removed), mine)
+        version, time = compiled.api_version, rfc3339(now_s)
+        managed.owners[owner] = Ownership(fields, version, time, entry_of(owner, fields, version, time))
     cap_updates(managed)
     entries = encode(managed)
     if entries:
@@ -120,15 +131,13 @@ def _starting_point(given: object, before: object, creating: bool, subresource: 
     return managed if managed.owners or creating else None
 
 
-def _is_its_own(managed: Managers, owner: FieldManager, written: Node) -> bool:
-    """Whether nobody else owns anything, and this manager all that it wrote: most updates are of that kind."""
-    owned = managed.owners.get(owner)
-    return (
-        owned is not None
-        and owned.entry is not None
-        and len(managed.owners) == 1
-        and not difference(written, owned.fields)
-    )
+def _created(new: JsonObject, compiled: CompiledSchema) -> Node:
+    """What the maker of an object owns."""
+    try:
+        differences = compare(compiled.zero, new, compiled.type)
+    except ElementError:
+        return {}
+    return in_order(strip(union(differences.added, differences.modified)))
 
 
 def _take(managed: Managers, change: Comparison, api_version: str, change_in: ChangeIn) -> None:

@@ -41,6 +41,8 @@ def element_of(item: Any, listed: Type) -> str:
         raise ElementError("associative list with keys may not have a null element")
     if not isinstance(item, dict):
         raise ElementError("associative list with keys may not have non-map elements")
+    if len(listed.map_keys) == 1 and type(only := item.get(listed.map_keys[0])) is str:
+        return _key_element(listed.map_keys, only)
     values: list[object] = []
     for name in listed.map_keys:
         value = item.get(name)
@@ -162,7 +164,7 @@ def _compare_maps(
                 _compare({}, value, wanted, leaf, "f:" + key, added, modified, removed)
             else:
                 added["f:" + key] = _whole(value, wanted, leaf)
-        elif before != value:
+        elif before is not value and before != value:
             wanted, leaf = child(owner, key)
             _compare(before, value, wanted, leaf, "f:" + key, added, modified, removed)
     for key, value in old.items():

@@ -71,3 +71,10 @@ def test_what_is_no_set() -> None:
     for _ in range(300):
         deep = {"f:a": deep}
     assert not sets.is_valid(deep)
+
+
+@given(_PATHS, _PATHS)
+def test_the_union_in_order_is_the_union_put_in_order(left: Paths, right: Paths) -> None:
+    joined = sets.union_in_order(sets.in_order(_node(left)), _node(right))
+    assert repr(joined) == repr(sets.in_order(_node(left | right)))
+    assert sets.union_in_order(joined, _node(right)) is joined

@@ -1,0 +1,51 @@
+"""Writes that are alike share their sets of fields, and no others."""
+
+import pytest
+
+from argosy.control_plane.apiserver.types.managed_fields import known_sets
+from argosy.control_plane.apiserver.types.managed_fields.recorder import record
+from argosy.control_plane.apiserver.types.schema import Catalog, Schemas
+from argosy.objects import meta
+
+SCHEMAS = Schemas(Catalog.load())
+
+
+def fields(kind, obj, old=None):
+    new = {"apiVersion": "v1", "kind": kind, "metadata": {"name": "n"}, **meta.copy(obj)}
+    record(new, old, SCHEMAS.for_kind("", "v1", kind), manager="maker" if old is None else "other", now_s=1e9)
+    return new, new["metadata"]["managedFields"][-1]["fieldsV1"]
+
+
+def pod(container="c", **spec):
+    return {"spec": {"containers": [{"name": container}], **spec}}
+
+
+def test_objects_that_differ_in_their_texts_share_a_set() -> None:
+    (one, first), (other, second) = fields("Pod", pod(hostname="one")), fields("Pod", pod(hostname="other"))
+    assert first is second
+    assert fields("Pod", pod(subdomain="one"), one)[1] is fields("Pod", pod(subdomain="other"), other)[1]
+
+
+@pytest.mark.parametrize(
+    ("kind", "one", "other"),
+    [
+        ("Pod", pod("one"), pod("other")),
+        ("Pod", pod(overhead={"cpu": "10"}), pod(overhead={"memory": "10"})),
+        ("Event", {"type": "Normal", "reportingComponent": ""}, {"type": "Normal", "reportingComponent": "node"}),
+    ],
+)
+def test_what_names_a_field_or_leaves_it_at_zero_makes_another_set(kind, one, other) -> None:
+    assert fields(kind, one)[1] != fields(kind, other)[1]
+
+
+def test_what_others_change_is_not_changed_in_a_shared_set() -> None:
+    (one, shared), before = fields("Pod", pod(hostname="one")), repr(fields("Pod", pod(hostname="one"))[1])
+    changed, _ = fields("Pod", pod(hostname="other"), one)
+    assert changed["metadata"]["managedFields"][0]["fieldsV1"] != shared
+    assert repr(fields("Pod", pod(hostname="new"))[1]) == before
+
+
+def test_large_sets_are_not_kept() -> None:
+    large = {"data": {f"key-{number}": "" for number in range(known_sets.MOST_KEY_BYTES // 8)}}
+    first, second = fields("ConfigMap", large)[1], fields("ConfigMap", large)[1]
+    assert first == second and first is not second
