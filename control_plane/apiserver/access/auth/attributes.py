@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from argosy.control_plane.apiserver.state.request import Request, User
 from argosy.objects import field_selectors
 
 
-@dataclass(frozen=True)
-class Action:
+class Action(NamedTuple):
     user: User
     verb: str
     group: str = ""
@@ -50,19 +49,14 @@ def action_of(request: Request, verb: str = "") -> Action:
     namespace, name = request.namespace, request.name
     if served.kind.kind == "Namespace" and not served.group and request.name:
         namespace = request.name
-    if verb in ("list", "watch") and not name:
-        name = selected_value(request.options.field_selector, "metadata.name")
-    fields_text = request.options.field_selector if verb in ("list", "watch", "deletecollection") else ""
+    fields = labels = ""
+    if verb in ("list", "watch"):
+        fields, labels = request.options.field_selector, request.options.label_selector
+        name = name or selected_value(fields, "metadata.name")
+    elif verb == "deletecollection":
+        fields = request.options.field_selector
     return Action(
-        request.user,
-        verb,
-        served.group,
-        served.plural,
-        request.subresource,
-        namespace,
-        name,
-        field_selector=fields_text,
-        label_selector=request.options.label_selector if verb in ("list", "watch") else "",
+        request.user, verb, served.group, served.plural, request.subresource, namespace, name, "", fields, labels
     )
 
 

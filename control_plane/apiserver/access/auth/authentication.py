@@ -34,9 +34,9 @@ class Authentication:
         if certificate is not None:
             return certificate
         scheme, _, token = authorization.partition(" ")
-        if scheme.lower() == "bearer" and token.strip():
+        if scheme.lower() == "bearer" and (token := token.strip()):
             try:
-                return self.bearer(token.strip())[0]
+                return self.bearer(token)[0]
             except TokenError:
                 raise errors.unauthorized() from None
         if not self._anonymous:

@@ -6,7 +6,6 @@ The rights are named by subresources that are never served (upstream: pkg/regist
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
 
 from argosy.control_plane.apiserver.access.auth.attributes import Action, Decision
 from argosy.control_plane.apiserver.access.auth.authorization import refusal
@@ -24,7 +23,7 @@ def faults(
     """`action`: the write of the status, which was allowed."""
     found = []
     if claims.allocation(new) != claims.allocation(old) or claims.consumers(new) != claims.consumers(old):
-        binding = replace(action, subresource="binding", namespace="", name="")
+        binding = action._replace(subresource="binding", namespace="", name="")
         if not decide(binding).allowed:
             needs = f'resource="resourceclaims/binding", verb="{action.verb}" permission: {refusal(binding).message}'
             found.append(
@@ -35,7 +34,7 @@ def faults(
     verbs = [f"associated-node:{action.verb}"] if _is_on_its_node(action, new) else []
     verbs.append(f"arbitrary-node:{action.verb}")
     for driver in _changed_drivers(new, old):
-        asked = [replace(action, verb=verb, subresource="driver", name=driver) for verb in verbs]
+        asked = [action._replace(verb=verb, subresource="driver", name=driver) for verb in verbs]
         if not any(decide(each).allowed for each in asked):
             needs = f'resource="resourceclaims/driver", verb="[{" ".join(verbs)}]" permission'
             needs += f": {refusal(asked[0]).message}"

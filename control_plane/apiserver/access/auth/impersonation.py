@@ -56,7 +56,7 @@ class Impersonation:
         for mode in _modes(action.user, wanted):
             try:
                 if mode != LEGACY:
-                    self.authorization.check(replace(action, verb=f"impersonate-on:{mode}:{action.verb}"))
+                    self.authorization.check(action._replace(verb=f"impersonate-on:{mode}:{action.verb}"))
                 return self._as(action.user, wanted, mode), f"impersonate:{mode}" if mode != LEGACY else ""
             except errors.ApiError as error:
                 first = first or error
@@ -67,16 +67,16 @@ class Impersonation:
         ask = Action(user, f"impersonate:{mode}" if mode else "impersonate", GROUP if mode else "")
         groups = self._check_name(ask, wanted.name, mode) or wanted.groups
         if wanted.uid:
-            self.authorization.check(replace(ask, group=GROUP, resource="uids", name=wanted.uid))
+            self.authorization.check(ask._replace(group=GROUP, resource="uids", name=wanted.uid))
         for group in wanted.groups:
-            asked = replace(ask, resource="groups", name=group)
+            asked = ask._replace(resource="groups", name=group)
             if mode and group in ("", MASTERS):
                 shown = f"the {group or 'empty string'} group"
                 raise refusal(asked, f"impersonating {shown} is not allowed")
             self.authorization.check(asked)
         for key, values in wanted.extra.items():
             for value in values:
-                asked = replace(ask, group=GROUP, resource="userextras", subresource=key, name=value)
+                asked = ask._replace(group=GROUP, resource="userextras", subresource=key, name=value)
                 if mode and ("/" not in key or not value):
                     raise refusal(asked, "impersonating an invalid key or an empty value in extra is not allowed")
                 self.authorization.check(asked)
@@ -91,13 +91,13 @@ class Impersonation:
         """The groups that such a user always has."""
         if mode and (node := _node(name)):
             # With the right for one's own node it does not matter which that is.
-            self.authorization.check(replace(ask, resource="nodes", name="*" if mode == "associated-node" else node))
+            self.authorization.check(ask._replace(resource="nodes", name="*" if mode == "associated-node" else node))
             return (NODES,)
         if name.startswith(SUBJECT_PREFIX):
             namespace, _, account = name[len(SUBJECT_PREFIX) :].partition(":")
-            self.authorization.check(replace(ask, resource="serviceaccounts", namespace=namespace, name=account))
+            self.authorization.check(ask._replace(resource="serviceaccounts", namespace=namespace, name=account))
             return service_account_user(namespace, account).groups
-        self.authorization.check(replace(ask, resource="users", name=name))
+        self.authorization.check(ask._replace(resource="users", name=name))
         return ()
 
 

@@ -6,9 +6,9 @@ bindings only, and one changed binding costs one change. Aggregated ClusterRoles
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from typing import Final
+from typing import Any, Final
 
 from argosy.control_plane.apiserver.access.auth import policy_rules
 from argosy.control_plane.apiserver.access.auth.attributes import NO_OPINION, Action, Decision
@@ -19,6 +19,7 @@ from argosy.control_plane.apiserver.state.cache.watcher import Watcher
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.state.resources import Resources
 from argosy.objects import meta, selectors
+from argosy.objects.memo import Memo
 from argosy.objects.types import JsonObject
 
 GROUP: Final = "rbac.authorization.k8s.io"
@@ -31,6 +32,11 @@ EVERYTHING: Final[tuple[JsonObject, ...]] = (
 
 Subject = tuple[str, str]
 """("User" | "Group", name); service accounts are users."""
+Grant = tuple[Sequence[str], Decision]
+"""The names of the objects for which a decision holds; none: for all."""
+QUESTIONS: Final = 4096
+QUESTION_CHARS: Final = 1024
+"""Longer ones are not remembered: anybody may ask about any path."""
 
 
 @dataclass(frozen=True)
@@ -63,6 +69,20 @@ class _Follower(Watcher):
         self._index.rebuild(self._cache)
 
 
+class _Forgetter(Watcher):
+    """Empties `memo` at every change of a cache, and when that was read afresh."""
+
+    def __init__(self, memo: Memo[Any, Any]) -> None:
+        super().__init__(None)
+        self._memo = memo
+
+    def push(self, change: Change) -> None:
+        self._memo.clear()
+
+    def close(self) -> None:
+        self._memo.clear()
+
+
 class Rbac:
     def __init__(self, resources: Resources) -> None:
         self._roles = resources.require(GROUP, "roles").cache
@@ -73,6 +93,10 @@ class Rbac:
         self._aggregated: dict[str, tuple[int, list[JsonObject]]] = {}
         for cache in (self._bindings, self._cluster_bindings):
             cache.watch(_Follower(self, cache), (ALL, ""), None)
+        self._grants = Memo[tuple[object, ...], list[Grant]](QUESTIONS)
+        """By all that is asked but the object's name: clients ask the same of one object after another."""
+        for cache in (self._roles, self._cluster_roles, self._bindings, self._cluster_bindings):
+            cache.watch(_Forgetter(self._grants), (ALL, ""), None)
 
     # the index
 
@@ -103,12 +127,29 @@ class Rbac:
     def decide(self, action: Action) -> Decision:
         if MASTERS in action.user.groups:
             return Decision(True)
+        user, verb, group, resource, subresource, namespace, _, path, _, _ = action
+        question = (user.name, user.groups, verb, group, resource, subresource, namespace, path)
+        grants = self._grants.get(question)
+        if grants is None:
+            grants = list(self._granting(action))
+            if len(repr(question)) <= QUESTION_CHARS:
+                self._grants.keep(question, grants)
+        for names, decision in grants:
+            if not names or action.name in names:
+                return decision
+        return NO_OPINION
+
+    def _granting(self, action: Action) -> Iterator[Grant]:
+        """What allows an action, whichever object it names; in order, up to the first that allows it for all."""
         for binding in self._bindings_of(action.user):
             if binding.namespace and (action.path or binding.namespace != action.namespace):
                 continue
-            if policy_rules.allows(self._rules_of(binding), action):
-                return Decision(True, binding.reason)
-        return NO_OPINION
+            for rule in self._rules_of(binding):
+                names = () if action.path else rule.get("resourceNames") or ()
+                if policy_rules.rule_allows(rule, action._replace(name=names[0]) if names else action):
+                    yield names, Decision(True, binding.reason)
+                    if not names:
+                        return
 
     def rules_for(self, user: User, namespace: str) -> list[JsonObject]:
         """Every rule that holds for a user in a namespace (SelfSubjectRulesReview, escalation checks)."""

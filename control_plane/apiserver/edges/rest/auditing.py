@@ -6,7 +6,6 @@ Rules: k8s.io/apiserver `pkg/endpoints/filters/{audit,authn_audit}.go`, apimachi
 
 from __future__ import annotations
 
-from dataclasses import replace
 from functools import lru_cache
 from ipaddress import ip_address
 
@@ -58,7 +57,7 @@ class Auditing:
         else:
             action = requests.attempted_action(http, path, user)
             if action.verb in ("list", "watch") and not action.name:
-                action = replace(action, name=selected_value(http.query.get("fieldSelector", ""), "metadata.name"))
+                action = action._replace(name=selected_value(http.query.get("fieldSelector", ""), "metadata.name"))
 
         def origin() -> Origin:
             return Origin(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Final
 
 from aiohttp import web
@@ -38,7 +37,7 @@ class StreamingSubresources:
         parts.authorization.check(action, record)
         if path.subresource in INTO_PODS:
             # A WebSocket is asked for with GET, which must not be the weaker permission (kubernetes issue 133515).
-            parts.authorization.check(replace(action, verb="create"))
+            parts.authorization.check(action._replace(verb="create"))
         request = Request(user, action.verb, served, path.namespace, path.name, path.subresource, audit=record)
         if path.subresource == "proxy":
             return await self._proxies.handle(http, path, request)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import RBAC, bind, refused, simple
 
@@ -33,3 +35,26 @@ async def test_aggregated_roles_grow_with_what_they_select(api) -> None:
     await api.client().resource(RBAC, "v1", "clusterroles").create(role)
     await api.client().resource(RBAC, "v1", "clusterroles").list()
     assert (await leases.list(namespace="default")).items == []
+
+
+@scene("with_api")
+async def test_what_was_decided_for_one_name_or_before_a_change_does_not_count(api) -> None:
+    roles = api.client().resource(RBAC, "v1", "clusterroles")
+    maps = api.client("alice").resource("", "v1", "configmaps")
+
+    async def codes():
+        await roles.list()
+        asked = (maps.get(name, namespace="default") for name in "abc")
+        return [error.code for error in await asyncio.gather(*asked, return_exceptions=True)]
+
+    def rules(*names):
+        rule = {"apiGroups": [""], "resources": ["configmaps"], "verbs": ["get"]}
+        return [{**rule, "resourceNames": [name]} for name in names]
+
+    await roles.create({**simple("ClusterRole", "some", RBAC, rules=rules("a", "b")), "metadata": {"name": "some"}})
+    await bind(api, "some", "alice")
+    assert await codes() == [404, 404, 403]
+    await roles.patch("some", {"rules": rules("c")})
+    assert await codes() == [403, 403, 404]
+    await roles.delete("some")
+    assert await codes() == [403, 403, 403]
