@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
+from functools import cached_property
 
 from argosy.objects import durations, meta
 from argosy.objects.errors import FieldError
@@ -195,6 +196,9 @@ class Kind:
     """Further served versions, best first."""
     complete: Complete = lacks_nothing
     default: Default = keep
+    default_status: Default | None = None
+    """What `default` does to the status, touching nothing else. Of kinds that have it, an update of status shares the
+    spec with the old object instead of copying and defaulting it."""
     validate: Validate = no_errors
     validate_update: ValidateUpdate = no_update_errors
     validate_status_update: ValidateUpdate = no_update_errors
@@ -251,7 +255,7 @@ class Kind:
     scale_paths: tuple[str, str, str] = ("", "", "")
     """Custom kinds with a scale subresource: where the replicas of spec and status and the selector are."""
 
-    @property
+    @cached_property
     def api_version(self) -> str:
         return f"{self.group}/{self.version}" if self.group else self.version
 

@@ -210,9 +210,13 @@ def _settle_addresses(status: JsonObject) -> None:
         status["podIP"] = every[0].get("ip", "")
 
 
-def default(pod: JsonObject) -> None:
+def default_status(pod: JsonObject) -> None:
     if isinstance(pod.get("status"), dict):
         _settle_addresses(pod["status"])
+
+
+def default(pod: JsonObject) -> None:
+    default_status(pod)
     spec = pod.get("spec")
     if not isinstance(spec, dict):
         spec = pod["spec"] = {}

@@ -5,7 +5,7 @@ from __future__ import annotations
 from argosy.kinds.columns import text_at
 from argosy.kinds.kind import FieldGetter, Kind, Subresource, proxy_subresource, status_subresource
 from argosy.kinds.pod import summary as pod_columns
-from argosy.kinds.pod.defaults import default
+from argosy.kinds.pod.defaults import default, default_status
 from argosy.kinds.pod.resize import validate_resize
 from argosy.kinds.pod.strategy import grace_period_s, prepare_create, prepare_status_update, prepare_update
 from argosy.kinds.pod.update import validate_status_update, validate_update
@@ -49,6 +49,7 @@ POD = Kind(
         status_subresource("", "v1", "Pod"),
     ),
     default=default,
+    default_status=default_status,
     validate=validate,
     warnings=of_pod,
     validate_create=validate_create,

@@ -2,26 +2,20 @@
 
 from __future__ import annotations
 
+import orjson
+
 from argosy.control_plane.apiserver.state.request import ListAnswer
 from argosy.objects.types import JsonObject
 
 
 def list_json(answer: ListAnswer) -> bytes:
-    """The list as JSON, joined from the objects' own bytes."""
-    return b"".join(list_parts(answer))
-
-
-def list_parts(answer: ListAnswer) -> list[bytes]:
-    """What is before the items, these with commas between them, and what is after."""
-    import orjson
-
+    """The list as JSON, joined from the objects' own bytes, which are copied once."""
     served, metadata = answer.served, list_metadata(answer)
     head = orjson.dumps({"kind": served.kind.list_kind, "apiVersion": served.api_version, "metadata": metadata})
-    parts = [head[:-1] + b',"items":[']
-    for text in answer.texts():
-        parts += (text, b",")
-    parts[max(len(parts) - 1, 1) :] = (b"]}",)
-    return parts
+    texts = list(answer.texts()) or [b""]
+    texts[0] = b'%b,"items":[%b' % (head[:-1], texts[0])
+    texts[-1] += b"]}"
+    return b",".join(texts)
 
 
 def list_metadata(answer: ListAnswer) -> JsonObject:

@@ -9,7 +9,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mappin
 from dataclasses import dataclass, field
 from enum import Enum
 from operator import attrgetter
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from argosy.control_plane.apiserver.state.cache.entry import Entry
 from argosy.control_plane.apiserver.state.cache.events import CachedEvent
@@ -78,7 +78,7 @@ NO_LIST_OPTIONS: Final = ListOptions()
 NO_WRITE_OPTIONS: Final = WriteOptions()
 
 
-@dataclass
+@dataclass(slots=True)
 class Request:
     user: User
     verb: str
@@ -114,8 +114,7 @@ class Request:
             self.warnings.append(text)
 
 
-@dataclass(frozen=True)
-class ObjectAnswer:
+class ObjectAnswer(NamedTuple):
     """One object; `raw` is its JSON, `code` the HTTP code."""
 
     obj: JsonObject
@@ -154,8 +153,7 @@ class WatchAnswer:
     batches: AsyncIterator[Sequence[WatchItem]]
 
 
-@dataclass(frozen=True)
-class WatchItem:
+class WatchItem(NamedTuple):
     """An event of a watch: a `CachedEvent`, or a bookmark or error with its own object."""
 
     item: CachedEvent | None = None

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Final, Protocol
 
 from argosy.control_plane.apiserver.state.cache.entry import Entry
@@ -61,16 +62,16 @@ class ServedResource:
     listed: bool = True
     """In discovery; not while its definition waits for the authority of its conversion webhook."""
 
-    @property
+    @cached_property
     def api_version(self) -> str:
         return f"{self.group}/{self.version}" if self.group else self.version
 
-    @property
+    @cached_property
     def is_stored_form(self) -> bool:
         """Objects are served as they are stored; custom ones may be in any version."""
         return self.convert is None and self.custom is None
 
-    @property
+    @cached_property
     def plural(self) -> str:
         return self.kind.plural
 
@@ -88,7 +89,11 @@ class ServedResource:
         return f"{namespace}/{name}" if self.kind.namespaced else name
 
     def subresource(self, name: str) -> Subresource | None:
-        return next((sub for sub in self.kind.subresources if sub.name == name), None)
+        return self._subresources.get(name)
+
+    @cached_property
+    def _subresources(self) -> Mapping[str, Subresource]:
+        return {sub.name: sub for sub in self.kind.subresources}
 
     def to_storage(self, obj: JsonObject) -> JsonObject:
         if self.convert is None:

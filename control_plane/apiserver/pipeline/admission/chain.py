@@ -6,7 +6,7 @@ Mutating plug-ins may change `obj` in place; validating ones may only refuse. Bo
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
 
@@ -60,7 +60,7 @@ class Reinvocation:
     policies: PluginCall = field(default_factory=PluginCall)
 
 
-@dataclass
+@dataclass(slots=True)
 class Attributes:
     operation: Operation
     request: Request
@@ -69,6 +69,13 @@ class Attributes:
     old: JsonObject | None
     dry_run: bool = False
     _reinvocation: Reinvocation | None = None
+    kind: Kind = field(init=False)
+    user: User = field(init=False)
+    subresource: str = field(init=False)
+
+    def __post_init__(self) -> None:
+        request = self.request
+        self.kind, self.user, self.subresource = request.served.kind, request.user, request.subresource
 
     @property
     def reinvocation(self) -> Reinvocation:
@@ -87,14 +94,6 @@ class Attributes:
         return self.dry_run or self.request.write.dry_run
 
     @property
-    def kind(self) -> Kind:
-        return self.request.served.kind
-
-    @property
-    def user(self) -> User:
-        return self.request.user
-
-    @property
     def name(self) -> str:
         """Of the object that is judged: one that is made has the name in it, whatever the request says."""
         if self.operation is Operation.CREATE and not self.subresource and self.obj is not None:
@@ -107,10 +106,6 @@ class Attributes:
         if self.kind.kind == "Namespace" and not self.kind.group:
             return self.name
         return self.request.namespace
-
-    @property
-    def subresource(self) -> str:
-        return self.request.subresource
 
     def note(self, key: str, value: str, level: AuditLevel = AuditLevel.METADATA) -> None:
         """Say something of the request in the audit log, where that has `level`; `key` is PREFIX/NAME."""
@@ -133,6 +128,8 @@ class Plugin:
     name = ""
     about: frozenset[Resource] | None = None
     """The resources, with their subresources, that it has to do with; None: it may be any."""
+    configured_by: Collection[object] = (None,)
+    """A live view of the objects that tell it what to do, if there are such: without any it is not asked."""
 
     async def mutate(self, attributes: Attributes) -> None:
         """Change `attributes.obj` in place, or raise ApiError."""
@@ -181,7 +178,8 @@ class Chain:
         begun_s, rejected = self._clock.monotonic(), "true"
         try:
             for plugin in mutating:
-                await plugin.mutate(attributes)
+                if plugin.configured_by:
+                    await plugin.mutate(attributes)
             if attributes.wants_again:
                 attributes.reinvocation.again = True
                 for plugin in mutating:
@@ -195,7 +193,8 @@ class Chain:
         begun_s, rejected = self._clock.monotonic(), "true"
         try:
             for plugin in self._plugins_for(attributes)[1]:
-                await plugin.validate(attributes)
+                if plugin.configured_by:
+                    await plugin.validate(attributes)
             rejected = "false"
         finally:
             self._steps.observe(self._clock.monotonic() - begun_s, "validate", attributes.operation.value, rejected)

@@ -49,13 +49,13 @@ class ServiceAllocator:
 
     def plan_create(self, request: Request, obj: JsonObject) -> Claims:
         """Fill what is to be allocated, in place. Raises ApiError 422 or 500."""
-        if not _is_service(request):
+        if not is_service(request):
             return NO_CLAIMS
         return self._plan(obj, {})
 
     def plan_update(self, request: Request, new: JsonObject, old: JsonObject) -> Claims:
         """The same for an update: what is held is kept, what is no longer wanted goes back."""
-        if not _is_service(request):
+        if not is_service(request):
             return NO_CLAIMS
         return self._plan(new, old)
 
@@ -190,7 +190,7 @@ def _shared_by_two_ports(spec: JsonObject) -> list[FieldError]:
     ]
 
 
-def _is_service(request: Request) -> bool:
+def is_service(request: Request) -> bool:
     kind = request.served.kind
     return kind.kind == "Service" and not kind.group
 

@@ -94,7 +94,8 @@ def _read(request: Request, schemas: Schemas, expected: ExpectedKind) -> JsonObj
     if request.audit is not None:
         request.audit.asks(obj)
     unknown = compiled.decoded(obj)
-    report(request, compiled, decoded.complaints(unknown, is_strict=mode == STRICT))
+    if unknown or decoded.duplicates:
+        report(request, compiled, decoded.complaints(unknown, is_strict=mode == STRICT))
     if not isinstance(obj.get("metadata"), dict):
         obj["metadata"] = {}
     return obj

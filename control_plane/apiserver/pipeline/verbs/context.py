@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from argosy.control_plane.apiserver.access.auth.attributes import action_of
 from argosy.control_plane.apiserver.access.auth.authorization import Authorization
@@ -64,8 +65,7 @@ async def view(served: ServedResource, entry: Entry) -> Entry:
     return entry if served.custom is None else await served.custom.view(entry, served.api_version)
 
 
-@dataclass(frozen=True)
-class Encoding:
+class Encoding(NamedTuple):
     obj: JsonObject
     """As verbs worked on it."""
     stored: JsonObject
@@ -111,6 +111,8 @@ def not_found(served: ServedResource, name: str) -> errors.ApiError:
 
 async def answer(served: ServedResource, entry: Entry, code: int = 200) -> ObjectAnswer:
     """In the version asked for, after a write too: what a conversion loses is lost at once. Raises ApiError."""
+    if served.is_stored_form:
+        return ObjectAnswer(entry.obj, entry.raw, code)
     await prepare(served, (entry,))
     obj, raw = entry.form(served.convert, served.api_version)
     return ObjectAnswer(obj, raw, code)

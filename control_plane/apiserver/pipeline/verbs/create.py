@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Final
 
 from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation
+from argosy.control_plane.apiserver.pipeline.allocate.services import is_service
 from argosy.control_plane.apiserver.pipeline.verbs import body, field_managers
 from argosy.control_plane.apiserver.pipeline.verbs.context import (
     Context,
@@ -31,27 +33,40 @@ CLAIM_ATTEMPTS: Final = 16
 
 async def create(context: Context, request: Request) -> ObjectAnswer:
     """Raises ApiError."""
-    served = request.served
-    obj = await body.read(request, context.schemas, body.expected_of(served))
+    return await create_object(context, request, await _read(context, request), partial(_read, context, request))
+
+
+async def _read(context: Context, request: Request) -> JsonObject:
+    obj = await body.read(request, context.schemas, body.expected_of(request.served))
     body.check_namespace(request, obj)
-    return await create_object(context, request, served.to_storage(obj))
+    return request.served.to_storage(obj)
 
 
-async def create_object(context: Context, request: Request, obj: JsonObject, *, record: bool = True) -> ObjectAnswer:
-    """Store a checked object, in the stored version; the caller gives it away. Raises ApiError."""
+async def create_object(
+    context: Context,
+    request: Request,
+    obj: JsonObject,
+    again: Callable[[], Awaitable[JsonObject]] | None = None,
+    *,
+    record: bool = True,
+) -> ObjectAnswer:
+    """Store a checked object, in the stored version; the caller gives it away. Raises ApiError.
+
+    `again` gives the same anew, for the rare case that a generated name is taken: that spares all others a copy.
+    """
     if request.served.custom is not None and request.served.custom.terminating:
         message = "create not allowed while custom resource definition is terminating"
         raise errors.forbidden(request.served.group, request.served.plural, meta.name(obj), message)
     generated = not obj["metadata"].get("name") and bool(obj["metadata"].get("generateName"))
     for attempt in range(GENERATE_ATTEMPTS if generated else 1):
-        candidate = meta.copy_object(obj) if generated else obj
         try:
-            entry = await _attempt(context, request, candidate, record)
+            entry = await _attempt(context, request, obj, record)
         except Changed as taken:
-            if generated and attempt + 1 < GENERATE_ATTEMPTS:
+            if again is not None and generated and attempt + 1 < GENERATE_ATTEMPTS:
+                obj = await again()
                 continue
             served = request.served
-            name = meta.name(candidate)
+            name = meta.name(obj)
             if not generated:
                 refusal = errors.already_exists(served.group, served.plural, name)
                 if _is_going(served, request, name, taken):
@@ -81,10 +96,10 @@ async def _attempt(context: Context, request: Request, obj: JsonObject, record: 
     if failures := await offload.run(request.size, lambda: _complete(request, obj)):
         raise await context.admission.refusal(attributes, failures)
     await context.admission.validate(attributes)
-    if request.verb == "create" and not request.write.dry_run and _is_version(version):
+    if version and request.verb == "create" and not request.write.dry_run and _is_version(version):
         # Upstream's store refuses it, so that all others speak first.
         raise errors.bad_request("resourceVersion should not be set on objects to be created")
-    wanted = meta.copy(obj.get("spec"))
+    wanted = meta.copy(obj.get("spec")) if is_service(request) else None
     for attempt in range(CLAIM_ATTEMPTS):
         if attempt:
             obj["spec"] = meta.copy(wanted)

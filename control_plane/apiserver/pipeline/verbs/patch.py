@@ -18,7 +18,7 @@ from argosy.control_plane.apiserver.types import offload
 from argosy.control_plane.apiserver.types.decode.request_body import unsupported_media
 from argosy.control_plane.apiserver.types.patch.patches import Patch, parse_patch
 from argosy.control_plane.apiserver.types.schema.schemas import CompiledSchema, patch_error, strict_message
-from argosy.objects import errors
+from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 
 
@@ -51,7 +51,7 @@ async def _patch(
 
 def apply_patch(request: Request, parsed: Patch, compiled: CompiledSchema, present: JsonObject) -> JsonObject:
     """A private, checked object. Raises ApiError 400, 422."""
-    patched = parsed.apply(present)
+    patched = parsed.apply(_concerned(request, parsed, present))
     result = compiled.check(patched)
     if result.errors:
         raise _undecodable(parsed, present, result.errors[0].message)
@@ -70,6 +70,20 @@ def apply_patch(request: Request, parsed: Patch, compiled: CompiledSchema, prese
             raise errors.bad_request(f"a patch must not change {key}")
         patched[key] = value
     return patched
+
+
+def _concerned(request: Request, parsed: Patch, present: JsonObject) -> JsonObject:
+    """The object without what `finish` takes from the old one anyway, where the patch does not name it:
+    managedFields, and beside a status the spec. That is most of a pod, and need not be copied or checked."""
+    if parsed.merged is None or request.served.custom is not None or request.served.convert is not None:
+        return present
+    metadata = parsed.merged.get("metadata", {})
+    if not isinstance(metadata, dict) or any(key[:1] == "$" for key in (*parsed.merged, *metadata)):
+        return present
+    concerned = present if "managedFields" in metadata else meta.without_managed_fields(present)
+    if request.subresource == "status" and "spec" not in parsed.merged:
+        return {key: value for key, value in concerned.items() if key != "spec"}
+    return concerned
 
 
 def _undecodable(parsed: Patch, present: JsonObject, message: str) -> errors.ApiError:

@@ -145,7 +145,7 @@ def _prepare(context: Context, request: Request, new: JsonObject, old: JsonObjec
     repeated = metadata.drop_repeated_owners(new, patched=request.verb == "patch")
     if repeated:
         request.warn(repeated)
-    kind.default(new)
+    (kind.default_status if request.subresource == "status" and kind.default_status else kind.default)(new)
     if record:
         now_s = context.host.clock.now()
         field_managers.record(request, new, old, context.schemas, now_s, _recorded_subresource(request))
@@ -162,8 +162,9 @@ OWN_RULES: Final = ("approval", "ephemeralcontainers", "finalize", "resize")
 def _keep_but_status(new: JsonObject, old: JsonObject, kind: Kind) -> None:
     """Make `new` the old object with the new status, and with the new metadata that the kind's strategy lets by."""
     written = {key: new[key] for key in ("metadata", "status") if key in new}
+    rest = {key: value for key, value in old.items() if key not in ("metadata", "status")}
     new.clear()
-    new.update({key: meta.copy(value) for key, value in old.items() if key not in ("metadata", "status")} | written)
+    new.update((rest if kind.default_status else meta.copy_object(rest)) | written)
     for key in kind.status_keeps_metadata:
         if key in old["metadata"]:
             new["metadata"][key] = meta.copy(old["metadata"][key])
@@ -176,7 +177,8 @@ def _complete(request: Request, new: JsonObject, old: JsonObject) -> list[FieldE
     kind = request.served.kind
     if not request.subresource:
         kind.prepare_update(new, old)
-    drop_unreleased(kind, new)
+    if request.subresource != "status":
+        drop_unreleased(kind, new)
     metadata.bump_generation(new, old, kind, request.subresource)
     failures = metadata.validate(new, kind, created=False) + metadata.validate_update(new, old)
     if request.subresource == "status":

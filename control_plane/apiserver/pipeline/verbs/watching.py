@@ -100,7 +100,10 @@ async def _batches(
                 return
             wait_s = min(ends, bookmark_at) - now if options.allow_bookmarks else ends - now
             items = await watcher.next(wait_s)
-            if items:
+            if items and request.served.custom is None:
+                yield list(map(WatchItem, items))
+                last = _revision(items[-1])
+            elif items:
                 seen, failed = await _client_view(request, selection, items)
                 if seen:
                     yield seen

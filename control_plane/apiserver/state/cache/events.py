@@ -14,6 +14,8 @@ class EventType(Enum):
     BOOKMARK = "BOOKMARK"
     ERROR = "ERROR"
 
+    __hash__ = object.__hash__  # Enum's own is written in Python, and each event is looked up by its type
+
 
 class Change:
     """From `old` to `new` (None: absent) at `revision`."""

@@ -7,7 +7,7 @@ of its values of the indexed fields (pods' spec.nodeName), before and after. The
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import Final
 
 from argosy.control_plane.apiserver.state.cache.entry import Entry
@@ -83,8 +83,8 @@ class ResourceCache:
     def get(self, key: str) -> Entry | None:
         return self._entries.get(key)
 
-    def entries(self) -> Iterable[Entry]:
-        """Every object, in no order."""
+    def entries(self) -> Collection[Entry]:
+        """Every object, in no order; a view that follows all changes."""
         return self._entries.values()
 
     def select(self, namespace: str = "", field: str = "", value: str = "") -> list[Entry]:
@@ -220,6 +220,7 @@ class ResourceCache:
         self._watcher_count += 1
 
     def unwatch(self, watcher: Watcher) -> None:
+        watcher.rest()
         bucket = self._watchers.get(watcher.bucket)
         if bucket is not None and bucket.pop(id(watcher), None) is not None:
             self._watcher_count -= 1

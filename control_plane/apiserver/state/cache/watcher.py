@@ -18,6 +18,7 @@ from argosy.objects.types import JsonObject
 CAPACITY: Final = 10_000
 CAPACITY_BYTES: Final = 32 << 20
 """Of the changes' JSON: large objects take their room sooner."""
+SAME_MOMENT_S: Final = 0.01
 
 Match = Callable[[JsonObject], bool]
 
@@ -33,6 +34,8 @@ class Watcher:
         self._pending: list[CachedEvent] = []
         self._pending_bytes = 0
         self._wake: asyncio.Future[None] | None = None
+        self._timer: asyncio.TimerHandle | None = None
+        self._due_s = 0.0
         self.closed = False
         self.bucket: tuple[str, str] = ("", "")
         """(index, value) under which the cache keeps this watcher."""
@@ -96,13 +99,29 @@ class Watcher:
         if not self._pending and not self.closed:
             loop = asyncio.get_running_loop()
             self._wake = loop.create_future()
-            timer = loop.call_later(max(timeout_s, 0.0), self._notify)
+            # A watch waits for the same moment again after each event, and a timer costs as much as the event.
+            due_s = loop.time() + timeout_s
+            if self._timer is None or abs(due_s - self._due_s) > SAME_MOMENT_S:
+                self.rest()
+                self._timer, self._due_s = loop.call_later(max(timeout_s, 0.0), self._ring), due_s
             try:
                 await self._wake
+            except asyncio.CancelledError:
+                self.rest()
+                raise
             finally:
-                timer.cancel()
                 self._wake = None
         return self.take()
+
+    def rest(self) -> None:
+        """Nobody is going to wait here."""
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
+
+    def _ring(self) -> None:
+        self._timer = None
+        self._notify()
 
     def _notify(self) -> None:
         if self._wake is not None and not self._wake.done():

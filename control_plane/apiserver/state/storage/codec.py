@@ -20,11 +20,11 @@ _REVISION: Final = b'"resourceVersion":"'
 
 def encode(obj: JsonObject) -> bytes:
     """The stored bytes of an object; its metadata.resourceVersion is left out."""
-    ordered: JsonObject = {"apiVersion": obj["apiVersion"], "kind": obj["kind"]}
-    ordered["metadata"] = {key: value for key, value in obj["metadata"].items() if key != "resourceVersion"}
-    for key, value in obj.items():
-        if key not in ordered:
-            ordered[key] = value
+    metadata = obj["metadata"]
+    if "resourceVersion" in metadata:
+        metadata = {key: value for key, value in metadata.items() if key != "resourceVersion"}
+    ordered = {"apiVersion": obj["apiVersion"], "kind": obj["kind"], "metadata": None, **obj}
+    ordered["metadata"] = metadata
     return orjson.dumps(ordered)
 
 

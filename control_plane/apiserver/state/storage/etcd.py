@@ -9,8 +9,8 @@ import asyncio
 import re
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextvars import ContextVar
-from dataclasses import dataclass
-from typing import Final
+from functools import lru_cache
+from typing import Final, NamedTuple
 
 from argosy.control_plane.apiserver.state.storage.endpoints import Endpoints
 from argosy.objects import errors
@@ -51,8 +51,7 @@ class RequestTooLarge(errors.ApiError):
         super().__init__(errors.status_error(500, "", "etcdserver: request is too large").status)
 
 
-@dataclass(frozen=True)
-class Outcome:
+class Outcome(NamedTuple):
     """A transaction's response; `retried` when an earlier attempt may have been applied already."""
 
     response: pb.TxnResponse
@@ -88,17 +87,15 @@ class EtcdClient:
         return Outcome(pb.TxnResponse.FromString(body), retried)
 
     async def creation(self, request: pb.TxnRequest) -> Outcome:
-        """A transaction that only the absence of keys holds back, done at most once. The caller gives it away.
+        """A transaction that only the absence of keys holds back, done at most once.
 
         A copy that an endpoint took but did not answer may come to the store late, even after what a second copy made
         has been removed, and would make it anew. So each counts only up to a fence, which is moved before the next.
         """
         patience, retried = _Patience(), False
-        unmoved = _add_fence(request)
         while True:
-            unmoved.mod_revision = fence = self._fence
-            endpoint = self.endpoints.current
-            guarded = request.SerializeToString()
+            fence, endpoint = self._fence, self.endpoints.current
+            guarded = request.SerializeToString() + _fenced(fence)
             try:
                 body = await _attempt(endpoint.channel, _TXN, guarded)
             except RpcError as error:
@@ -227,10 +224,13 @@ class _Patience:
             self._pause_s = min(2 * self._pause_s, MAX_PAUSE_S)
 
 
-def _add_fence(request: pb.TxnRequest) -> pb.Compare:
-    """Have it done only while the fence is where it was, which the caller says; else the last response tells."""
+@lru_cache(16)
+def _fenced(fence: int) -> bytes:
+    """Appended to a transaction, it has that done only while the fence is there; else the last response tells."""
+    request = pb.TxnRequest()
+    request.compare.add(key=FENCE, target=pb.Compare.MOD, result=pb.Compare.EQUAL, mod_revision=fence)
     request.failure.add().request_range.key = FENCE
-    return request.compare.add(key=FENCE, target=pb.Compare.MOD, result=pb.Compare.EQUAL)
+    return request.SerializeToString()
 
 
 class WatchRequests:

@@ -22,6 +22,7 @@ from argosy.pb import etcd_pb2 as pb
 ROOT: Final = "/registry/"
 _NO_KEY: Final = b"/registry"
 """Never written: reading it costs nothing and tells the revision."""
+_MOD: Final = pb.Compare.MOD
 PAGE_ITEMS: Final = 500
 PAGE_BYTES: Final = 4 << 20
 """What pages are kept to: a store sends as many keys as it is asked for, however large. A message has a limit, and
@@ -279,4 +280,4 @@ def _heard(task: asyncio.Task[int]) -> None:
 
 
 def _compare(request: pb.TxnRequest, key: str, revision: int) -> None:
-    request.compare.add(key=key.encode(), target=pb.Compare.MOD, result=pb.Compare.EQUAL, mod_revision=revision)
+    request.compare.add(key=key.encode(), target=_MOD, mod_revision=revision)  # EQUAL is the default

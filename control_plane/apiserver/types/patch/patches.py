@@ -41,6 +41,8 @@ class Patch:
     """The refusal of a result that is of no use, by what decoding says of it; None: as of any JSON."""
     problems: list[str] = field(default_factory=list)
     """Duplicate fields, and members that a JSON patch does not have, for strict field validation."""
+    merged: JsonObject | None = None
+    """The document of a merge patch, strategic or not: what it does not name stays as it is."""
 
 
 def parse_patch(content_type: str, body: bytes, compiled: CompiledSchema) -> Patch:
@@ -53,7 +55,7 @@ def parse_patch(content_type: str, body: bytes, compiled: CompiledSchema) -> Pat
         document = parse_json(body)
     except ValueError as error:
         raise malformed(f"{prefix}{error}") from None
-    if depth(document) > MAX_DEPTH:
+    if body.count(b"{") + body.count(b"[") > MAX_DEPTH and depth(document) > MAX_DEPTH:
         raise malformed(f"{prefix}exceeded max depth: at most {MAX_DEPTH} levels are supported")
     if media == JSON_PATCH:
         operations = json_patch.parse(document)
@@ -68,9 +70,9 @@ def parse_patch(content_type: str, body: bytes, compiled: CompiledSchema) -> Pat
         )
     duplicates = duplicate_fields(body, document)
     if media == MERGE_PATCH:
-        return Patch(lambda obj: merge_patch.apply(obj, document), problems=duplicates)
+        return Patch(lambda obj: merge_patch.apply(obj, document), problems=duplicates, merged=document)
 
     def undecodable(message: str) -> ApiError:
         return patch_error(as_converted(message), format_go(document))
 
-    return Patch(lambda obj: strategic.apply(obj, document, compiled.type), undecodable, duplicates)
+    return Patch(lambda obj: strategic.apply(obj, document, compiled.type), undecodable, duplicates, document)

@@ -24,6 +24,7 @@ class LimitRanger(Plugin):
 
     def __init__(self, resources: Resources) -> None:
         self._ranges = resources.require("", "limitranges").cache
+        self.configured_by = self._ranges.entries()
 
     def _items(self, namespace: str, kind: str) -> Iterator[JsonObject]:
         for entry in self._ranges.select(namespace):

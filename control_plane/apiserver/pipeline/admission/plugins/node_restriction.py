@@ -71,7 +71,7 @@ class NodeRestriction(Plugin):
         """Tokens are not here: who asks for one changes nothing (`subresources/token.py`)."""
 
     async def validate(self, attributes: Attributes) -> None:
-        if attributes.operation is Operation.CONNECT or not is_node(attributes.user):
+        if not is_node(attributes.user) or attributes.operation is Operation.CONNECT:
             return
         node = node_name(attributes.user)
         if not node:

@@ -36,6 +36,7 @@ class ResourceQuotaAdmission(Plugin):
 
     def __init__(self, resources: Resources, store: Store, clock: Clock) -> None:
         self._quotas = resources.require("", "resourcequotas")
+        self.configured_by = self._quotas.cache.entries()
         self._lookups = _lookups(resources)
         self._store = store
         self._clock = clock

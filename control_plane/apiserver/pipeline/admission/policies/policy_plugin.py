@@ -50,6 +50,7 @@ class PolicyPlugin(Plugin):
         self.forms = VersionedObjects(schemas)
         self._resources = resources
         self._policies = PolicySource(resources, self.plurals)
+        self.configured_by = self._policies.bindings
         self._namespaces = Namespaces(resources, store)
         self._parameters = Parameters(resources, store)
 

@@ -80,6 +80,7 @@ class PolicySource:
     def __init__(self, resources: Resources, plurals: tuple[str, str]) -> None:
         policies, bindings = (resources.storage_resource(GROUP, plural) for plural in plurals)
         self._caches = (policies.cache, bindings.cache) if policies is not None and bindings is not None else None
+        self.bindings = bindings.cache.entries() if bindings is not None else ()
         self._resources = resources
         self._seen: tuple[int, ...] = ()
         self._all: list[AdmissionPolicy] = []

@@ -64,6 +64,7 @@ class Hooks:
     def __init__(self, resources: Resources, plural: str) -> None:
         served = resources.storage_resource(GROUP, plural)
         self._cache = served.cache if served is not None else None
+        self.configurations = served.cache.entries() if served is not None else ()
         self._resources = resources
         self._seen = (-1, -1, -1)
         self._all: list[Hook] = []

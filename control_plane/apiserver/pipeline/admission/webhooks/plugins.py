@@ -75,6 +75,7 @@ class _Asking(Plugin):
         metrics: AdmissionMetrics,
     ) -> None:
         self._hooks = Hooks(resources, self.plural)
+        self.configured_by = self._hooks.configurations
         self._namespaces = Namespaces(resources, store)
         self._client = client
         self._expressions = expressions

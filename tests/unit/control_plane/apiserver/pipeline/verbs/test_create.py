@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from argosy.objects import generate
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, config_map, refused
 
@@ -69,3 +70,13 @@ async def test_policies_of_scaling_that_are_none_are_refused(_api, http) -> None
         spec = {**SCALING, "behavior": {"scaleUp": policies}}
         response, _ = await http.call("POST", path, json={"metadata": {"name": f"a{code}"}, "spec": spec})
         assert response.status == code
+
+
+@scene("with_api")
+async def test_a_generated_name_that_is_taken_is_made_anew(api, *, monkeypatch) -> None:
+    suffixes = iter(("taken", "taken", "taken", "free"))
+    monkeypatch.setattr(generate, "suffix", lambda _rng: next(suffixes))
+    wanted = {"metadata": {"generateName": "c-"}, "data": {"a": "b"}}
+    first, second = [await api.configmaps.create(wanted, namespace="default") for _ in range(2)]
+    assert (first["metadata"]["name"], second["metadata"]["name"]) == ("c-taken", "c-free")
+    assert second["data"] == {"a": "b"}

@@ -5,13 +5,16 @@ The table is upstream's: `PrepareForUpdate` of each kind's status strategy in `p
 
 from __future__ import annotations
 
+import json
 from base64 import b64encode
 
+from argosy.control_plane.apiserver.state.request import PatchType as ServedPatch
+from argosy.control_plane.apiserver.state.request import Request, User
 from argosy.kinds import ALL
 from argosy.objects import meta
 from argosy.sdk.resource import PatchType
 from tests.scene import scene
-from tests.unit.control_plane.apiserver.api_cases import MERGE, service, services_of
+from tests.unit.control_plane.apiserver.api_cases import MERGE, refused, service, services_of
 from tests.unit.control_plane.apiserver.crd_cases import cron_tab, definition, established
 from tests.unit.control_plane.apiserver.pipeline.test_verbs_every_kind import ATTACHMENT, CLAIM, PATHS, SUBJECT
 
@@ -216,3 +219,32 @@ async def test_metadata_that_is_applied_with_a_status_is_owned_where_it_is_writt
     head = {"apiVersion": "networking.k8s.io/v1", "kind": "ServiceCIDR", "metadata": {"name": "more"}}
     more = await ranges.create({**head, "spec": {"cidrs": ["10.97.0.0/24"]}})
     assert await applied(ranges, more, finalizers=finalizers) == (None, [])
+
+
+@scene("with_api")
+async def test_a_pods_status_leaves_its_spec_uncopied_and_the_old_state_unchanged(api) -> None:
+    cache = api.server.parts.resources.require("", "pods").cache
+    await api.account()
+    await api.pods.create({"metadata": {"name": "p"}, "spec": POD}, namespace="default")
+    await api.pods.list()
+    old = cache.get("default/p")
+    request = Request(
+        User("admin"),
+        "patch",
+        api.server.parts.resources.require("", "pods"),
+        *("default", "p", "status", b'{"status":{"podIP":"10.0.0.1"}}'),
+        patch_type=ServedPatch.STRATEGIC,
+    )
+    new = (await api.server.pipeline.trusted(request)).obj
+    assert new["spec"] is old.obj["spec"]
+    assert new["status"]["podIPs"] == [{"ip": "10.0.0.1"}]
+    assert new["metadata"]["managedFields"][0] == old.obj["metadata"]["managedFields"][0]
+    assert old.obj == json.loads(old.raw)
+
+
+@scene("with_api")
+async def test_a_patch_of_status_that_names_the_spec_must_fit_it(api) -> None:
+    await api.account()
+    await api.pods.create({"metadata": {"name": "p"}, "spec": POD}, namespace="default")
+    patch = api.pods.patch("p", {"spec": {"containers": 1}}, namespace="default", subresource="status")
+    assert "cannot unmarshal number" in (await refused(patch, 422)).message

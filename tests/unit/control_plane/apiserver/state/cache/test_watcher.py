@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
+from unittest import mock
+
 import pytest
 
 from argosy.control_plane.apiserver.state.cache import resource_cache as resource_cache
+from argosy.control_plane.apiserver.state.cache.watcher import Watcher
 from argosy.objects.errors import ApiError
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import config_map
@@ -48,3 +52,16 @@ async def test_large_changes_are_remembered_by_their_bytes(api, *, monkeypatch):
     with pytest.raises(ApiError) as caught:
         await anext(api.configmaps.watch(namespace="default", resource_version=first["metadata"]["resourceVersion"]))
     assert caught.value.code == 410
+
+
+def test_waiting_for_the_same_moment_again_takes_no_new_timer() -> None:
+    async def body():
+        loop, watcher = asyncio.get_running_loop(), Watcher(None)
+        with mock.patch.object(loop, "time", lambda: 0.0), mock.patch.object(loop, "call_later") as later:
+            for timeout_s in (60.0, 60.0, 60.0, 5.0):
+                loop.call_soon(watcher.nudge)
+                assert await watcher.next(timeout_s) == []
+        assert [call.args[0] for call in later.call_args_list] == [60.0, 5.0]
+        assert later.return_value.cancel.call_count == 1
+
+    asyncio.run(body())
