@@ -6,7 +6,7 @@ Each call becomes a pipeline `Request`. Errors travel as a gRPC status whose tra
 from __future__ import annotations
 
 import contextlib
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import replace
 from typing import Any, Final
 
@@ -20,12 +20,11 @@ from argosy.control_plane.apiserver.access.auth.x509 import PemUsers, seen_at
 from argosy.control_plane.apiserver.assembly import Parts
 from argosy.control_plane.apiserver.background.aggregation.merged_discovery import MergedDiscovery
 from argosy.control_plane.apiserver.config import Config
+from argosy.control_plane.apiserver.edges.rpc import watch_events
 from argosy.control_plane.apiserver.edges.rpc.aggregated import GrpcAggregated
 from argosy.control_plane.apiserver.edges.rpc.aggregated_calls import AggregatedCalls
 from argosy.control_plane.apiserver.edges.rpc.audit import STATUS_KEY, Answering, GrpcAuditing, Streaming
 from argosy.control_plane.apiserver.pipeline.body_limit import MAX_BODY_BYTES
-from argosy.control_plane.apiserver.pipeline.verbs.watching import line
-from argosy.control_plane.apiserver.state.cache.events import EventType
 from argosy.control_plane.apiserver.state.discovery import Discovery
 from argosy.control_plane.apiserver.state.list_json import list_json
 from argosy.control_plane.apiserver.state.request import (
@@ -36,12 +35,10 @@ from argosy.control_plane.apiserver.state.request import (
     Request,
     User,
     WatchAnswer,
-    WatchItem,
     WriteOptions,
 )
-from argosy.objects import errors, meta
+from argosy.objects import errors
 from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
 from argosy.wire.rpc import Call, Code, Methods, RpcError, count_within
 
@@ -90,13 +87,6 @@ _PATCHES: Final = {
     pb.PatchRequest.MERGE: PatchType.MERGE,
     pb.PatchRequest.STRATEGIC: PatchType.STRATEGIC,
     pb.PatchRequest.APPLY: PatchType.APPLY,
-}
-_EVENTS: Final = {
-    EventType.ADDED: pb.WatchEvent.ADDED,
-    EventType.MODIFIED: pb.WatchEvent.MODIFIED,
-    EventType.DELETED: pb.WatchEvent.DELETED,
-    EventType.BOOKMARK: pb.WatchEvent.BOOKMARK,
-    EventType.ERROR: pb.WatchEvent.ERROR,
 }
 
 
@@ -167,7 +157,7 @@ class GrpcApi:
         """For whom a call is done. Metadata has one value a key, too few for the groups that one may ask to be of, so
         that REST alone impersonates. Raises ApiError 401, 501."""
         user = self._user(call)
-        if any(key.lower().startswith("impersonate-") for key in call.metadata):
+        if call.metadata and any(key.lower().startswith("impersonate-") for key in call.metadata):
             raise errors.status_error(501, "NotImplemented", "impersonation is not supported over gRPC, only by REST")
         return user
 
@@ -248,7 +238,7 @@ class GrpcApi:
         if options.metadata_only:
             items = [entry.outline(version) for entry in result.entries]
         elif options.without_managed_fields:
-            items = [_lean(entry.form(served.convert, version)[0]) for entry in result.entries]
+            items = [watch_events.lean(entry.form(served.convert, version)[0]) for entry in result.entries]
         else:
             items = [entry.form(served.convert, version)[1] for entry in result.entries]
         answer = pb.ObjectList(
@@ -350,7 +340,7 @@ class GrpcApi:
         counted = self._pipeline.served.event_counter(request)
         async with contextlib.aclosing(result.batches) as batches:  # type: ignore[type-var]
             async for batch in batches:
-                for events in _messages(request, batch, counted):
+                for events in watch_events.messages(request, batch, counted, MESSAGE_BYTES):
                     yield events
 
     def _stream(self, name: str) -> Streaming:
@@ -384,28 +374,6 @@ def _within_message(result: ListAnswer) -> ListAnswer:
     count = count_within((len(entry.raw) for entry in result.entries), MESSAGE_BYTES)
     left = len(result.entries) - count
     return replace(result, entries=result.entries[:count], remaining=left) if left else result
-
-
-def _messages(request: Request, batch: Sequence[WatchItem], counted: Callable[[bytes], bytes]) -> Iterator[bytes]:
-    """A batch of events, in one message unless it is large."""
-    message, size = pb.WatchEvents(), 0
-    for item in batch:
-        if request.options.metadata_only and item.item is not None:
-            kind, json = item.item.type, item.item.entry.outline(request.served.api_version)
-        else:
-            kind, obj, json = line(request, item)
-            if request.options.without_managed_fields and item.item is not None:
-                json = _lean(obj)
-        if size and size + len(json) > MESSAGE_BYTES:
-            yield message.SerializeToString()
-            message, size = pb.WatchEvents(), 0
-        message.events.add(type=_EVENTS[kind], json=counted(json))
-        size += len(json)
-    yield message.SerializeToString()
-
-
-def _lean(obj: JsonObject) -> bytes:
-    return orjson.dumps(meta.without_managed_fields(obj))
 
 
 def _options(message: pb.WriteOptions, force: bool = False) -> WriteOptions:

@@ -1,0 +1,70 @@
+"""Events of a watch as gRPC has them: each is written once, for all watchers of its change."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from typing import Final
+
+import orjson
+
+from argosy.control_plane.apiserver.pipeline.verbs.watching import line
+from argosy.control_plane.apiserver.state.cache.events import EventType
+from argosy.control_plane.apiserver.state.request import Request, WatchItem
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+from argosy.pb import api_pb2 as pb
+
+_EVENTS: Final = {
+    EventType.ADDED: pb.WatchEvent.ADDED,
+    EventType.MODIFIED: pb.WatchEvent.MODIFIED,
+    EventType.DELETED: pb.WatchEvent.DELETED,
+    EventType.BOOKMARK: pb.WatchEvent.BOOKMARK,
+    EventType.ERROR: pb.WatchEvent.ERROR,
+}
+_WHOLE, _LEAN, _OUTLINE = "grpc", "grpc;lean", "grpc;outline"
+"""In the place of a media type in `Change.lines`."""
+
+
+def messages(
+    request: Request, batch: Sequence[WatchItem], counted: Callable[[bytes], bytes], most_bytes: int
+) -> Iterator[bytes]:
+    """A batch of events, in one message unless it is large. Joined, messages of protobuf are one with all events."""
+    options = request.options
+    form = _OUTLINE if options.metadata_only else _LEAN if options.without_managed_fields else _WHOLE
+    events: list[bytes] = []
+    size = 0
+    for item in batch:
+        event = counted(_shared(request, item, form))
+        if size and size + len(event) > most_bytes:
+            yield b"".join(events)
+            events, size = [], 0
+        events.append(event)
+        size += len(event)
+    yield b"".join(events)
+
+
+def lean(obj: JsonObject) -> bytes:
+    """Its JSON without managedFields."""
+    return orjson.dumps(meta.without_managed_fields(obj))
+
+
+def _shared(request: Request, item: WatchItem, form: str) -> bytes:
+    if item.item is None or item.item.change is None:
+        return _event(request, item, form)
+    lines, key = item.item.change.lines, (item.item.type, request.served.api_version, form)
+    found = lines.get(key)
+    if found is None:
+        found = lines[key] = _event(request, item, form)
+    return found
+
+
+def _event(request: Request, item: WatchItem, form: str) -> bytes:
+    if form == _OUTLINE and item.item is not None:
+        kind, json = item.item.type, item.item.entry.outline(request.served.api_version)
+    else:
+        kind, obj, json = line(request, item)
+        if form == _LEAN and item.item is not None:
+            json = lean(obj)
+    message = pb.WatchEvents()
+    message.events.add(type=_EVENTS[kind], json=json)
+    return message.SerializeToString()
