@@ -1,4 +1,4 @@
-"""The HTTPS server: every request goes through `Rest.handle`, which ends in an answer or a Status, never a trace."""
+"""The HTTPS server: every request goes through `Rest._respond`, and ends in an answer or a Status, never a trace."""
 
 from __future__ import annotations
 
@@ -29,11 +29,12 @@ from argosy.control_plane.apiserver.edges.rest import (
 from argosy.control_plane.apiserver.edges.rest.authorities import name_authorities
 from argosy.control_plane.apiserver.edges.rest.non_resource_urls import NonResourceUrls
 from argosy.control_plane.apiserver.edges.rest.proxying.aggregated_requests import Aggregated
+from argosy.control_plane.apiserver.edges.rest.routes import Route, Routes
 from argosy.control_plane.apiserver.edges.streaming.audited import FLOW, identifying_headers
 from argosy.control_plane.apiserver.pipeline.pipeline import Result
 from argosy.control_plane.apiserver.pipeline.subresources.dispatch import STREAMING
 from argosy.control_plane.apiserver.state import api_paths
-from argosy.control_plane.apiserver.state.request import ListAnswer, Request, User, WatchAnswer
+from argosy.control_plane.apiserver.state.request import ListAnswer, ObjectAnswer, Request, User, WatchAnswer
 from argosy.host import Host
 from argosy.objects import errors
 from argosy.objects.errors import ApiError
@@ -65,6 +66,7 @@ class Rest:
         self._aggregated = aggregated
         self._metrics = parts.metrics
         self._custom = parts.custom
+        self._routes = Routes(parts.resources)
         self._clock = host.clock
         self._rng = host.rng
         self._audit = auditing.Auditing(parts.auditor) if parts.auditor is not None else None
@@ -79,7 +81,7 @@ class Rest:
             auto_decompress=False,
             lingering_time=0,
         )
-        self._two = http2.Edge(self.handle)
+        self._two = http2.Edge(self._respond)
         self._listening: list[asyncio.AbstractServer] = []
 
     async def listen(self, sockets: list[socket.socket], tls: ssl.SSLContext) -> None:
@@ -101,17 +103,18 @@ class Rest:
         await asyncio.gather(self._one.shutdown(SHUTDOWN_S), self._two.end(SHUTDOWN_S))
 
     async def handle(self, http: web.BaseRequest) -> web.StreamResponse:
-        if not isinstance(http.protocol, connections.Connection):
-            return await self._respond(http)
+        """Over HTTP/1.1."""
+        assert isinstance(http.protocol, connections.Connection)
         http.protocol.asks()
         response = await self._respond(http)
+        assert not isinstance(response, http2.Brief)
         if not http.content.is_eof():
             await connections.dismiss(http, response)
         return response
 
-    async def _respond(self, http: web.BaseRequest) -> web.StreamResponse:
+    async def _respond(self, http: web.BaseRequest) -> http2.Answer:
         started = self._clock.monotonic()
-        verb, response = http.method, None
+        response: http2.Answer | None = None
         auditing.identify(http, self._rng)
         record: Record | None = None
         try:
@@ -122,7 +125,8 @@ class Rest:
                 record.spends("authentication", seconds)
             user = self._acting(http, user, record)
             http[backpressure.USER] = user.name
-            response = await self._handle(http, user, record)
+            route = None if self._aggregated.remote(http.rel_url.raw_path) else self._routes.known(http)
+            response = await (self._serve(http, route, user, record) if route else self._handle(http, user, record))
         except ApiError as failure:
             response = responses.error(http, failure)
             if record is not None:
@@ -142,14 +146,14 @@ class Rest:
                 record.panics(failure)
         finally:
             code = response.status if response is not None else 0
-            self._metrics.request(verb, code, self._clock.monotonic() - started, served=SERVED in http)
-        if not response.prepared:
+            self._metrics.request(http.method, code, self._clock.monotonic() - started, served=SERVED in http)
+        if not isinstance(response, http2.Brief) and not response.prepared:
             response.headers.update(identifying_headers(http))
         if record is not None:
             record.completes(response.status)
         return response
 
-    async def _handle(self, http: web.BaseRequest, user: User, record: Record | None) -> web.StreamResponse:
+    async def _handle(self, http: web.BaseRequest, user: User, record: Record | None) -> http2.Answer:
         limit_s = requests.time_limit_s(http)
         remote = self._aggregated.remote(http.rel_url.raw_path)
         if remote is not None:
@@ -169,22 +173,32 @@ class Rest:
         if path.group and resources.get(path.group, path.version, path.resource) is None:
             await self._custom.settle()
         try:
-            request = requests.build(http, path, resources, user)
+            request = requests.build(http, path, resources)
         except ApiError as failure:
             self._pipeline.authorization.check(requests.attempted_action(http, path, user), record)
             if failure.code == 404 and path.group and path.group not in resources.groups():
                 return responses.text(http, "404 page not found\n", 404)
             raise
+        return await self._serve(http, self._routes.learn(http, request, limit_s), user, record)
+
+    async def _serve(self, http: web.BaseRequest, route: Route, user: User, record: Record | None) -> http2.Answer:
+        """A request for a resource of this server's."""
+        request, wanted = route.request(http, user), route.wanted
         request.audit = record
         try:
-            wanted = rendering.wanted_of(http, request)
             try:
-                result = await self._call(request, limit_s)
+                if route.limit_s is None or request.verb == "watch":
+                    result = await self._pipeline.call(request)
+                else:
+                    result = await self._call_within(request, route.limit_s)
             finally:
                 http[SERVED] = True
                 if request.flow is not None:
                     http[FLOW] = request.flow
-            if isinstance(result, WatchAnswer):
+            if route.is_plain and isinstance(result, ObjectAnswer):
+                if brief := rendering.brief(http, request, result, wanted.media):
+                    return brief
+            elif isinstance(result, WatchAnswer):
                 connections.lasts(http)
                 counted = self._pipeline.served.event_counter(request)
                 return await watches.stream(http, request, result, wanted, self._clock, counted)
@@ -196,10 +210,8 @@ class Rest:
                 record.fails(failure)
             return responses.error(http, failure, request.warnings)
 
-    async def _call(self, request: Request, limit_s: float | None) -> Result:
+    async def _call_within(self, request: Request, limit_s: float) -> Result:
         """Raises ApiError."""
-        if limit_s is None or request.verb == "watch":
-            return await self._pipeline.call(request)
         try:
             async with asyncio.timeout(limit_s) as scope:
                 return await self._pipeline.call(request)

@@ -17,7 +17,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from functools import lru_cache
 from itertools import starmap
-from typing import TYPE_CHECKING, Any, Final, TypeGuard, cast
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeGuard, cast
 
 from aiohttp import EMPTY_PAYLOAD, HttpVersion11, StreamReader, web
 from aiohttp.abc import AbstractStreamWriter
@@ -36,7 +36,18 @@ from argosy.wire.http2.headers import Field, Fields, literal, refusal
 if TYPE_CHECKING:
     from argosy.control_plane.apiserver.edges.rest.connections import Server
 
-Handler = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
+
+class Brief(NamedTuple):
+    """An answer that needs nothing of aiohttp's."""
+
+    status: int
+    fields: bytes
+    """Its header block, but for length and date."""
+    body: bytes
+
+
+Answer = web.StreamResponse | Brief
+Handler = Callable[[web.BaseRequest], Awaitable[Answer]]
 
 WINDOW_BYTES: Final = 256 << 10
 """What a client may send of a body before its handler has taken it; nothing beyond the first window before that."""
@@ -231,23 +242,25 @@ class RestStream(Exchange):
         response = await self._handle(request)
         if self._answered:
             return
-        if _is_whole(response) and request.method != "HEAD" and not self._connection.paused:
-            self._reply(response)
-            await self.sent()
+        if isinstance(response, Brief):
+            self._reply(response.fields, response.body)
+        elif _is_whole(response) and request.method != "HEAD" and not self._connection.paused:
+            response.headers.popall("Content-Length", None)
+            response.headers.popall("Date", None)
+            response.headers.setdefault("Content-Type", "application/octet-stream")
+            response.headers.setdefault("Server", SERVER_SOFTWARE)
+            self._reply(fields_of(response.status, response.headers), cast("bytes", response.body))
         else:
             await response.prepare(request)
             await response.write_eof()
+        if not self._answered:
+            await self.sent()
 
-    def _reply(self, response: web.Response) -> None:
+    def _reply(self, fields: bytes, body: bytes) -> None:
         """What aiohttp would write of an answer that is at hand, in one piece where the client's windows allow."""
-        body, headers = response.body, response.headers
-        assert isinstance(body, bytes)
-        headers["Content-Length"] = str(len(body))
-        headers.setdefault("Content-Type", "application/octet-stream")
-        headers["Date"] = rfc822_formatted_time()
-        headers.setdefault("Server", SERVER_SOFTWARE)
         connection = self._connection
-        head = frames.header_block(self.id, 0, _fields(response.status, headers), connection.max_frame_bytes)
+        fields += _field("Date", rfc822_formatted_time()) + literal(b"content-length", b"%d" % len(body))
+        head = frames.header_block(self.id, 0, fields, connection.max_frame_bytes)
         if len(body) <= min(connection.max_frame_bytes, connection.window, self.window):
             connection.window -= len(body)
             connection.write(head + frames.frame(frames.DATA, frames.END_STREAM, self.id, body))
@@ -279,7 +292,7 @@ def _is_whole(response: web.StreamResponse) -> TypeGuard[web.Response]:
     )
 
 
-def _fields(status: int, headers: CIMultiDict[str]) -> bytes:
+def fields_of(status: int, headers: CIMultiDict[str]) -> bytes:
     """The header block of an answer."""
     return _status(status) + b"".join(starmap(_field, headers.items()))
 
@@ -305,7 +318,7 @@ class ResponseWriter(AbstractStreamWriter):
         self.length = None
 
     async def write_headers(self, status_line: str, headers: CIMultiDict[str]) -> None:
-        block = _fields(int(status_line.split(" ", 2)[1]), headers)
+        block = fields_of(int(status_line.split(" ", 2)[1]), headers)
         stream = self._stream
         if stream.is_over:
             raise ConnectionResetError("the client went away")

@@ -4,16 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
-from functools import partial
-from typing import TypeVar
+from functools import lru_cache, partial
+from typing import Final, TypeVar
 
 import orjson
 from aiohttp import web
+from aiohttp.http import SERVER_SOFTWARE
 
-from argosy.control_plane.apiserver.edges.rest import long_lists, protobuf, responses, tables, yaml_text
+from argosy.control_plane.apiserver.access.audit.record import HEADER
+from argosy.control_plane.apiserver.edges.rest import http2, long_lists, protobuf, responses, tables, yaml_text
 from argosy.control_plane.apiserver.edges.rest.backpressure import fits
 from argosy.control_plane.apiserver.edges.rest.negotiate import YAML, AnswerForm, MediaChoice, negotiate
 from argosy.control_plane.apiserver.edges.rest.tables import check_include
+from argosy.control_plane.apiserver.edges.streaming.audited import AUDIT_ID
 from argosy.control_plane.apiserver.state.list_json import list_json, list_metadata
 from argosy.control_plane.apiserver.state.request import ListAnswer, ObjectAnswer, Request
 from argosy.control_plane.apiserver.types import offload
@@ -22,8 +25,10 @@ from argosy.control_plane.apiserver.types.protobuf import has_form
 from argosy.host import Clock
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
+from argosy.wire.http2.headers import literal
 
 T = TypeVar("T")
+_AUDIT_ID: Final = HEADER.lower().encode()
 
 
 def wanted_of(http: web.BaseRequest, request: Request) -> MediaChoice:
@@ -52,6 +57,28 @@ def _has_protobuf(request: Request) -> bool:
     if found is None:
         return has_form(served.api_version, served.kind.kind)
     return has_form(f"{found.group}/{found.version}".lstrip("/"), found.kind)
+
+
+def is_plain(http: web.BaseRequest, wanted: MediaChoice) -> bool:
+    """Whether objects are wanted as they are, by a program."""
+    return wanted.form is AnswerForm.PLAIN and wanted.media != YAML and not responses.is_for_people(http)
+
+
+def brief(http: web.BaseRequest, request: Request, result: ObjectAnswer, media: str) -> http2.Brief | None:
+    """What `render` would give where `is_plain`, if it is the usual answer: small, without warnings, over HTTP/2."""
+    protocol: object = http.protocol
+    if not isinstance(protocol, http2.StreamLink) or request.flow is None or request.audit is not None:
+        return None
+    if request.warnings or len(result.raw) >= offload.LARGE_BYTES:
+        return None
+    content = protobuf.answer(result, "") if media == PROTOBUF else result.raw
+    head = _brief_head(result.code, media, *request.flow.headers.items())
+    return http2.Brief(result.code, head + literal(_AUDIT_ID, http[AUDIT_ID].encode()), content)
+
+
+@lru_cache(256)
+def _brief_head(code: int, media: str, *headers: tuple[str, str]) -> bytes:
+    return http2.fields_of(code, responses.heading(media, dict(headers, Server=SERVER_SOFTWARE), ()))
 
 
 async def render(

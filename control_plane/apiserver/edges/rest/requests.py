@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-from functools import partial
 from typing import Final
 
 from aiohttp import web
 
 from argosy.control_plane.apiserver.access.auth.attributes import Action
-from argosy.control_plane.apiserver.edges.rest import bodies
 from argosy.control_plane.apiserver.pipeline.pipeline import not_allowed, path_not_found
 from argosy.control_plane.apiserver.state import query_values
 from argosy.control_plane.apiserver.state.api_paths import ApiPath
 from argosy.control_plane.apiserver.state.request import (
+    ANONYMOUS,
     NO_LIST_OPTIONS,
     NO_WRITE_OPTIONS,
     ListOptions,
@@ -29,6 +28,7 @@ from argosy.objects.types import JsonObject
 
 LONGEST_S: Final = 60.0
 """What upstream gives every request that is no stream (`--request-timeout`); no client can ask for more."""
+WRITES: Final = ("create", "update", "patch", "delete", "deletecollection")
 _BY_METHOD: Final = {"POST": "create", "PUT": "update", "PATCH": "patch"}
 
 
@@ -136,15 +136,15 @@ def _patch_type(content_type: str) -> PatchType:
     raise unsupported_media(PATCH_TYPES)
 
 
-def build(request: web.BaseRequest, path: ApiPath, resources: Resources, user: User) -> Request:
-    """All but the body, which is the pipeline's to read. Raises ApiError 400, 404, 405, 415, 422."""
+def build(request: web.BaseRequest, path: ApiPath, resources: Resources) -> Request:
+    """All but who asks, and the body. Raises ApiError 400, 404, 405, 415, 422."""
     served = resources.get(path.group, path.version, path.resource)
     if served is None or (path.namespace and not served.kind.namespaced):
         raise path_not_found()
     verb = verb_of(request, path)
     _check_route(request, path, served, verb)
     result = Request(
-        user,
+        ANONYMOUS,
         verb,
         served,
         namespace=path.namespace,
@@ -154,12 +154,11 @@ def build(request: web.BaseRequest, path: ApiPath, resources: Resources, user: U
     )
     if verb in ("get", "list", "watch", "deletecollection"):
         result.options = list_options(request)
-    if verb in ("create", "update", "patch", "delete", "deletecollection"):
+    if verb in WRITES:
         result.write = _write_options(request)
         result.content_type = request.headers.get("Content-Type", "")
         if verb == "patch":
             result.patch_type = _patch_type(result.content_type)
         if verb in ("delete", "deletecollection"):
             result.delete_options = _delete_options(request)
-        result.read_body = partial(bodies.read, request, user.name)
     return result

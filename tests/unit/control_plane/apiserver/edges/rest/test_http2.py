@@ -241,3 +241,15 @@ async def test_curl_hears_why_its_body_is_too_large(api, connect, *, tmp_path) -
     process = await asyncio.create_subprocess_exec(*line, stdout=asyncio.subprocess.PIPE)
     printed, _ = await process.communicate()
     assert b'"code": 413' in printed and printed.endswith(b" 2")
+
+
+@scene("with_clients")
+async def test_a_brief_answer_has_the_headers_of_any_other(api, connect) -> None:
+    await api.configmaps.create(config_map("one"), namespace="default")
+    client = await connect()
+    client.ask(1, f"{CONFIG_MAPS}/one", ("audit-id", "mine"))
+    content, brief = await client.answer(1)
+    client.ask(3, f"{CONFIG_MAPS}/one?pretty=true", ("audit-id", "mine"))
+    pretty, other = await client.answer(3)
+    assert json.loads(content) == json.loads(pretty) and content != pretty
+    assert brief == {**other, "date": brief["date"], "content-length": str(len(content))}
