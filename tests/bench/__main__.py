@@ -11,6 +11,7 @@
     watch      events per second to 1 and to 100 watchers
     store      the store beside etcd: PEERS' one, or Debian's etcd-server
     api        reads, writes and memory of the API server over REST, beside kube-apiserver where PEERS names it
+    api_costs  creates and long lists beside it; processor time of these and of a pod's writes
     api_only   `argosy up --api-only` beside kube-apiserver and etcd, where PEERS names them
     recording  what a recording adds to a cluster's processor time
     scheduler  pods created and bound per second, beside kube-scheduler where PEERS names it
@@ -38,7 +39,8 @@ from tests.bench.table import Table, machine
 
 NAMES = (
     *("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch"),
-    *("store", "api", "api_only", "recording", "scheduler", "crowd", "ingress", "proxy", "chain", "page"),
+    *("store", "api", "api_costs", "api_only", "recording", "scheduler", "crowd"),
+    *("ingress", "proxy", "chain", "page"),
 )
 """In this order: the cluster is young for `idle`, and gone before `store` and what follows."""
 ON_THE_CLUSTER = ("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch")

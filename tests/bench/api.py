@@ -39,6 +39,15 @@ QUIET = ("controllers-1", "autoscaler-1", "scheduler-1", "metrics-1", "dns-1")
 
 
 def measure(bench: Bench) -> Iterator[Table]:
+    with prepared(bench) as servers:
+        yield _objects(servers)
+        yield _lists(servers)
+        yield _memory(servers)
+
+
+@contextlib.contextmanager
+def prepared(bench: Bench) -> Iterator[list[Server]]:
+    """Argosy's, and after it the peer's if there is one."""
     need("h2load", "kubectl")
     bench.need_root()
     programs = peers.folder()
@@ -49,9 +58,7 @@ def measure(bench: Bench) -> Iterator[Table]:
             servers.append(Server("kube-apiserver", *peer, bench.folder))
         for server in servers:
             server.prepare()
-        yield _objects(servers)
-        yield _lists(servers)
-        yield _memory(servers)
+        yield servers
 
 
 @contextlib.contextmanager
@@ -68,11 +75,11 @@ def _argosy(bench: Bench) -> Iterator[tuple[Cluster, tuple[int, int]]]:
         cluster.argosy("down", timeout_s=60.0)
 
 
-def _table(title: str, columns: Sequence[str], servers: Sequence[Server]) -> Table:
+def compared(title: str, columns: Sequence[str], servers: Sequence[Server]) -> Table:
     return Table(title, (*columns, *(server.name for server in servers), *("ratio" for _ in servers[1:])))
 
 
-def _in_turn(servers: Sequence[Server], measure: Callable[[Server], Sequence[float]]) -> list[list[Cell]]:
+def in_turn(servers: Sequence[Server], measure: Callable[[Server], Sequence[float]]) -> list[list[Cell]]:
     """For each figure that `measure` gives: the servers' medians, and that of the first one's ratio in a round."""
     rounds = [[measure(server) for server in servers] for _ in range(ROUNDS)]
     found: list[list[Cell]] = []
@@ -83,7 +90,7 @@ def _in_turn(servers: Sequence[Server], measure: Callable[[Server], Sequence[flo
 
 
 def _objects(servers: Sequence[Server]) -> Table:
-    table = _table("API server, ConfigMaps per second by REST", ("call", "at once"), servers)
+    table = compared("API server, ConfigMaps per second by REST", ("call", "at once"), servers)
     for at_once, count in WRITES:
 
         def measure(server: Server, at_once: int = at_once, count: int = count) -> Sequence[float]:
@@ -93,7 +100,7 @@ def _objects(servers: Sequence[Server]) -> Table:
             updated = server.rate(paths, count, at_once, "PATCH", {"data": {"key": "w" * 256}})
             return created, read, updated, server.rate(paths, count, at_once, "DELETE")
 
-        for call, cells in zip(("create", "get", "update", "delete"), _in_turn(servers, measure), strict=True):
+        for call, cells in zip(("create", "get", "update", "delete"), in_turn(servers, measure), strict=True):
             table.add(call, at_once, *cells)
     table.notes.append("all requests on one connection of HTTP/2; updates are merge patches")
     return table
@@ -109,7 +116,7 @@ def _lists(servers: Sequence[Server]) -> Table:
 
 def compare_lists(servers: Sequence[Server]) -> Table:
     """Of what `_lists` put there."""
-    table = _table("API server, lists of ConfigMaps per second by REST", ("objects", "listed", "as"), servers)
+    table = compared("API server, lists of ConfigMaps per second by REST", ("objects", "listed", "as"), servers)
     for namespace, limit in LISTS:
         there = SPACES.get(namespace) or sum(SPACES.values())
         path = collection(namespace) + (f"?limit={limit}" if limit else "")
@@ -117,7 +124,7 @@ def compare_lists(servers: Sequence[Server]) -> Table:
         def measure(server: Server, path: str = path, count: int = LISTED // (limit or there)) -> Sequence[float]:
             return [server.rate([path], count, accept=accept) for accept in FORMS.values()]
 
-        for form, cells in zip(FORMS, _in_turn(servers, measure), strict=True):
+        for form, cells in zip(FORMS, in_turn(servers, measure), strict=True):
             table.add(there, limit or there, form, *cells)
     return table
 

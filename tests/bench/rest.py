@@ -80,11 +80,14 @@ class Server:
         method: str = "GET",
         body: dict[str, Any] | None = None,
         accept: str = "application/json",
+        gzip: bool = True,
     ) -> float:
         """Requests per second for `paths` in turn, `count` in all; every one succeeded. Raises CannotMeasure."""
         uris = self.folder / "uris"
         uris.write_text("\n".join(self._address + path for path in paths))
-        headers = [f"authorization: Bearer {self._token}", f"accept: {accept}", "accept-encoding: gzip"]
+        headers = [f"authorization: Bearer {self._token}", f"accept: {accept}"]
+        if gzip:
+            headers.append("accept-encoding: gzip")
         flags: list[str] = []
         if body is not None:
             (self.folder / "body.json").write_text(json.dumps(body))
