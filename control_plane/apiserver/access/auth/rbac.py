@@ -18,8 +18,8 @@ from argosy.control_plane.apiserver.state.cache.resource_cache import ALL, Resou
 from argosy.control_plane.apiserver.state.cache.watcher import Watcher
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.state.resources import Resources
+from argosy.control_plane.apiserver.types.memo import Memo
 from argosy.objects import meta, selectors
-from argosy.objects.memo import Memo
 from argosy.objects.types import JsonObject
 
 GROUP: Final = "rbac.authorization.k8s.io"

@@ -15,7 +15,7 @@ from argosy.control_plane.apiserver.edges.rest.negotiate import MediaChoice
 from argosy.control_plane.apiserver.edges.rest.requests import WRITES
 from argosy.control_plane.apiserver.state.request import Request, User
 from argosy.control_plane.apiserver.state.resources import Resources
-from argosy.objects.memo import Memo
+from argosy.control_plane.apiserver.types.memo import Memo
 
 MOST: Final = 1024
 MOST_CHARS: Final = 1024

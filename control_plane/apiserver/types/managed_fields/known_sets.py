@@ -12,7 +12,7 @@ from typing import Final
 import orjson
 
 from argosy.control_plane.apiserver.types.managed_fields.field_set import Node
-from argosy.objects.memo import Memo
+from argosy.control_plane.apiserver.types.memo import Memo
 from argosy.objects.types import JsonObject
 
 MOST: Final = 256

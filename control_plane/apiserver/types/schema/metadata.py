@@ -9,11 +9,11 @@ from typing import Final
 
 import orjson
 
+from argosy.control_plane.apiserver.types.memo import Memo
 from argosy.host import Host
 from argosy.kinds.kind import Kind
 from argosy.objects import errors, generate, meta, names
 from argosy.objects.errors import FieldError
-from argosy.objects.memo import Memo
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 

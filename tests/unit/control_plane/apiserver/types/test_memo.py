@@ -1,6 +1,6 @@
 """A memo is bounded."""
 
-from argosy.objects.memo import Memo
+from argosy.control_plane.apiserver.types.memo import Memo
 
 
 def test_a_full_one_begins_anew() -> None:
