@@ -22,6 +22,8 @@ IMAGE = "busybox"
 COMMAND = ["sleep", "3600"]
 NAMESPACE = "bench-pods"
 NODE = "node-1"
+REST_S = 0.3
+"""Before each start: the kernel frees the network of the pod before after the runtime has answered."""
 
 
 def measure(bench: Bench) -> Iterator[Table]:
@@ -55,11 +57,19 @@ async def _all(cluster: Cluster) -> tuple[list[float], list[float], float]:
     through: list[float] = []
     try:
         for number in range(ROUNDS):
+            await _until_empty(runtime)
             bare.append(await _bare(runtime, image.id, number))
             through.append(await _through(cluster, [f"pod-{number}"], node=NODE))
         return bare, through, await _through(cluster, [f"burst-{number}" for number in range(BURST)])
     finally:
         await channel.close()
+
+
+async def _until_empty(runtime: CriRuntime) -> None:
+    """A pod's end takes as long as its start, and shall not run beside the next one's."""
+    async with asyncio.timeout(60):
+        while any(sandbox.namespace == NAMESPACE for sandbox in await runtime.list_sandboxes()):
+            await asyncio.sleep(0.05)
 
 
 async def _bare(runtime: CriRuntime, image: str, number: int) -> float:
@@ -69,6 +79,7 @@ async def _bare(runtime: CriRuntime, image: str, number: int) -> float:
         uid, NAMESPACE, uid, 0, uid, f"/var/log/pods/{uid}", "/kubepods/bench", None, labels=labels
     )
     container = rt.ContainerConfig("main", 0, image, IMAGE, COMMAND, labels=labels, log_path="main.log")
+    await asyncio.sleep(REST_S)
     begun = time.monotonic()
     sandbox_id = await runtime.run_sandbox(sandbox)
     try:
@@ -95,7 +106,7 @@ async def _through(cluster: Cluster, names: list[str], *, node: str = "") -> flo
         return time.monotonic()
 
     following = asyncio.create_task(follow())
-    await asyncio.sleep(0.3)
+    await asyncio.sleep(REST_S)
     try:
         begun = time.monotonic()
         await asyncio.gather(*(pods.create(_pod(name, node)) for name in names))
