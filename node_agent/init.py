@@ -9,6 +9,7 @@ then whatever is left. SIGINT leaves the pods out of it, also while they end.
 from __future__ import annotations
 
 import contextlib
+import functools
 import json
 import os
 import signal
@@ -124,7 +125,8 @@ class Init:
         flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND
         if self.forks and not service.restarts and "-m" in service.arguments:
             return self._fork(service, flags)
-        return os.posix_spawn(
+        spawn = functools.partial(
+            os.posix_spawn,
             service.arguments[0],
             service.arguments,
             {**self.environment, **service.environment},
@@ -133,9 +135,12 @@ class Init:
                 (os.POSIX_SPAWN_OPEN, 1, service.log, flags, 0o640),
                 (os.POSIX_SPAWN_DUP2, 1, 2),
             ],
-            setsid=True,
             setsigmask=[],
         )
+        try:
+            return spawn(setsid=True)
+        except NotImplementedError:  # a Python built for old systems, such as conda's
+            return spawn(setpgroup=0)
 
     def _fork(self, service: Service, flags: int) -> int:
         pid = os.fork()

@@ -15,6 +15,7 @@ import sys
 from collections.abc import Sequence
 from typing import Final
 
+from argosy import syscalls
 from argosy.deploy.linux import children
 
 MODULE: Final = "argosy.deploy.supervisor.head_start"
@@ -31,7 +32,7 @@ class HeadStart:
     def __init__(self, modules: Sequence[str] = ()) -> None:
         """The zygote begins with `modules`. Raises OSError."""
         self._is_told = False
-        self._errors = open(os.memfd_create("errors"), "rb", buffering=0)  # noqa: SIM115  # closed with the context
+        self._errors = open(syscalls.memfd_create("errors"), "rb", buffering=0)  # noqa: SIM115  # closed with the context
         self._link, theirs = socket.socketpair()
         with theirs:
             self.process = subprocess.Popen(

@@ -16,11 +16,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from argosy import syscalls
 from argosy.deploy.linux.polling import wait_until
 from argosy.errors import UserError
 from argosy.places import SAFE
 
-_SYS_PIDFD_GETFD: Final = 438
 _PR_SET_CHILD_SUBREAPER: Final = 36
 _STATE_FIELD, _PARENT_FIELD, _START_FIELD = 0, 1, 19
 """In /proc/PID/stat after the command's closing parenthesis."""
@@ -126,7 +126,7 @@ class Running:
     def kill(self, number: signal.Signals) -> None:
         """Send a signal; no effect on one that ended."""
         with contextlib.suppress(ProcessLookupError):
-            signal.pidfd_send_signal(self.pidfd, number)
+            syscalls.pidfd_send_signal(self.pidfd, number)
 
     def reap(self) -> str:
         """How it ended, after its pidfd became readable; closes that. An adopted one's end is not known."""
@@ -171,7 +171,7 @@ def spawn(
                 env=dict(environment),
                 cwd="/",
             )
-        return Running(popen.pid, start_ticks(popen.pid), os.pidfd_open(popen.pid), fds, popen)
+        return Running(popen.pid, start_ticks(popen.pid), syscalls.pidfd_open(popen.pid), fds, popen)
     except OSError as error:
         raise SpawnError(f"{arguments[0]}: {error}") from None
 
@@ -179,7 +179,7 @@ def spawn(
 def watch(pid: int, *, ticks: int = 0, fds: Mapping[str, int] | None = None) -> Running | None:
     """A process that somebody else started: None when it is not running, or another one has its pid by now."""
     try:
-        pidfd = os.pidfd_open(pid)
+        pidfd = syscalls.pidfd_open(pid)
     except OSError:
         return None
     found = start_ticks(pid)
@@ -191,12 +191,7 @@ def watch(pid: int, *, ticks: int = 0, fds: Mapping[str, int] | None = None) -> 
 
 def take_socket(running: Running, name: str) -> socket.socket:
     """A copy of a listening socket that a process was handed. Raises OSError."""
-    libc = ctypes.CDLL(None, use_errno=True)
-    fd = libc.syscall(_SYS_PIDFD_GETFD, running.pidfd, running.fds[name], 0)
-    if fd < 0:
-        number = ctypes.get_errno()
-        raise OSError(number, os.strerror(number))
-    sock = socket.socket(fileno=fd)
+    sock = socket.socket(fileno=syscalls.pidfd_getfd(running.pidfd, running.fds[name]))
     if sock.type == socket.SOCK_STREAM and not sock.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN):
         sock.close()
         raise OSError("not a listening socket any more")

@@ -24,6 +24,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, suppress
 from typing import Final
 
+from argosy import syscalls
 from argosy.daemon import fork as forked
 from argosy.daemon import shared_pages
 from argosy.daemon.loading import without_authorities
@@ -97,7 +98,7 @@ class Zygote:
                 answer = json.loads(self._link.recv(LARGEST))
                 pid = int(answer["pid"])
                 numbers = dict(zip(names, answer["sockets"], strict=True))
-                return Running(pid, children.start_ticks(pid), os.pidfd_open(pid), numbers)
+                return Running(pid, children.start_ticks(pid), syscalls.pidfd_open(pid), numbers)
             except (OSError, ValueError, KeyError) as error:
                 self._end()
                 raise SpawnError(f"{forked.module_of(arguments)}: no fork: {error!r}") from None

@@ -9,7 +9,7 @@ import ssl
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
-from argosy import logs
+from argosy import logs, syscalls
 from argosy.wire import floating
 from argosy.wire.http2.connection import Connection
 from argosy.wire.http2.connection_owner import ConnectionOwner
@@ -136,7 +136,7 @@ def identify(context: RenewedContext, tls: Tls) -> None:
 @contextlib.contextmanager
 def in_memory(content: bytes) -> Iterator[str]:
     """A path under which `content` can be read: ssl takes files only, and keys stay off the disk."""
-    fd = os.memfd_create("pem", os.MFD_CLOEXEC)
+    fd = syscalls.memfd_create("pem")
     try:
         os.write(fd, content)
         yield f"/proc/self/fd/{fd}"

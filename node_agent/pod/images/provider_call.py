@@ -15,7 +15,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import IO, Final
 
-from argosy import logs
+from argosy import logs, syscalls
 from argosy.node_agent.pod.images.provider_config import Provider
 from argosy.node_agent.runtime.interface import Auth
 from argosy.objects import durations
@@ -87,7 +87,7 @@ async def _run(provider: Provider, request: bytes) -> bytes:
 
 def _start(provider: Provider, request: bytes) -> subprocess.Popen[bytes]:
     """By the standard library, which uses vfork where the event loop would fork. Raises OSError, ValueError."""
-    with open(os.memfd_create("request"), "w+b") as given:
+    with open(syscalls.memfd_create("request"), "w+b") as given:
         given.write(request)
         given.seek(0)
         return subprocess.Popen(
@@ -114,7 +114,7 @@ async def _read(pipe: IO[bytes]) -> bytes:
 
 
 async def _ended(pid: int) -> None:
-    descriptor = os.pidfd_open(pid)
+    descriptor = syscalls.pidfd_open(pid)
     try:
         await _readable(descriptor)
     finally:

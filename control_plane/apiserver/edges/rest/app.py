@@ -11,7 +11,7 @@ from typing import Final
 
 from aiohttp import web
 
-from argosy import logs
+from argosy import logs, syscalls
 from argosy.control_plane.apiserver.access.audit.record import Record
 from argosy.control_plane.apiserver.access.auth import impersonation, x509
 from argosy.control_plane.apiserver.access.auth.attributes import Action
@@ -89,7 +89,7 @@ class Rest:
         loop = asyncio.get_running_loop()
         for item in sockets:
             # Connections take it over from the socket that they come to.
-            item.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, UNSENT_BYTES)
+            item.setsockopt(socket.IPPROTO_TCP, syscalls.TCP_NOTSENT_LOWAT, UNSENT_BYTES)
             server = await loop.create_server(
                 lambda: http2.AlpnProtocol(self._one, self._two), sock=item, ssl=tls, backlog=BACKLOG
             )
