@@ -285,3 +285,19 @@ def test_services_of_an_earlier_release_start(tmp_path: Path) -> None:
     agent = {"name": "agent", "arguments": FOREVER, "log": "agent.log", "restart_on": ["kubelet.crt"]}
     file.write_text(json.dumps({"services": [agent], "environment": {}}))
     assert [service.arguments for service in init.load(str(file)).services] == [FOREVER]
+
+
+def test_a_python_that_cannot_spawn_sessions_starts_services_in_groups_of_their_own(
+    start: Callable[[list[dict]], Node], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    old = (
+        "import os; spawn = os.posix_spawn\n"
+        "def old(*words, setsid=False, **more):\n"
+        "    if setsid: raise NotImplementedError\n"
+        "    return spawn(*words, **more)\n"
+        "os.posix_spawn = old\n"
+    )
+    monkeypatch.setitem(globals(), "RUN", old + RUN)
+    node = start([{"name": "one", "arguments": FOREVER}])
+    eventually(lambda: node.pid("one") > 0)
+    assert os.getpgid(node.pid("one")) == node.pid("one") != os.getsid(node.pid("one"))
