@@ -21,6 +21,7 @@ from argosy.wire.http2 import frames
 from argosy.wire.http2.exchange import Exchange
 from argosy.wire.http2.frames import Http2Error
 from argosy.wire.http2.headers import MAX_HEADER_LIST_BYTES, HeadDecoder, HeadTooLong, refusal
+from argosy.wire.http2.window_probes import WindowProbes
 from argosy.wire.tcp_acknowledged import acknowledged_bytes
 
 if TYPE_CHECKING:
@@ -106,6 +107,7 @@ class Connection(asyncio.Protocol):
         """The client broke the protocol; what it still sends is dropped."""
         self._heard_s = self.loop.time()
         self._pinged_s: float | None = None
+        self._probes = WindowProbes(self.loop, self.write)
 
     # Life
 
@@ -380,7 +382,7 @@ class Connection(asyncio.Protocol):
         elif kind == frames.PING:
             if len(payload) != 8:
                 raise Http2Error(frames.FRAME_SIZE_ERROR, f"PING of {len(payload)} bytes")
-            if not flags & frames.ACK:
+            if not flags & frames.ACK and not self._probes.holds(payload):
                 self._control(frames.frame(frames.PING, frames.ACK, 0, payload))
         elif kind == frames.SETTINGS:
             self._settings(flags, payload)
@@ -483,6 +485,7 @@ class Connection(asyncio.Protocol):
     def blocked(self, stream: Exchange) -> None:
         """A stream's window, or ours, is used up: it goes on when the client opens it."""
         self._blocked[stream] = None
+        self._probes.hurry()
 
     def _pump(self, streams: list[Exchange]) -> None:
         for stream in streams:
