@@ -11,8 +11,9 @@ import base64
 import binascii
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
+from functools import lru_cache
 from math import ceil
-from typing import Final, Generic, TypeVar
+from typing import Final, Generic, NamedTuple, TypeVar
 from urllib.parse import quote, unquote
 
 import hpack
@@ -28,6 +29,7 @@ Fields = Iterable[Field]
 
 MAX_HEADER_LIST_BYTES: Final = 64 << 10
 _MAX_KEPT: Final = 256
+_MAX_UNTIMED: Final = 32
 _MAX_KEPT_BLOCK_BYTES: Final = 4 << 10
 _MAX_TIMEOUT_DIGITS: Final = 8
 
@@ -58,8 +60,7 @@ class HeadTooLong(Exception):
     """More than MAX_HEADER_LIST_BYTES."""
 
 
-@dataclass(frozen=True)
-class Head:
+class Head(NamedTuple):
     """A request's headers."""
 
     path: str
@@ -177,10 +178,29 @@ class HeadDecoder(Generic[H]):
 
 def grpc_head(fields: Fields) -> Head:
     """Raises Http2Error."""
+    timeout: bytes | None = None
+    others = []
+    for field in fields:
+        if field[0] == b"grpc-timeout":
+            timeout = field[1]
+        else:
+            others.append(field)
+    head = _untimed_head(tuple(others))
+    if timeout is None or head.refusal:
+        return head
+    timeout_s = _timeout_s(timeout.decode("latin-1"))
+    if timeout_s is None:
+        problem = "a grpc-timeout is up to 8 digits and one of H, M, S, m, u, n"
+        return Head(head.path, head.metadata, None, ANSWER_HEAD + trailers(_INTERNAL, problem, {}))
+    return Head(head.path, head.metadata, timeout_s, b"", head.is_packed)
+
+
+@lru_cache(_MAX_UNTIMED)
+def _untimed_head(fields: tuple[Field, ...]) -> Head:
+    """Kept, as Go's clients say the time that is left anew with each call, and all else as before."""
     pseudo: dict[bytes, bytes] = {}
     metadata: dict[str, str | bytes] = {}
     content_type = b""
-    timeout: bytes | None = None
     encoding = b"identity"
     for name, value in fields:
         if name.startswith(b":"):
@@ -189,8 +209,6 @@ def grpc_head(fields: Fields) -> Head:
             pseudo[name] = value
         elif name == b"content-type":
             content_type = value
-        elif name == b"grpc-timeout":
-            timeout = value
         elif name == b"grpc-encoding":
             encoding = value
         elif name not in _HOP:
@@ -204,13 +222,7 @@ def grpc_head(fields: Fields) -> Head:
     if encoding not in (b"identity", b"gzip"):
         problem = f"compression {encoding.decode('latin-1')!r} is not supported; use gzip or identity"
         return Head(path, metadata, None, ANSWER_HEAD + trailers(_UNIMPLEMENTED, problem, _ACCEPTED))
-    if timeout is None:
-        return Head(path, metadata, None, is_packed=encoding == b"gzip")
-    timeout_s = _timeout_s(timeout.decode("latin-1"))
-    if timeout_s is None:
-        problem = "a grpc-timeout is up to 8 digits and one of H, M, S, m, u, n"
-        return Head(path, metadata, None, ANSWER_HEAD + trailers(_INTERNAL, problem, {}))
-    return Head(path, metadata, timeout_s, is_packed=encoding == b"gzip")
+    return Head(path, metadata, None, is_packed=encoding == b"gzip")
 
 
 @dataclass(frozen=True)
