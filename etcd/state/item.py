@@ -42,10 +42,15 @@ class Item:
     def make(key: bytes, value: bytes, create_revision: int, mod_revision: int, version: int, lease: int) -> Item:
         """Every write makes one on every member: by a message object it would take twice as long."""
         varint = protobuf.varint
-        revisions = (b"\x10", varint(create_revision), b"\x18", varint(mod_revision), b"\x20", varint(version))
-        encoded = b"".join((b"\x0a", varint(len(key)), key, *revisions))
-        if value:
-            encoded = b"".join((encoded, b"\x2a", varint(len(value)), value))
+        encoded = b"\x0a%b%b\x10%b\x18%b\x20%b%b%b" % (
+            varint(len(key)),
+            key,
+            varint(create_revision),
+            varint(mod_revision),
+            varint(version),
+            b"\x2a" + varint(len(value)) if value else b"",
+            value,
+        )
         if lease:
             encoded += b"\x30" + protobuf.signed(lease)
         return Item(key, create_revision, mod_revision, version, lease, encoded)

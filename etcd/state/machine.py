@@ -142,7 +142,7 @@ class Machine:
         content = self._identity + protobuf.varint(self.history.revision if revision is None else revision)
         if self.raft_term:
             content += b"\x20" + protobuf.varint(self.raft_term)
-        return protobuf.message(b"\x0a", content)
+        return b"\x0a%c%b" % (len(content), content)  # four numbers are shorter than 128 bytes
 
     def apply(self, kind: int, request: bytes) -> bytes:
         """Apply one command. Raises StoreError, and then nothing has changed."""
@@ -209,8 +209,17 @@ class Machine:
 
     def _put(self, data: bytes) -> bytes:
         request = pb.PutRequest.FromString(data)
+        key, history = request.key, self.history
+        old = history.current.get(key)
+        has_options = request.lease or request.prev_kv or request.ignore_value or request.ignore_lease
+        if key and not has_options and (old is None or not old.lease):
+            # Nothing to check, and no lease to look after: in half the time of a `Writer`.
+            history.revision = revision = history.revision + 1
+            created, version = (old.create_revision, old.version + 1) if old is not None else (revision, 1)
+            history.put(Item.make(key, request.value, created, revision, version, 0))
+            return self.header(revision)
         check_put(request)
-        writer = Writer(self.history, self.leases)
+        writer = Writer(history, self.leases)
         writer.check_put(request)
         answer = writer.put(request)
         return self.header(writer.commit()) + answer

@@ -6,17 +6,14 @@ whole responses through protobuf objects would cost four times as much for a ran
 
 from __future__ import annotations
 
-_ONE = [bytes([number]) for number in range(128)]
+from functools import lru_cache
 
 
+@lru_cache(2048)  # lengths and versions come again and again, a revision several times in a row
 def varint(number: int) -> bytes:
     """Base-128 encoding of a non-negative integer."""
-    if number < 1 << 7:
-        return _ONE[number]
-    if number < 1 << 14:  # Most lengths, and below most revisions: without a loop they take half the time.
-        return bytes((number & 127 | 128, number >> 7))
-    if number < 1 << 21:
-        return bytes((number & 127 | 128, number >> 7 & 127 | 128, number >> 14))
+    if 1 << 14 <= number < 1 << 21:  # Most revisions: without a loop they take half the time.
+        return b"%c%c%c" % (number & 127 | 128, number >> 7 & 127 | 128, number >> 14)
     parts = bytearray()
     while number >= 128:
         parts.append(number & 127 | 128)
