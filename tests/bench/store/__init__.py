@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from tests.bench.bench import Bench, need
+from tests.bench.bench import Bench
 from tests.bench.store import failover, load, stores
 from tests.bench.table import Table
 
 
 def measure(bench: Bench) -> Iterator[Table]:
-    need("h2load")
     with stores.both(bench.folder) as (ours, theirs):
         yield from load.compare(ours, theirs, bench.folder)
         yield failover.compare(ours, theirs)

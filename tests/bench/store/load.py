@@ -1,71 +1,89 @@
-"""Puts and linearizable reads of both stores, with fsync, by one load generator.
+"""Puts and linearizable reads of both stores, with fsync, by one client that spreads its calls over all members.
 
-h2load sends one fixed gRPC body to the leader on both sides alike. It sees no trailers: that every answer was a
-success is known by its size, as a failed call has no message. Figures are medians of rounds taken in turn.
+Where the folder that PEERS names has a program `etcdload`, that is the client, and is meant to be etcd's own of Go:
+
+    etcdload HOST:PORT,… put|get CLIENTS OUTSTANDING VALUE_BYTES WARM_UP_S SECONDS
+
+Each of its clients has all endpoints. It ends with an error unless every call succeeded, and prints a line of JSON:
+`rate` and `mean_ms` of the measured seconds, and `requests`, all that it made.
+
+Otherwise h2load sends one fixed gRPC body. It sees no trailers: that every answer was a success is known by its size,
+as a failed call has no message. Figures are medians of rounds taken in turn.
 """
 
 from __future__ import annotations
 
 import asyncio
+import json
 import re
+import statistics
 import subprocess
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.rpc import GrpcNetwork, RpcError
-from tests.bench.bench import CannotMeasure, median
+from tests.bench import peers
+from tests.bench.bench import CannotMeasure, median, need
 from tests.bench.store.stores import Store
 from tests.bench.table import Table, ratio
 
-SHAPES = ((1, 1), (10, 10), (10, 100))
-"""(connections, requests outstanding on each)"""
+SHAPES = ((1, 1), (10, 100), (10, 1000))
+"""(clients, requests outstanding on all of them together)"""
 ROUNDS = 3
-SECONDS = 3
-WARM_UP_S = 1
+SECONDS = 1.8
+WARM_UP_S = 0.3
 KEY = b"/registry/bench"
 VALUE_BYTES = 256
 KV = "/etcdserverpb.KV/"
+REQUESTS = {
+    "put": ("Put", pb.PutRequest(key=KEY, value=b"v" * VALUE_BYTES).SerializeToString()),
+    "get": ("Range", pb.RangeRequest(key=KEY).SerializeToString()),
+}
 
 
 @dataclass(frozen=True)
 class Load:
-    """What h2load measured."""
+    """What a client measured."""
 
     rate: float
-    median_ms: float
-    """Mean time to an answer."""
+    mean_ms: float
+    requests: float
+    """With those of the warm-up."""
+
+
+Client = Callable[[Store, str, int, int], Load]
+"""Of a store, the call, and a shape. Raises CannotMeasure."""
 
 
 def compare(ours: Store, theirs: Store, folder: Path) -> Iterator[Table]:
-    put = pb.PutRequest(key=KEY, value=b"v" * VALUE_BYTES).SerializeToString()
-    get = pb.RangeRequest(key=KEY).SerializeToString()
+    name, client = _client(folder)
     table = Table(
-        f"store: requests/s, 3 members with fsync, {VALUE_BYTES}-byte values, no TLS (median of {ROUNDS})",
+        f"store: requests/s by {name} over all 3 members, fsync, {VALUE_BYTES}-byte values, no TLS "
+        f"(median of {ROUNDS})",
         ("call", "outstanding", "argosy", "etcd", "ratio", "argosy ms", "etcd ms"),
     )
     cost = Table(
         "store: what 1,000 requests cost all three members", ("call", "outstanding", "argosy cpu-s", "etcd cpu-s")
     )
-    for method, label, request in (("Put", "put", put), ("Range", "linearizable range", get)):
-        body = _framed(request, folder / method)
-        for connections, outstanding in SHAPES:
+    for call, label in (("put", "put"), ("get", "linearizable range")):
+        for clients, outstanding in SHAPES:
             loads: dict[str, list[Load]] = {ours.name: [], theirs.name: []}
             cpu: dict[str, list[float]] = {ours.name: [], theirs.name: []}
             for _ in range(ROUNDS):
                 for store in (ours, theirs):
-                    least_bytes = asyncio.run(_answer_bytes(store.leader, method, request))
                     before = store.cpu_s()
-                    load = _h2load(store.leader, method, body, connections, outstanding, least_bytes)
+                    load = client(store, call, clients, outstanding)
                     loads[store.name].append(load)
-                    done = load.rate * (SECONDS + WARM_UP_S)
-                    cpu[store.name].append(1000 * (store.cpu_s() - before) / done)
-            rates = [median([load.rate for load in loads[name]]) for name in (ours.name, theirs.name)]
-            times = [median([load.median_ms for load in loads[name]]) for name in (ours.name, theirs.name)]
-            table.add(label, connections * outstanding, *rates, ratio(*rates), *times)
-            cost.add(label, connections * outstanding, median(cpu[ours.name]), median(cpu[theirs.name]))
+                    cpu[store.name].append(1000 * (store.cpu_s() - before) / load.requests)
+            rates = [median([load.rate for load in taken]) for taken in loads.values()]
+            times = [median([load.mean_ms for load in taken]) for taken in loads.values()]
+            table.add(label, outstanding, *rates, ratio(*rates), *times)
+            cost.add(label, outstanding, median(cpu[ours.name]), median(cpu[theirs.name]))
     cost.notes.append(
         f"memory (PSS) of three members afterwards: argosy {ours.pss_bytes() / (1 << 20):.0f} MiB, "
         f"etcd {theirs.pss_bytes() / (1 << 20):.0f} MiB"
@@ -74,18 +92,54 @@ def compare(ours: Store, theirs: Store, folder: Path) -> Iterator[Table]:
     yield cost
 
 
+def _client(folder: Path) -> tuple[str, Client]:
+    programs = peers.folder()
+    if programs is not None and (programs / "etcdload").exists():
+        return "etcdload", partial(_etcdload, programs / "etcdload")
+    need("h2load")
+    return "h2load", partial(_spread, folder)
+
+
+def _etcdload(program: Path, store: Store, call: str, clients: int, outstanding: int) -> Load:
+    endpoints = ",".join(f"127.0.0.1:{port}" for port in store.ports)
+    numbers = map(str, (clients, outstanding, VALUE_BYTES, WARM_UP_S, SECONDS))
+    done = subprocess.run([program, endpoints, call, *numbers], capture_output=True, text=True, check=False)
+    if done.returncode:
+        raise CannotMeasure(f"etcdload on {store.name}: {done.stderr[-500:]}")
+    return Load(**json.loads(done.stdout))
+
+
+def _spread(folder: Path, store: Store, call: str, clients: int, outstanding: int) -> Load:
+    """An h2load asks one address: so each member has its own, or its part of the time for a single client."""
+    method, request = REQUESTS[call]
+    members = len(store.ports)
+    least_bytes = asyncio.run(_answer_bytes(store.leader, method, request))
+    run = partial(_h2load, method, _framed(request, folder / method), outstanding // clients, least_bytes)
+    if clients == 1:
+        loads = [run(SECONDS / members, port, 1) for port in store.ports]
+        rate = statistics.harmonic_mean([load.rate for load in loads])
+    else:
+        shares = [len(range(at, clients, members)) for at in range(members)]
+        with ThreadPoolExecutor(members) as threads:
+            loads = list(threads.map(partial(run, SECONDS), store.ports, shares))
+        rate = sum(load.rate for load in loads)
+    return Load(rate, statistics.mean(load.mean_ms for load in loads), sum(load.requests for load in loads))
+
+
 def _framed(message: bytes, path: Path) -> Path:
     """A file with one message as gRPC frames it."""
     path.write_bytes(b"\0" + len(message).to_bytes(4, "big") + message)
     return path
 
 
-def _h2load(port: int, method: str, body: Path, connections: int, outstanding: int, least_bytes: int) -> Load:
-    """Raises CannotMeasure when an answer was not a success."""
+def _h2load(
+    method: str, body: Path, outstanding: int, least_bytes: int, seconds: float, port: int, connections: int
+) -> Load:
+    """`outstanding` is of each connection. Raises CannotMeasure when an answer was not a success."""
     done = subprocess.run(
         [
             *("h2load", "-t1", f"-c{connections}", f"-m{outstanding}"),
-            *(f"-D{SECONDS}", f"--warm-up-time={WARM_UP_S}", "-d", str(body)),
+            *(f"-D{1000 * seconds:.0f}ms", f"--warm-up-time={1000 * WARM_UP_S:.0f}ms", "-d", str(body)),
             *("-H", "content-type: application/grpc", "-H", "te: trailers"),
             f"http://127.0.0.1:{port}{KV}{method}",
         ],
@@ -95,10 +149,9 @@ def _h2load(port: int, method: str, body: Path, connections: int, outstanding: i
     )
     text = done.stdout
     counted = re.search(r"requests: .* (\d+) succeeded, (\d+) failed, (\d+) errored", text)
-    rate = re.search(r"finished in [\d.]+\w+, ([\d.]+) req/s", text)
     spent = re.search(r"time for request: +\S+ +\S+ +([\d.]+)(us|ms|s)", text)
     traffic = re.search(r"\((\d+)\) total, .*\((\d+)\) data", text)
-    if not (counted and rate and spent and traffic):
+    if not (counted and spent and traffic):
         raise CannotMeasure(f"h2load: {text[-500:]}{done.stderr[-500:]}")
     succeeded, failed, errored = (int(count) for count in counted.groups())
     data_bytes = int(traffic.group(2))
@@ -107,7 +160,8 @@ def _h2load(port: int, method: str, body: Path, connections: int, outstanding: i
     if failed or errored or not succeeded or data_bytes < sure * least_bytes:
         raise CannotMeasure(f"not every {method} succeeded ({data_bytes} bytes of answers):\n{text[-800:]}")
     unit_ms = {"us": 0.001, "ms": 1.0, "s": 1000.0}[spent.group(2)]
-    return Load(float(rate.group(1)), float(spent.group(1)) * unit_ms)
+    per_s = succeeded / seconds
+    return Load(per_s, float(spent.group(1)) * unit_ms, per_s * (seconds + WARM_UP_S))
 
 
 async def _answer_bytes(port: int, method: str, request: bytes) -> int:
