@@ -98,7 +98,7 @@ def assemble(given: Given, callbacks: Callbacks) -> Parts:
         config.heartbeat_interval_s,
         RaftStorage(wal, snapshots, has_snapshot),
         callbacks.raft,
-        peers.send,
+        peers,
     )
     wal.on_durable = callbacks.on_durable
     snapshots.congested = lambda node: peers.congested(str(node))

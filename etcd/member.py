@@ -45,6 +45,8 @@ log = logs.get("etcd.member")
 
 SINGLE_TICK_S = 0.05
 SWEEP_S = 0.25
+TIMER_S = 0.001
+"""How much too early a timer may fire."""
 LEADERLESS_BEATS = 20
 """An election takes half of that; streams that want a leader are ended after it."""
 
@@ -97,7 +99,7 @@ class Member:
         """Nothing is processed any more."""
         self._failure: BaseException | None = None
         """Why this member ends by itself; `run` raises it."""
-        self._batcher = batch.Batcher(self._submit, self._has_leader, NEVER_APPENDED)
+        self._batcher = batch.Batcher(self._submit, self._has_leader, NEVER_APPENDED, host.clock)
         self._ticking = False
         """A tick comes at the end of this round of the event loop: what wants one meanwhile shares it."""
         self._was_leader = False
@@ -147,8 +149,7 @@ class Member:
                 if loop.time() >= next_progress:
                     next_progress = loop.time() + self.config.progress_notify_s
                     self.hub.progress_tick()
-                beat_s = SINGLE_TICK_S if self.raft.single else self.config.heartbeat_interval_s
-                await self._rest(next_sweep - loop.time() if self.raft.rests else beat_s)
+                await self._rest(self._rest_s(next_sweep - loop.time()))
             await self._leadership_transfer.hand_over()
             if isinstance(self._failure, DiskLost | Removed | errors.UnknownCommand):
                 raise self._failure
@@ -156,6 +157,14 @@ class Member:
                 raise WalFailed(str(self._failure)) from self._failure
         finally:
             await self._close()
+
+    def _rest_s(self, sweep_s: float) -> float:
+        """Until the next tick. Who has nothing to do sleeps until the next sweep, or until its election is due."""
+        if self.raft.rests:
+            return sweep_s
+        if (waits_s := self.raft.waits_s()) is not None:
+            return min(sweep_s, waits_s) + TIMER_S
+        return SINGLE_TICK_S if self.raft.single else self.config.heartbeat_interval_s
 
     async def _rest(self, within_s: float) -> None:
         """That long, or until this member ends: clients that it will not answer any more wait for that."""
@@ -170,6 +179,9 @@ class Member:
     def stop(self) -> None:
         """End `run` cleanly; a leader hands over first."""
         self._ending.set()
+        self._wake()
+
+    def _wake(self) -> None:
         if self._resting is not None:
             resolve(self._resting)
 
@@ -221,6 +233,7 @@ class Member:
         self._batcher.close()
         if self.is_open:
             self._reads.close()
+            self.raft.close()
         for task in list(self._background):
             task.cancel()
         if self.server is not None:
@@ -273,6 +286,7 @@ class Member:
 
     def _role(self) -> None:
         """pysyncobj changed its role, inside a tick or a message."""
+        self._wake()
         leads = self.raft.is_leader
         if leads != self._was_leader:
             self._was_leader = leads
@@ -410,6 +424,7 @@ class Member:
     def _link_down(self, peer: str) -> None:
         self._reconfiguration.unlinked(peer)
         self._admission.disconnected(peer)
+        self._wake()  # an election may be due sooner
 
     def _receive(self, peer: str, message: messages.Any) -> None:
         if self._stop.is_set():
@@ -429,7 +444,8 @@ class Member:
                 self.peer_metrics.answered(peer, message.number)
             self._reads.pong(peer, message)
         elif isinstance(message, messages.Ask):
-            self._spawn(self._peer_requests.answer(peer, message))
+            if not self._reads.answer_at_once(peer, message):
+                self._spawn(self._peer_requests.answer(peer, message))
         elif isinstance(message, messages.Answer):
             self._reads.answered(message)
         elif isinstance(message, messages.Reconfigure):

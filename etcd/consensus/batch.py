@@ -27,6 +27,7 @@ from argosy import logs
 from argosy.etcd import errors
 from argosy.etcd.errors import StoreError
 from argosy.etcd.state.machine import LAST_WRITE, Kind, Machine, Waiter, unwrap
+from argosy.host import Clock
 
 log = logs.get("etcd.batch")
 
@@ -94,10 +95,12 @@ class Batcher:
         submit: Callable[[bytes, Callable[[Answers | None, int], None]], None],
         ready: Callable[[], bool],
         never_appended: tuple[int, ...],
+        clock: Clock,
     ) -> None:
         """`ready` says whether a leader is known; error codes in `never_appended` may be tried again."""
         self._submit = submit
         self._ready = ready
+        self._now = clock.monotonic
         self._never_appended = never_appended
         self._waiting: deque[_Waiting] = deque()
         """By the order in which they came, but for those that were sent and never logged: these are first again."""
@@ -117,9 +120,9 @@ class Batcher:
         """As `put`."""
         if len(self._waiting) >= MAX_WAITING:
             raise errors.too_many_requests()
-        deadline = asyncio.get_running_loop().time() + TIMEOUT_S
-        self._waiting.append(_Waiting(int(kind), request, waiter, deadline))
-        self.kick()
+        self._waiting.append(_Waiting(int(kind), request, waiter, self._now() + TIMEOUT_S))
+        if not self._scheduled:
+            self.kick()
 
     def kick(self) -> None:
         """Send what waits at the end of this round of the event loop: more may come."""
@@ -129,7 +132,7 @@ class Batcher:
 
     def sweep(self) -> None:
         """Called now and then: requests that waited too long for a leader fail."""
-        now = asyncio.get_running_loop().time()
+        now = self._now()
         while self._waiting and self._waiting[0].deadline <= now:
             _fail(self._waiting.popleft(), errors.timed_out())
         self.kick()

@@ -151,7 +151,7 @@ class Pong(Message, tag="pong"):
 
 
 class Ask(Message, tag="ask"):
-    """A follower asks the leader: `read_index`, `keep_alive` or `left_ms` (argument: the lease)."""
+    """A follower asks the leader: `read_index` (argument: its term), `keep_alive` or `left_ms` (the lease)."""
 
     number: int
     what: str

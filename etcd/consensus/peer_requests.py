@@ -39,10 +39,10 @@ class PeerRequests:
             timer.cancel()
             del self._waiting[number]
 
-    def ask_lightly(self, what: str) -> None:
+    def ask_lightly(self, what: str, argument: int) -> None:
         """Nobody waits for just this answer: `answered` tells of the last one."""
         self._light = self._next()
-        self._send_question(self._light, what, 0)
+        self._send_question(self._light, what, argument)
 
     def _next(self) -> int:
         self._number += 1

@@ -45,8 +45,18 @@ class Traffic:
         """Messages for which there was no link, or one that nobody reads."""
 
 
-class Peers(Protocol):
+class Links(Protocol):
     """Ordered messages to the other members, lost when a link breaks."""
+
+    def send(self, peer: str, data: bytes) -> bool:
+        """One encoded message; False when there is no link."""
+
+    def hold(self, peer: str, data: bytes) -> None:
+        """As `send`, for one that may wait for the next: each that comes alone wakes the peer."""
+
+
+class Peers(Links, Protocol):
+    """The links, and how they come and go."""
 
     @property
     def traffic(self) -> Mapping[str, Traffic]:
@@ -74,9 +84,6 @@ class Peers(Protocol):
         on_down: Callable[[str], None],
     ) -> None:
         """Raises OSError when the address cannot be bound."""
-
-    def send(self, peer: str, data: bytes) -> bool:
-        """One encoded message; False when there is no link."""
 
     def congested(self, peer: str) -> bool:
         """The peer reads slower than we write: optional data should wait."""
@@ -121,6 +128,7 @@ class Link(asyncio.Protocol):
         self.closed = asyncio.get_running_loop().create_future()
         self._owner = owner
         self._buffer = bytearray()
+        self._held = b""
         self._transport: asyncio.Transport | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -160,8 +168,12 @@ class Link(asyncio.Protocol):
 
     def write(self, data: bytes) -> None:
         if self._transport is not None:
-            self.traffic.sent_bytes += _HEAD_BYTES + len(data)
-            self._transport.write(len(data).to_bytes(_HEAD_BYTES, "little") + data)
+            frames, self._held = b"".join((self._held, len(data).to_bytes(_HEAD_BYTES, "little"), data)), b""
+            self.traffic.sent_bytes += len(frames)
+            self._transport.write(frames)
+
+    def hold(self, data: bytes) -> None:
+        self._held += len(data).to_bytes(_HEAD_BYTES, "little") + data
 
     @property
     def connected(self) -> bool:
@@ -357,6 +369,12 @@ class TcpPeers:
             return False
         link.write(data)
         return True
+
+    def hold(self, peer: str, data: bytes) -> None:
+        if (link := self._links.get(peer)) is not None:
+            link.hold(data)
+        else:
+            self._failed(peer)
 
     def _failed(self, peer: str) -> None:
         if peer in self.traffic:

@@ -7,19 +7,32 @@ argosy.etcd.storage's, and every message goes through `raft_guard`, which says w
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+import asyncio
+from collections.abc import Sequence
 
 from argosy import logs
 from argosy.etcd.consensus import messages
+from argosy.etcd.consensus.fan_out import FanOut
+from argosy.etcd.consensus.peers import Links
 from argosy.etcd.consensus.raft_guard import RaftGuard
-from argosy.etcd.consensus.syncobj import DENIED, Callback, Engine, RaftCallbacks, RaftMembers, RaftNode, RaftStorage
+from argosy.etcd.consensus.syncobj import (
+    DENIED,
+    MAX_COMMAND_BYTES,
+    Callback,
+    Engine,
+    RaftCallbacks,
+    RaftMembers,
+    RaftNode,
+    RaftStorage,
+    alias,
+)
 from argosy.etcd.storage.wal import WalFailed
 from argosy.host import Host
 
 log = logs.get("etcd.raft")
 
-MAX_COMMAND_BYTES = 11 << 20
-"""More than the largest request that there may be (argosy.etcd.config)."""
+UNHURRIED_S = 0.02
+"""How long a follower gathers entries that are committed already before it writes them."""
 
 
 class Raft:
@@ -32,7 +45,7 @@ class Raft:
         heartbeat_s: float,
         storage: RaftStorage,
         callbacks: RaftCallbacks,
-        send: Callable[[str, bytes], bool],
+        links: Links,
     ) -> None:
         """Nothing happens before `begin`. With others `tick` is to be called every `heartbeat_s`, and when `due`."""
         self.name = members.own
@@ -47,7 +60,7 @@ class Raft:
         """Whoever was ever heard of."""
         self._founder = min(members.voters, default="")
         """Who is to lead a new cluster."""
-        self._guard = RaftGuard(storage.wal, send, host.clock, heartbeat_s)
+        self._guard = RaftGuard(storage.wal, links, host.clock, heartbeat_s)
         self._engine = Engine(
             host,
             RaftMembers(
@@ -61,6 +74,8 @@ class Raft:
             self._guard.send,
         )
         self._guard.engine = self._engine
+        self._fan_out = FanOut(self._engine)
+        self._unhurried: asyncio.TimerHandle | None = None
 
     def _node(self, name: str) -> RaftNode:
         node = self._nodes.get(name)
@@ -73,26 +88,12 @@ class Raft:
         """Whether there is no other member."""
         return self._engine.is_alone
 
-    @property
-    def term(self) -> int:
-        return self._engine.term
-
-    @property
-    def commit_index(self) -> int:
-        return self._engine.commit_index
-
-    @property
-    def applied_index(self) -> int:
-        return self._engine.applied_index
-
-    @property
-    def is_leader(self) -> bool:
-        return self._engine.is_leader
-
-    @property
-    def leader(self) -> str:
-        """The last known leader's name; empty when there is none."""
-        return self._engine.leader
+    term: int = alias("_engine.term")
+    commit_index: int = alias("_engine.commit_index")
+    applied_index: int = alias("_engine.applied_index")
+    is_leader: bool = alias("_engine.is_leader")
+    leader: str = alias("_engine.leader")
+    """The last known leader's name; empty when there is none."""
 
     @property
     def term_is_committed(self) -> bool:
@@ -105,7 +106,7 @@ class Raft:
         engine, wal = self._engine, self._wal
         commit_index = engine.commit_index
         return bool(
-            wal.buffered
+            (wal.buffered and (self._unhurried is None or self._is_awaited()))
             or engine.applied_index < commit_index
             or (wal.last_index > commit_index and engine.is_leader and engine.at_majority(commit_index + 1))
         )
@@ -114,6 +115,10 @@ class Raft:
     def rests(self) -> bool:
         """Whether a single member has nothing to do until somebody asks for it."""
         return self.single and self.is_leader and self._wal.idle and self._engine.is_idle()
+
+    def waits_s(self) -> float | None:
+        """How long a follower needs no tick, unless it is `due`, loses a link, or changes its role."""
+        return self._engine.waits_s()
 
     def tick(self) -> None:
         """One step of Raft, then the log to disk. A sole voter steps only while its log is on disk."""
@@ -125,15 +130,56 @@ class Raft:
         if self._engine.is_sole_voter and not self._wal.idle:
             self._wal.flush()
             return
-        if self._engine.resigned_term == self.term:
-            self._engine.tell_commits()
-        if not self._engine.is_idle():
-            try:
-                self._engine.tick()
-            except WalFailed as error:
-                log.error("raft stopped", error=error)
-                return
+        try:
+            self._step()
+        except WalFailed as error:
+            log.error("raft stopped", error=error)
+            return
+        self._write()
+
+    def _step(self) -> None:
+        """Raises WalFailed."""
+        engine, wal = self._engine, self._wal
+        if engine.resigned_term == engine.term:
+            engine.send_to_all()  # they may not know yet that its removal is committed
+        if engine.is_idle():
+            return
+        last_index, commit_index = wal.last_index, engine.commit_index
+        engine.tick()
+        if engine.is_alone or not engine.is_leader:
+            return
+        if engine.commit_index > commit_index:
+            self._fan_out.committed(is_all=engine.commit_index == wal.last_index)
+        elif wal.last_index > last_index:
+            self._fan_out.logged()
+
+    def _write(self) -> None:
+        if not self._wal.buffered:
+            return
+        if self._is_awaited():
+            self._flush()
+        elif self._unhurried is None:
+            self._unhurried = asyncio.get_running_loop().call_later(UNHURRIED_S, self._flush)
+
+    def _is_awaited(self) -> bool:
+        """Whether somebody may wait for this member's disk. What is committed is on those of a majority already.
+
+        A change of members is written at once all the same: it says who is a majority after a restart."""
+        engine, wal = self._engine, self._wal
+        has_change = bool(wal.changes) and wal.changes[-1] > wal.durable
+        return wal.last_index > engine.commit_index or engine.is_leader or has_change
+
+    def _flush(self) -> None:
+        if self._unhurried is not None:
+            self._unhurried.cancel()
+            self._unhurried = None
         self._wal.flush()
+
+    def close(self) -> None:
+        """While the links are still there. Nothing is sent or written after it."""
+        self._fan_out.close()
+        if self._unhurried is not None:
+            self._unhurried.cancel()
 
     def durable(self) -> None:
         """More of the log is on disk."""
@@ -167,8 +213,11 @@ class Raft:
         """A Raft message from a peer."""
         if self._wal.failed is not None:
             return
+        node = self._node(peer)
+        if isinstance(message, messages.ApplyCommand):
+            self._fan_out.asked_by(node)
         try:
-            self._guard.receive(self._node(peer), message)
+            self._guard.receive(node, message)
         except WalFailed as error:
             log.error("raft stopped", error=error)
 

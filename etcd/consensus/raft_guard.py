@@ -18,10 +18,10 @@ life, so that the notice of a commit is not answered.
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Any
 
 from argosy.etcd.consensus import messages
+from argosy.etcd.consensus.peers import Links
 from argosy.etcd.consensus.syncobj import DENIED, Engine, RaftNode
 from argosy.etcd.storage.entries import MEMBERS
 from argosy.etcd.storage.wal import Wal
@@ -41,10 +41,10 @@ class RaftGuard:
 
     engine: Engine
 
-    def __init__(self, wal: Wal, send: Callable[[str, bytes], bool], clock: Clock, heartbeat_s: float) -> None:
+    def __init__(self, wal: Wal, links: Links, clock: Clock, heartbeat_s: float) -> None:
         """`engine` is to be set before anything is sent or received."""
         self._wal = wal
-        self._send = send
+        self._send, self._hold = links.send, links.hold
         self._clock = clock
         self._heartbeat_s = heartbeat_s
         self.refuses_until_s = 0.0
@@ -75,6 +75,10 @@ class RaftGuard:
                 return True
             if self._repeats(node.id, message):
                 return True
+        elif "log_idx" in message:
+            # Where a follower's command stands is of use only with the entry, which is sent soon.
+            self._hold(node.id, messages.encode(message))
+            return True
         return self._send(node.id, messages.encode(messages.from_raft(message)))
 
     def set_older(self, peer: str, is_older: bool) -> None:
@@ -128,6 +132,9 @@ class RaftGuard:
                 if last is None or last.term != message.term or last.next_node_idx < message.next_node_idx:
                     self._successes[node.id] = message
                 return
+            if message.success and not message.reset and engine.is_leader:
+                engine.acknowledge(node, message.next_node_idx - 1)
+                return
         if isinstance(message, messages.ResponseVote) and self._refuses_vote(node):
             return
         if isinstance(message, messages.ApplyCommand) and (self.refuses or message.command[:1] == _CHANGE):
@@ -156,24 +163,18 @@ class RaftGuard:
         return not self.engine.is_voter(node)
 
     def _is_routine(self, node: RaftNode, message: messages.Any) -> bool:
-        """Whether it was one of the two that are most of what members say, and is done with.
+        """Whether it was most of what leaders say, and is done with.
 
-        Signs of life and notices of commits, to a follower that has its leader's whole log; and what followers answer
-        to these and to entries. pysyncobj does the same for them, at several times the cost.
+        Entries, signs of life and notices of commits that go on where a follower's log ends. pysyncobj does the same
+        for them, at several times the cost.
         """
         engine, wal = self.engine, self._wal
-        if isinstance(message, messages.NextNodeIdx):
-            if not message.success or message.reset or not engine.is_leader:
-                return False
-            engine.acknowledge(node, message.next_node_idx - 1)
-            return True
         return (
             isinstance(message, messages.AppendEntries)
-            and not message.entries
             and message.term == engine.term
             and message.prevLogIdx == wal.last_index
             and message.prevLogTerm == wal.last_term
-            and engine.follow(node, message.commit_index)
+            and engine.follow(node, message.commit_index, message.entries)
         )
 
     def strip(self, message: dict[str, Any]) -> None:

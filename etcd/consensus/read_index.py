@@ -4,6 +4,10 @@ A read takes the leader's commit index, the leader then proves by one round of p
 leads, and the read waits until its member has applied that index. A round is shared by all reads that came before
 it began; those that come while it runs wait for the next. Followers ask the leader for the index, sharing in the
 same way.
+
+A follower's question names its term, and leaves after its reads came: so it says all that a pong would. Of three
+voters these two are a majority, and the leader answers without a round. Earlier releases name no term, and do not
+look at one.
 """
 
 from __future__ import annotations

@@ -29,6 +29,7 @@ class Reads:
         self._raft = raft
         self._membership = membership
         self._peer_requests = peer_requests
+        self._send = send
         self._quorum = Quorum(send)
         self._index = 0
         """What the round that runs is to confirm, as leader."""
@@ -83,7 +84,7 @@ class Reads:
         """Start, or start again, the round that all waiting reads share."""
         raft = self._raft
         if not raft.is_leader:
-            self._peer_requests.ask_lightly(QUESTION)
+            self._peer_requests.ask_lightly(QUESTION, raft.term)
             return
         if not raft.term_is_committed:
             self._retry()
@@ -97,6 +98,17 @@ class Reads:
 
     def _retry(self) -> None:
         asyncio.get_running_loop().call_later(RETRY_S, self.rounds.again)
+
+    def answer_at_once(self, peer: str, ask: messages.Ask) -> bool:
+        """As leader: answer a question for the index that is proof enough by itself; False for any other."""
+        raft, voters = self._raft, self._membership.voters
+        is_majority = peer in voters and len(voters) <= 3
+        if ask.what != QUESTION or ask.argument != raft.term or not is_majority:
+            return False
+        if not raft.is_leader or not raft.term_is_committed:
+            return False
+        self._send(peer, messages.encode(messages.Answer(ask.number, True, raft.commit_index, "")))
+        return True
 
     def pong(self, peer: str, message: messages.Pong) -> None:
         """As leader: a member still follows."""

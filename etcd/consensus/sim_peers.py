@@ -39,6 +39,7 @@ class RpcPeers:
         self._stopped = False
         self._outboxes: dict[str, Exchange] = {}
         self._inboxes: dict[str, Exchange] = {}
+        self._held: dict[str, list[bytes]] = {}
         self._hearing: dict[str, bool] = {}
         self._up: dict[str, bool] = {}
         self.traffic: Mapping[str, Traffic] = {}
@@ -108,7 +109,13 @@ class RpcPeers:
         if outbox.under_way >= MAX_QUEUED:
             self._close(peer, outbox)
             return False
+        for held in self._held.pop(peer, ()):
+            outbox.put(held)
         return outbox.put(data)
+
+    def hold(self, peer: str, data: bytes) -> None:
+        if self._up.get(peer, False):
+            self._held.setdefault(peer, []).append(data)
 
     def congested(self, peer: str) -> bool:
         outbox = self._outboxes.get(peer)
@@ -177,4 +184,5 @@ class RpcPeers:
         up = self._hearing.get(peer, False) and peer in self._outboxes
         if up != self._up.get(peer, False):
             self._up[peer] = up
+            self._held.pop(peer, None)
             (self._on_up if up else self._on_down)(peer)

@@ -14,8 +14,9 @@ from __future__ import annotations
 import _socket
 import socket
 import zlib
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
+from operator import attrgetter
 from typing import Any, Generic, TypeVar
 
 import pysyncobj.syncobj as library
@@ -23,7 +24,7 @@ from pysyncobj import FAIL_REASON, SyncObj, SyncObjConf
 from pysyncobj.node import Node
 from pysyncobj.transport import Transport
 
-from argosy.etcd.storage.entries import MEMBERS
+from argosy.etcd.storage.entries import MEMBERS, Entry
 from argosy.etcd.storage.snapshot import Snapshots
 from argosy.etcd.storage.wal import Wal
 from argosy.host import Host, Rng
@@ -41,7 +42,10 @@ NEVER_APPENDED: tuple[int, ...] = (
     FAIL_REASON.REQUEST_DENIED,
 )
 """Such a command was not logged anywhere and may be tried again."""
-_BATCH_BYTES = 8 << 20
+MAX_COMMAND_BYTES = 11 << 20
+"""More than the largest request that there may be (argosy.etcd.config)."""
+_BATCH_BYTES = MAX_COMMAND_BYTES + 2
+"""What is sent at once. An entry, which has a byte more than its command, must be shorter, or it would be pickled."""
 _NEVER = 1 << 60
 LINK_LOST = 0.4
 """Of the usual time without a leader, once its link was closed."""
@@ -56,8 +60,15 @@ Callback = Callable[[Any, int], None]
 N = TypeVar("N")
 
 
+def alias(path: str) -> Any:
+    """A property that reads another attribute without a call in Python: a write asks for some a hundred times."""
+    return property(attrgetter(path))
+
+
 class RaftNode(Node):  # type: ignore[misc]  # pysyncobj ships no types
     """A node whose hash does not depend on PYTHONHASHSEED, for sets of them are iterated."""
+
+    id: str = alias("_id")
 
     def __init__(self, name: str) -> None:
         super().__init__(name)
@@ -133,6 +144,8 @@ class _SnapshotPath(str):
 class _Sender(Transport):  # type: ignore[misc]
     """What pysyncobj sends by. It is told what comes by `Engine.receive`."""
 
+    ready = True
+
     def __init__(self, send: Callable[[RaftNode, dict[str, Any]], bool]) -> None:
         super().__init__(None, None, None)
         self.send = send
@@ -180,6 +193,7 @@ class Engine(SyncObj):  # type: ignore[misc]
         wal, snapshots = storage.wal, storage.snapshots
         self._monotonic = host.clock.monotonic
         self._wal = wal
+        self._send = send
         self._snapshots = snapshots
         self._apply = callbacks.apply
         self._apply_change = callbacks.apply_change
@@ -188,6 +202,8 @@ class Engine(SyncObj):  # type: ignore[misc]
         self._is_voter = False
         self._voters = 0
         """How many there are, with this member."""
+        self._in_time: dict[RaftNode, int] = {}
+        """As leader: the last index that each member acknowledged before it was committed."""
         self.is_alone = False
         """Whether there is no other member at all."""
         self.resigned_term = -1
@@ -202,17 +218,9 @@ class Engine(SyncObj):  # type: ignore[misc]
 
     # What it knows
 
-    @property
-    def term(self) -> int:
-        return int(self._SyncObj__raftCurrentTerm)
-
-    @property
-    def commit_index(self) -> int:
-        return int(self._SyncObj__raftCommitIndex)
-
-    @property
-    def applied_index(self) -> int:
-        return int(self._SyncObj__raftLastApplied)
+    term: int = alias("_SyncObj__raftCurrentTerm")
+    commit_index: int = alias("_SyncObj__raftCommitIndex")
+    applied_index: int = alias("_SyncObj__raftLastApplied")
 
     @property
     def leader_commit_index(self) -> int | None:
@@ -259,30 +267,49 @@ class Engine(SyncObj):  # type: ignore[misc]
         index: int | None = self._SyncObj__raftMatchIndex.get(node)
         return index
 
+    def quickest(self) -> list[RaftNode]:
+        """As leader: as many linked voters as make a majority with it, those who were in time last."""
+        linked = self._SyncObj__otherNodes & self._SyncObj__connectedNodes
+        return sorted(linked, key=lambda node: -self._in_time.get(node, 0))[: self._voters // 2]
+
     def is_idle(self) -> bool:
         """Whether a tick would find nothing.
 
         A follower mostly waits, or has a log to write. A single member leads nobody, so it waits for requests.
         """
-        if self._SyncObj__raftState == _FOLLOWER:
-            waits = self._monotonic() <= self._SyncObj__raftElectionDeadline
-        else:
+        if self._SyncObj__raftLastApplied != self._SyncObj__raftCommitIndex:
+            return False
+        if self._SyncObj__raftState != _FOLLOWER:
             leads_nobody = self.is_alone and self._SyncObj__raftState == _LEADER
-            waits = leads_nobody and self._wal.last_index == self._SyncObj__raftCommitIndex
+            if not leads_nobody or self._wal.last_index != self._SyncObj__raftCommitIndex:
+                return False
+        return not self._SyncObj__commandsQueue._FastQueue__queue and self._is_undisturbed()
+
+    def waits_s(self) -> float | None:
+        """How long a tick would find nothing for sure, as a follower that hears nothing; None for all others."""
+        if self._SyncObj__raftState != _FOLLOWER or self.resigned_term == self.term or not self.is_idle():
+            return None
+        # What it hears meanwhile may bring its election forward, but not to less than that.
+        return float(min(self._SyncObj__raftElectionDeadline - self._monotonic(), self.conf.raftMinTimeout))
+
+    def _is_undisturbed(self) -> bool:
+        """Neither an election is due nor anything about snapshots."""
         return bool(
-            waits
-            and self._SyncObj__raftLastApplied == self._SyncObj__raftCommitIndex
+            (self._SyncObj__raftState == _LEADER or self._monotonic() <= self._SyncObj__raftElectionDeadline)
             and not self._SyncObj__forceLogCompaction
             and not self._SyncObj__needLoadDumpFile
             and self._snapshots.is_idle
-            and not self._SyncObj__commandsQueue._FastQueue__queue
         )
 
     # What happens to it
 
     def tick(self) -> None:
         """Raises WalFailed."""
-        self._onTick(0)
+        if self._SyncObj__raftState == _FOLLOWER and self._is_undisturbed():
+            self._SyncObj__applyLogEntries()
+            self._checkCommandsToApply()
+        else:
+            self._onTick(0)
 
     def propose(self, command: bytes, callback: Callback) -> None:
         self._applyCommand(command, callback, _COMMAND)
@@ -322,6 +349,8 @@ class Engine(SyncObj):  # type: ignore[misc]
                 match_indexes[node], next_indexes[node] = 0, self._wal.last_index + 1
                 self._SyncObj__lastResponseTime[node] = now
         self._SyncObj__otherNodes, self._SyncObj__readonlyNodes = set(others), set(guests)
+        self.followers = {*others, *guests}
+        """Whom it sends its log, as leader."""
         self._snapshots.cluster = {own, *others, *guests}
         self.conf.__dict__.update(times := _times(self.is_alone, self._heartbeat_s))
         self.election_s = times["raftMaxTimeout"]
@@ -331,9 +360,33 @@ class Engine(SyncObj):  # type: ignore[misc]
             self._SyncObj__raftLeader = None
             self._SyncObj__setState(_FOLLOWER)
 
-    def tell_commits(self) -> None:
-        """In `resigned_term`: the others may not know yet that this member's removal is committed."""
-        self._SyncObj__sendAppendEntries()
+    def send_to_all(self) -> None:
+        """What each was not sent yet, and the commit index. As leader, or in `resigned_term`."""
+        self._SyncObj__newAppendEntriesTime = self._monotonic() + self.conf.appendEntriesPeriod
+        self.send_entries(self.followers)
+
+    def send_entries(self, nodes: Iterable[RaftNode]) -> None:
+        """As `send_to_all`, to some. If one of them lags, pysyncobj sees to all."""
+        wal, next_indexes = self._wal, self._SyncObj__raftNextIndex
+        for node in nodes:
+            if node not in self._SyncObj__connectedNodes:
+                self._snapshots.cancelTransmisstion(node)
+                continue
+            index = next_indexes[node]
+            previous_term, entries = wal.term_at(index - 1), wal.recent_from(index)
+            if previous_term is None or entries is None or (len(entries) > 1 and _is_much(entries)):
+                self._SyncObj__sendAppendEntries()
+                return
+            next_indexes[node] = wal.last_index + 1
+            message = {
+                "type": "append_entries",
+                "term": self.term,
+                "commit_index": self.commit_index,
+                "entries": entries,
+                "prevLogIdx": index - 1,
+                "prevLogTerm": previous_term,
+            }
+            self._send(node, message)
 
     def receive(self, peer: RaftNode, message: dict[str, Any]) -> None:
         """Raises WalFailed."""
@@ -346,15 +399,19 @@ class Engine(SyncObj):  # type: ignore[misc]
         self._SyncObj__onNodeDisconnected(peer)
 
     def acknowledge(self, follower: RaftNode, index: int) -> None:
-        """As leader: a follower holds the log up to there, and lives."""
-        indexes = self._SyncObj__raftMatchIndex
+        """As leader: a follower holds the log up to there, and lives.
+
+        pysyncobj would send again all that is on its way behind that. Who misses an entry says so at the next."""
+        indexes, next_indexes = self._SyncObj__raftMatchIndex, self._SyncObj__raftNextIndex
         if indexes[follower] < index:
             indexes[follower] = index
-            self._SyncObj__raftNextIndex[follower] = index + 1
+            next_indexes[follower] = max(next_indexes[follower], index + 1)
+            if index > self._SyncObj__raftCommitIndex:
+                self._in_time[follower] = index
         self._SyncObj__lastResponseTime[follower] = self._monotonic()
 
-    def follow(self, leader: RaftNode, commit_index: int) -> bool:
-        """Take a sign of life of a leader whose whole log is here; False when this member does not follow it."""
+    def follow(self, leader: RaftNode, commit_index: int, entries: Sequence[Entry]) -> bool:
+        """Take what a leader has behind this whole log, if anything; False when this member does not follow it."""
         if (
             self._SyncObj__raftState != _FOLLOWER
             or self._SyncObj__raftLeader is not leader
@@ -362,6 +419,8 @@ class Engine(SyncObj):  # type: ignore[misc]
         ):
             return False
         self.postpone_election()
+        for entry in entries:
+            self._wal.add(*entry)
         last_index = self._wal.last_index
         commit_index = min(commit_index, last_index)
         self._SyncObj__leaderCommitIndex = commit_index
@@ -431,8 +490,17 @@ class Engine(SyncObj):  # type: ignore[misc]
         if self._SyncObj__forceLogCompaction or not self._snapshots.is_idle:
             SyncObj._SyncObj__tryLogCompaction(self)
 
+    def _SyncObj__getEntries(self, index: int | None, count: int | None = None, size_bytes: int | None = None) -> Any:
+        if index == self._wal.last_index and count == 1:
+            return [self._wal[-1]]
+        return SyncObj._SyncObj__getEntries(self, index, count, size_bytes)
+
     def _SyncObj__getCurrentLogIndex(self) -> int:
         return self._wal.last_index
+
+
+def _is_much(entries: Sequence[Entry]) -> bool:
+    return sum([len(entry[0]) for entry in entries]) >= _BATCH_BYTES
 
 
 def _times(is_alone: bool, heartbeat_s: float) -> dict[str, float]:
@@ -455,7 +523,7 @@ def _configuration(
         autoTick=False,
         journalFile=storage.wal,
         fullDumpFile=path,
-        appendEntriesUseBatch=False,
+        appendEntriesUseBatch=True,  # so it sends only heartbeats by itself: see `fan_out`
         appendEntriesBatchSizeBytes=_BATCH_BYTES,
         logCompactionMinEntries=_NEVER,
         logCompactionMinTime=_NEVER,

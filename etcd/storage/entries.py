@@ -25,6 +25,9 @@ class Entries:
     def __init__(self, recent_bytes: int) -> None:
         self.first_index = 0
         """Of the entry at position 0; 0 when there is none."""
+        self.last_index = 0
+        self.last_term = 0
+        """Both are 0 when there is none."""
         self._recent_bytes = recent_bytes
         self._terms = array("Q")
         self._sizes = array("Q")
@@ -42,14 +45,6 @@ class Entries:
         raise NotImplementedError
 
     @property
-    def last_index(self) -> int:
-        return self.first_index + len(self._terms) - 1 if self._terms else 0
-
-    @property
-    def last_term(self) -> int:
-        return self._terms[-1] if self._terms else 0
-
-    @property
     def size_bytes(self) -> int:
         """Of all commands."""
         return sum(self._sizes)
@@ -58,6 +53,11 @@ class Entries:
         """None for an entry that is not here."""
         at = index - self.first_index
         return self._terms[at] if 0 <= at < len(self._terms) else None
+
+    def recent_from(self, index: int) -> list[Entry] | None:
+        """All entries from there on, which may be none; None unless they are in memory."""
+        at = len(self._recent) - (self.last_index + 1 - index)
+        return self._recent[at:] if at >= 0 else None
 
     def __len__(self) -> int:
         return len(self._terms)
@@ -90,6 +90,7 @@ class Entries:
         if not self._terms:
             self.first_index = entry[1]
         self._terms.append(entry[2])
+        self.last_index, self.last_term = self.first_index + len(self._terms) - 1, entry[2]
         self._sizes.append(len(entry[0]))
         self._places.append(place)
         self._recent.append(entry)
@@ -133,8 +134,10 @@ class Entries:
     def _changed(self) -> None:
         self._recent_size = sum([len(entry[0]) for entry in self._recent])
         self._first = None
-        if not self._terms:
-            self.first_index = 0
+        if self._terms:
+            self.last_index, self.last_term = self.first_index + len(self._terms) - 1, self._terms[-1]
+        else:
+            self.first_index = self.last_index = self.last_term = 0
 
     def _piece(self, start: int, stop: int) -> list[Entry]:
         found: list[Entry] = []

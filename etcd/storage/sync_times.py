@@ -37,5 +37,8 @@ class SyncTimes:
         return measured
 
     def _run(self, work: Work) -> None:
-        with self.syncs.timed(self._clock):
+        begun_s = self._clock.monotonic()
+        try:
             work()
+        finally:
+            self.syncs.observe(self._clock.monotonic() - begun_s)

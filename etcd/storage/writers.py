@@ -6,6 +6,7 @@ import asyncio
 import threading
 from collections import deque
 from collections.abc import Callable
+from queue import SimpleQueue
 
 Work = Callable[[], None]
 Done = Callable[["BaseException | None"], None]
@@ -18,42 +19,29 @@ class ThreadWriter:
 
     def __init__(self, call_soon_threadsafe: Callable[..., object]) -> None:
         self._call_soon = call_soon_threadsafe
-        self._ready = threading.Condition()
-        self._queue: list[tuple[Work, Done]] = []
-        self._stopping = False
+        self._queue: SimpleQueue[tuple[Work, Done] | None] = SimpleQueue()
         self._thread = threading.Thread(target=self._run, name="wal", daemon=True)
         self._thread.start()
 
     def submit(self, work: Work, done: Done) -> None:
-        with self._ready:
-            self._queue.append((work, done))
-            self._ready.notify()
+        self._queue.put((work, done))
 
     def stop(self) -> None:
         """Finish what is queued and join the thread."""
-        with self._ready:
-            self._stopping = True
-            self._ready.notify()
+        self._queue.put(None)
         self._thread.join()
 
     def _run(self) -> None:
-        while True:
-            with self._ready:
-                while not self._queue and not self._stopping:
-                    self._ready.wait()
-                if not self._queue:
-                    return
-                queue, self._queue = self._queue, []
-            for work, done in queue:
-                error: BaseException | None = None
-                try:
-                    work()
-                except BaseException as caught:
-                    error = caught
-                try:
-                    self._call_soon(done, error)
-                except RuntimeError:
-                    return
+        for work, done in iter(self._queue.get, None):
+            error: BaseException | None = None
+            try:
+                work()
+            except BaseException as caught:
+                error = caught
+            try:
+                self._call_soon(done, error)
+            except RuntimeError:
+                return
 
 
 class LoopWriter:

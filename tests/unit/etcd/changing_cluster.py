@@ -46,7 +46,7 @@ class Changing(Cluster):
         loop = asyncio.get_running_loop()
         disk = self.disks.setdefault(name, SimDisk())
         host = Host(VirtualClock(loop), SeededRng(f"{name}{self.boots}{self.rng.random()}"), disk)
-        self.members[name] = sim_member(config, host, self.network.host(name))
+        self.members[name] = sim_member(config, host, self.network.host(name), self.disk_s)
         self.tasks[name] = loop.create_task(self.members[name].run())
 
     def names(self) -> list[str]:

@@ -31,11 +31,12 @@ class Side:
             is_voter=lambda node: node == OTHER,
             match_index=lambda node: 0 if node == OTHER else None,
             acknowledge=lambda _node, index: self.counted.append(index),
-            follow=lambda _node, index: self.followed.append(index) or True,
+            follow=lambda _node, index, _entries: self.followed.append(index) or True,
             receive=lambda _node, message: self.taken.append(message),
         )
         clock: Any = SimpleNamespace(monotonic=lambda: 0.0)
-        self.guard = RaftGuard(self.wal, self._send, clock, 1.0)
+        links: Any = SimpleNamespace(send=self._send, hold=self._send)
+        self.guard = RaftGuard(self.wal, links, clock, 1.0)
         self.guard.engine = self.engine
 
     def _send(self, _peer: str, data: bytes) -> bool:

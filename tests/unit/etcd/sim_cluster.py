@@ -11,6 +11,7 @@ import contextlib
 from collections.abc import AsyncIterator
 
 from argosy.etcd.config import Config
+from argosy.etcd.consensus import messages, sim_peers
 from argosy.etcd.member import Member
 from argosy.etcd.sim_member import sim_member
 from argosy.host import Host, SeededRng
@@ -23,9 +24,14 @@ NAMES = ("m1", "m2", "m3")
 
 
 class Cluster:
-    def __init__(self, seed: int, **flags: int) -> None:
+    def __init__(self, seed: int, *, is_quick: bool = False, **flags: int) -> None:
+        """`is_quick`: network and disks let a leader ask just a majority (argosy.etcd.consensus.fan_out)."""
         self.rng = SeededRng(seed)
-        self.network = MemoryNetwork(SeededRng(f"net{seed}"), latency_s=0.001, jitter_s=0.004, keepalive_s=4.0)
+        pace = 0.2 if is_quick else 1.0
+        self.network = MemoryNetwork(
+            SeededRng(f"net{seed}"), latency_s=0.001 * pace, jitter_s=0.004 * pace, keepalive_s=4.0
+        )
+        self.disk_s = (lambda: 0.0005) if is_quick else None
         self.disks = {name: SimDisk() for name in NAMES}
         self.members: dict[str, Member] = {}
         self.tasks: dict[str, asyncio.Task[None]] = {}
@@ -50,8 +56,21 @@ class Cluster:
         )
         loop = asyncio.get_running_loop()
         host = Host(VirtualClock(loop), SeededRng(f"{name}{self.boots}{self.rng.random()}"), self.disks[name])
-        self.members[name] = member = sim_member(config, host, self.network.host(name))
+        self.members[name] = member = sim_member(config, host, self.network.host(name), self.disk_s)
         self.tasks[name] = loop.create_task(member.run())
+
+    def overhear(self) -> list[tuple[str, str, messages.Any]]:
+        """From now on: who says what to which member, but for the questions of their metrics."""
+        said: list[tuple[str, str, messages.Any]] = []
+
+        def note(source: str, target: str, method: str, data: bytes) -> None:
+            if method == sim_peers.METHOD and data:
+                message = messages.decode(data)
+                if not isinstance(message, messages.Ping | messages.Pong) or message.number >= 0:
+                    said.append((source, target, message))
+
+        self.network.observer = note
+        return said
 
     def lie(self) -> None:
         """From now on no disk does what datasync promises."""

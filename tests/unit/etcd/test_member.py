@@ -4,7 +4,8 @@ import asyncio
 
 import pytest
 
-from argosy.etcd.config import Config
+from argosy.etcd.config import MOST_REQUEST_BYTES, Config
+from argosy.etcd.consensus.raft import Raft
 from argosy.etcd.member import SWEEP_S
 from argosy.etcd.sim_member import sim_member
 from argosy.etcd.storage import entries
@@ -159,6 +160,18 @@ async def test_a_single_member_rests_until_it_is_asked() -> None:
 
 
 @scene(virtual_time)
+async def test_followers_do_not_tick_with_every_heartbeat(*, monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster, _ = await settled()
+    await asyncio.sleep(1)
+    ticks: list[Raft] = []
+    tick = Raft.tick
+    monkeypatch.setattr(Raft, "tick", lambda raft: (ticks.append(raft), tick(raft)))
+    await asyncio.sleep(3)
+    assert 0 < sum(not raft.is_leader for raft in ticks) <= 2 * (3 / SWEEP_S + 1)
+    await cluster.close()
+
+
+@scene(virtual_time)
 async def test_after_a_leaders_end_another_leads_in_a_part_of_the_usual_time() -> None:
     """Its links are closed at once, which those of one that is only slow are not."""
     loop = asyncio.get_running_loop()
@@ -173,4 +186,14 @@ async def test_after_a_leaders_end_another_leads_in_a_part_of_the_usual_time() -
         assert loop.time() - began < 6 * beat_s, "the least time without a sign of life before an election"
         cluster.boot(leader)
         await cluster.until_converged()
+    await cluster.close()
+
+
+@scene(virtual_time)
+async def test_the_largest_request_that_the_flag_allows_reaches_the_others() -> None:
+    """pysyncobj would pickle an entry that is larger than what it sends at once."""
+    cluster, client = await settled(max_request_bytes=MOST_REQUEST_BYTES, snapshot_bytes=64 << 20)
+    await put(client, 0, b"k", bytes(MOST_REQUEST_BYTES - 100))
+    await cluster.until_converged()
+    assert all(b"k" in member.machine.history.current for member in cluster.members.values())
     await cluster.close()

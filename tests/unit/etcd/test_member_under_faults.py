@@ -9,6 +9,7 @@ import pytest
 
 from argosy.etcd import sim_member
 from argosy.etcd.consensus.raft_guard import RaftGuard
+from argosy.etcd.consensus.syncobj import Engine, RaftNode
 from argosy.etcd.storage.snapshot import SnapshotCorrupt
 from argosy.etcd.storage.wal import Wal, WalCorrupt, WalFailed
 from tests.scene import scene, virtual_time
@@ -59,7 +60,7 @@ async def faults(cluster: Cluster, until: float, kinds: Sequence[int] = range(6)
 def test_routine_messages_have_the_effect_that_pysyncobj_gives_them(
     seed: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Members say the same at the same moments, whether or not the two usual messages are cut short."""
+    """Members say the same at the same moments, whether or not the usual message is cut short."""
 
     async def messages() -> list[tuple[object, ...]]:
         loop, cluster = asyncio.get_running_loop(), Cluster(seed)
@@ -80,9 +81,11 @@ def test_routine_messages_have_the_effect_that_pysyncobj_gives_them(
     assert virtual.run(messages()) == shortened
 
 
-async def scenario(seed: int, duration_s: float = 40.0, lies: bool = False, kinds: Sequence[int] = range(6)) -> str:
+async def scenario(
+    seed: int, duration_s: float = 40.0, lies: bool = False, kinds: Sequence[int] = range(6), is_quick: bool = False
+) -> str:
     sim_cluster.SEEN.clear()
-    cluster = Cluster(seed)
+    cluster = Cluster(seed, is_quick=is_quick)
     for name in NAMES:
         cluster.boot(name)
     loop = asyncio.get_running_loop()
@@ -139,6 +142,12 @@ def test_acknowledged_steps_survive(seed: int) -> None:
     virtual.run(scenario(seed))
 
 
+@pytest.mark.seeds
+@pytest.mark.parametrize("seed", SEEDS)
+def test_acknowledged_steps_survive_where_just_a_majority_is_asked(seed: int) -> None:
+    virtual.run(scenario(seed, 40.0 if SOAKING else 15.0, is_quick=True))
+
+
 def test_the_same_seed_gives_the_same_run() -> None:
     assert virtual.run(scenario(11, 8.0)) == virtual.run(scenario(11, 8.0))
 
@@ -180,5 +189,15 @@ def test_an_early_acknowledgement_is_noticed(monkeypatch: pytest.MonkeyPatch) ->
 
 
 def test_stock_truncation_is_noticed(monkeypatch: pytest.MonkeyPatch) -> None:
+    """It needs entries that come twice, as after a lost link. Here they do all the time, as pysyncobj has it."""
+    acknowledge = Engine.acknowledge
+
+    def send_again(self: Engine, follower: RaftNode, index: int) -> None:
+        if self.match_index(follower) < index:
+            self._SyncObj__raftNextIndex[follower] = index + 1
+        acknowledge(self, follower, index)
+
+    monkeypatch.setattr(Engine, "acknowledge", send_again)
+    virtual.run(scenario(0, 10.0))
     monkeypatch.setattr(RaftGuard, "strip", lambda self, message: None)
     assert caught()

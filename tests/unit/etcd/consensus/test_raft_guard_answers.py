@@ -18,7 +18,8 @@ class Follower:
         self.wal: Any = SimpleNamespace(failed=None, durable=0)
         self.now_s = 0.0
         clock: Any = SimpleNamespace(monotonic=lambda: self.now_s)
-        self.guard = RaftGuard(self.wal, self._send, clock, 1.0)  # type: ignore[arg-type]
+        links: Any = SimpleNamespace(send=self._send, hold=self._send)
+        self.guard = RaftGuard(self.wal, links, clock, 1.0)
         self.engine: Any = SimpleNamespace(term=1, leader_commit_index=0)
         self.guard.engine = self.engine
 

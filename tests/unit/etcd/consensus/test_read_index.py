@@ -1,11 +1,17 @@
 """How many members a leader asks whether it still leads, before it answers a read."""
 
 import asyncio
+from types import SimpleNamespace
+from typing import Any
 
+import pytest
+
+from argosy.etcd.consensus import messages
 from argosy.etcd.consensus.read_index import PATIENCE_S, Quorum
+from argosy.etcd.consensus.reads import QUESTION, Reads
 from argosy.pb import etcd_pb2 as pb
 from tests.scene import scene, virtual_time
-from tests.unit.etcd.sim_cluster import NAMES, Client, Cluster
+from tests.unit.etcd.sim_cluster import NAMES, Client, Cluster, get, settled
 
 
 @scene(virtual_time)
@@ -83,3 +89,39 @@ async def test_a_followers_reads_do_not_wait_for_what_else_it_asks_its_leader() 
         ask("/etcdserverpb.Lease/LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=7).SerializeToString()),
     )
     await cluster.close()
+
+
+@scene(virtual_time)
+async def test_a_followers_read_takes_a_question_and_its_answer() -> None:
+    cluster, client = await settled()
+    follower = next(name for name in NAMES if name != cluster.leader())
+    await asyncio.sleep(1)
+    said = cluster.overhear()
+    await get(client, NAMES.index(follower), b"k")
+    kinds = [type(message) for _, _, message in said if not isinstance(message, messages.QUIET)]
+    assert kinds == [messages.Ask, messages.Answer]
+    await cluster.close()
+
+
+@pytest.mark.parametrize(
+    ("otherwise", "is_proof"),
+    [
+        ({}, True),
+        ({"voters": "ab"}, True),
+        ({"voters": "abcd"}, False),
+        ({"voters": "acd"}, False),  # a learner asks, or who was removed
+        ({"asked_in": 0}, False),  # an earlier release
+        ({"asked_in": 6}, False),
+        ({"asked_in": 8}, False),  # another may have been elected
+        ({"is_leader": False}, False),
+        ({"term_is_committed": False}, False),
+        ({"what": "keep_alive"}, False),  # of lease 7
+    ],
+)
+def test_when_a_question_is_proof_enough(otherwise: dict[str, object], is_proof: bool) -> None:
+    usual = {"voters": "abc", "asked_in": 7, "what": QUESTION, "is_leader": True, "term_is_committed": True}
+    leader: Any = SimpleNamespace(term=7, commit_index=42, answers={}, **usual | otherwise)
+    sent: list[messages.Any] = []
+    reads = Reads(leader, leader, leader, lambda _, data: sent.append(messages.decode(data)) or True)
+    assert reads.answer_at_once("b", messages.Ask(5, leader.what, leader.asked_in)) == is_proof
+    assert sent == ([messages.Answer(5, True, 42, "")] if is_proof else [])

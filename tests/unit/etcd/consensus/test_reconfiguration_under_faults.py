@@ -57,7 +57,7 @@ async def restart(cluster: Changing, names: list[str], power: bool) -> None:
 async def scenario(seed: int) -> str:
     sim_cluster.SEEN.clear()
     loop = asyncio.get_running_loop()
-    cluster = Changing(seed)
+    cluster = Changing(seed, is_quick=seed % 2 == 1)
     operator, clients = Operator(cluster, "operator"), [Writer(cluster, f"client{number}") for number in range(3)]
     work = [loop.create_task(client.work(KEYS, 1e9)) for client in clients]
     channels = [cluster.network.host("recorder").dial(f"m{number}:2379") for number in range(1, 10)]

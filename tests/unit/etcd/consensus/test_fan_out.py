@@ -1,0 +1,94 @@
+"""What a write costs the members, in messages and syncs, and how long it waits for one that does not answer."""
+
+import asyncio
+from collections import Counter
+
+import pytest
+
+from argosy.etcd.consensus import messages
+from argosy.etcd.consensus.fan_out import PATIENCE_S
+from argosy.etcd.consensus.raft import UNHURRIED_S
+from tests.scene import scene, virtual_time
+from tests.unit.etcd.sim_cluster import NAMES, Client, Cluster, get, put, settled
+
+NO_SNAPSHOTS = {"snapshot_bytes": 1 << 20}
+
+
+async def quiet(*, is_quick: bool) -> tuple[Cluster, Client]:
+    """Its members have said where they serve, and a write has shown how quick they are."""
+    cluster, client = await settled(is_quick=is_quick, **NO_SNAPSHOTS)
+    await asyncio.sleep(1)
+    await put(client, 0, b"first")
+    await asyncio.sleep(2 * UNHURRIED_S)
+    return cluster, client
+
+
+def syncs(cluster: Cluster) -> int:
+    return sum(member._wal.syncs for member in cluster.members.values())
+
+
+@pytest.mark.parametrize("member", range(3))
+@scene(virtual_time)
+async def test_a_write_waits_for_two_disks_and_reaches_the_third(*, member: int) -> None:
+    cluster, client = await quiet(is_quick=True)
+    before = syncs(cluster)
+    await put(client, member, b"k")
+    await asyncio.sleep(0.002)
+    assert syncs(cluster) - before == 2
+    assert all(b"k" in one.machine.history.current for one in cluster.members.values()), "watches do not wait"
+    await asyncio.sleep(2 * UNHURRIED_S)
+    assert syncs(cluster) - before == 3
+    assert all(one._wal.durable == one.raft.commit_index for one in cluster.members.values())
+    await cluster.close()
+
+
+@scene(virtual_time)
+async def test_writes_wait_once_for_a_member_that_falls_silent() -> None:
+    loop = asyncio.get_running_loop()
+    cluster, client = await quiet(is_quick=True)
+    leader = cluster.leader()
+    (first,) = cluster.members[leader].raft._engine.quickest()
+    cluster.network.partition(leader, first.id)
+    taken_s = []
+    for _ in range(4):
+        began = loop.time()
+        await put(client, NAMES.index(leader), b"k")
+        taken_s.append(loop.time() - began)
+    assert PATIENCE_S < taken_s[0] < 3 * PATIENCE_S
+    assert max(taken_s[1:]) < PATIENCE_S + 0.001
+    assert cluster.members[leader].raft._engine.quickest() != [first]
+    await cluster.close()
+
+
+@scene(virtual_time)
+async def test_where_commits_take_long_all_are_asked_at_once() -> None:
+    cluster, client = await quiet(is_quick=False)
+    leader = cluster.leader()
+    said = cluster.overhear()
+    writing = asyncio.create_task(put(client, NAMES.index(leader), b"k"))
+    asked: set[str] = set()
+    while not asked:
+        await asyncio.sleep(0.001)
+        asked = {target for _, target, message in said if getattr(message, "entries", None)}
+    assert asked == set(NAMES) - {leader}
+    await writing
+    await cluster.close()
+
+
+@pytest.mark.parametrize("is_quick", [True, False])
+@scene(virtual_time)
+async def test_an_entry_is_sent_to_each_member_once(*, is_quick: bool) -> None:
+    """Each acknowledgement had all sent again that was on its way."""
+    cluster, client = await quiet(is_quick=is_quick)
+    said = cluster.overhear()
+
+    async def write(number: int) -> None:
+        for _ in range(5):
+            await put(client, number % 3, b"k%d" % number)
+
+    await asyncio.gather(*map(write, range(12)))
+    appends = [(target, message) for _, target, message in said if isinstance(message, messages.AppendEntries)]
+    sent = Counter((target, index) for target, message in appends for _, index, _ in message.entries)
+    assert set(sent.values()) == {1}
+    assert await get(client, 0, b"k11") == [b"v"]
+    await cluster.close()
