@@ -13,6 +13,8 @@ from typing import Final
 
 _SIZES: Final = (1 << 14, 1 << 12, *range(1032, 23, -16))
 """Large holes in few steps; then each size for which glibc keeps freed blocks apart."""
+_MOST_HOLES: Final = 1024
+"""Of one size: an allocator that was preloaded in glibc's place may never come to the heap's end."""
 
 
 class _Heap(ctypes.Structure):
@@ -37,5 +39,6 @@ def _fill_holes() -> None:
     libc.malloc.restype = libc.sbrk.restype = ctypes.c_size_t
     unused_from = libc.sbrk(0) - libc.mallinfo2().keepcost
     for size in _SIZES:
-        while 0 < libc.malloc(size) < unused_from:
-            pass
+        for _ in range(_MOST_HOLES):
+            if not 0 < libc.malloc(size) < unused_from:
+                break
