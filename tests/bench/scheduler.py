@@ -27,6 +27,7 @@ PODS = 1000
 ROUNDS = 3
 AT_ONCE = 32
 WARM_UP_PODS = 50
+WATCHES = 10
 QUIET = ("controllers-1", "autoscaler-1", "metrics-1", "dns-1")
 
 AMOUNTS = {"cpu": "32", "memory": "64Gi", "pods": "110", "ephemeral-storage": "100Gi"}
@@ -110,11 +111,12 @@ def _round(stack: Stack, namespace: str, count: int) -> list[float]:
 
 
 def _until_seen(server: Server, path: str, count: int) -> float:
-    """When a watch has told of so many objects. Raises CannotMeasure."""
-    with server.watch(path) as lines:
-        for number, _ in enumerate(lines, 1):
-            if number == count:
-                return time.monotonic()
+    """When a watch has told of so many objects; one that is cut off for lagging begins anew. Raises CannotMeasure."""
+    for _ in range(WATCHES):
+        with server.watch(path) as lines:
+            for number, _ in enumerate((line for line in lines if b'"ADDED"' in line[:20]), 1):
+                if number == count:
+                    return time.monotonic()
     raise CannotMeasure(f"{server.name}: {path} ended before it told of {count} objects")
 
 
