@@ -56,6 +56,8 @@ class WorkQueue:
         self._pause_s = pause_s
         self._free_s: dict[str, float] = {}
         """When a key would have rested enough for all that was done; how far in the past that is, is its burst."""
+        self._longer_s: dict[str, float] = {}
+        """What keys that are being worked on have asked for in the place of `pause_s`."""
         self._tidied_s = 0.0
         """When keys that have rested were forgotten last."""
         self._resting: dict[str, asyncio.TimerHandle] = {}
@@ -130,6 +132,10 @@ class WorkQueue:
         self._working[key] = now_s
         return key
 
+    def slow_down(self, key: str, pause_s: float) -> None:
+        """For who has the key, in a queue with pauses: this work is large, and counts for a longer pause."""
+        self._longer_s[key] = min(max(pause_s, self._pause_s), BURST * self._pause_s)
+
     def done(self, key: str) -> None:
         since_s = self._working.pop(key, None)
         if self._clock is not None and since_s is not None:
@@ -146,7 +152,8 @@ class WorkQueue:
         if self._tidied_s < rested_s:
             self._tidied_s = now_s
             self._free_s = {each: free_s for each, free_s in self._free_s.items() if free_s > rested_s}
-        self._free_s[key] = free_s = max(self._free_s.get(key, rested_s), rested_s) + self._pause_s
+        pause_s = self._longer_s.pop(key, self._pause_s)
+        self._free_s[key] = free_s = max(self._free_s.get(key, rested_s), rested_s) + pause_s
         return free_s
 
     def close(self) -> None:

@@ -21,6 +21,9 @@ from argosy.objects.types import JsonObject
 from argosy.resource_names import ENDPOINTS, PODS, SERVICES
 
 MAX_ADDRESSES: Final = 1000
+PAUSE_FOR_A_POD_S: Final = 0.002
+"""Each change builds, checks and stores all addresses anew: a large Service that is busy is written less often, once
+a second at the least. Proxies, DNS and the ingress go by slices."""
 OVER_CAPACITY: Final = "endpoints.kubernetes.io/over-capacity"
 MANAGED_BY_LABEL: Final = "endpoints.kubernetes.io/managed-by"
 MANAGER: Final = "endpoint-controller"
@@ -74,6 +77,7 @@ class EndpointsController(Controller):
         if meta.is_deleting(service) or not service_pods.selector_pairs(service):
             return None
         pods = service_pods.pods_of(service, self._pods)
+        self.queue.slow_down(key, len(pods) * PAUSE_FOR_A_POD_S)
         wanted = build(service, pods)
         time = self._times.look(service, pods)
         if current is None:

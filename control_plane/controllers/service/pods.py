@@ -81,11 +81,12 @@ class SelectedPods:
         pods.add_handler(added=self.changed, updated=self._updated, deleted=self.changed)
 
     def changed(self, pod: JsonObject) -> None:
-        for service in services_of(pod, self._services):
+        """One without an address is shown nowhere."""
+        for service in services_of(pod, self._services) if addresses(pod) else ():
             self._enqueue(service)
 
     def _updated(self, old: JsonObject, new: JsonObject) -> None:
-        if meta.labels(old) != meta.labels(new):
+        if meta.labels(old) != meta.labels(new) or not addresses(new):
             self.changed(old)
         elif facts(old) == facts(new):
             return

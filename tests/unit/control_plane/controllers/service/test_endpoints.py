@@ -367,3 +367,37 @@ async def test_a_service_that_names_no_families_has_that_of_its_address(
     await world.settle()
     (endpoints,) = world.api.all("endpoints")
     assert [item["ip"] for item in endpoints["subsets"][0]["addresses"]] == list(shown(world)) == [wanted]
+
+
+@scene(run)
+async def test_the_endpoints_of_a_large_busy_service_are_written_seldom_and_its_slices_at_once(world: World) -> None:
+    controllers(world)
+    world.api.put("services", service())
+    for number in range(250):
+        world.api.put("pods", web_pod(world, f"web-{number}", f"10.0.0.{number}"))
+    await world.settle()
+    world.api.calls.clear()
+    for number in range(10):
+        world.api.remove("pods", f"default/web-{number}")
+        await asyncio.sleep(0.1)
+        assert len(shown(world)) == 249 - number
+    await asyncio.sleep(0.5)
+    assert len(world.api.all("endpoints")[0]["subsets"][0]["addresses"]) == 240
+    assert sum(resource == "endpoints" for _, resource, _, _ in world.api.calls) <= 5
+
+
+@scene(run)
+async def test_a_pod_makes_work_only_while_it_has_an_address_or_loses_it(world: World, *, monkeypatch) -> None:
+    controllers(world)
+    world.api.put("services", service())
+    world.api.put("pods", web_pod(world, "a", "10.0.0.1"))
+    await world.settle()
+    looks, pods_of = [], service_pods.pods_of
+    monkeypatch.setattr(service_pods, "pods_of", lambda *given: looks.append(given) or pods_of(*given))
+    world.api.put("pods", pod("b"))
+    world.api.change("pods", "default/b", {"spec": {"nodeName": "node-1"}})
+    await world.settle()
+    assert looks == []
+    world.api.change("pods", "default/a", {"status": {"podIP": None, "podIPs": None}})
+    await world.settle()
+    assert shown(world) == {}
