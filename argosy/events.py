@@ -35,6 +35,8 @@ T = TypeVar("T")
 QUEUE_EVENTS: Final = 10_000
 GIVE_WAY_S: Final = 20.0
 """No event gives way for longer, nor any once the queue is half full."""
+AT_ONCE: Final = 16
+"""Few, unless they are urgent: other clients may have a rush that this one does not see."""
 CACHE_ENTRIES: Final = 4096
 SIMILAR_EVENTS: Final = 10
 """More different messages than this, otherwise alike, are combined into one event."""
@@ -210,7 +212,7 @@ class EventRecorder:
     def _take(self) -> list[JsonObject]:
         """The next ones that can be written at once: those of one object keep their order, and may count up."""
         taken: dict[tuple[str, str], JsonObject] = {}
-        while self._queue and len(taken) < SPARE_WRITES:
+        while self._queue and len(taken) < (SPARE_WRITES if self._urgent else AT_ONCE):
             event = self._queue[0][1]
             involved = meta.namespace(event), event["involvedObject"]["name"]
             if involved in taken:

@@ -47,9 +47,9 @@ SELDOM: Final = 100
 """How many times as rare searches of the whole memory for cycles are while the cache is filled."""
 
 
-def search_seldom() -> None:
+def search_seldom(new_objects: int = NEW_OBJECTS) -> None:
     """For a process that makes many objects which live."""
-    gc.set_threshold(NEW_OBJECTS)
+    gc.set_threshold(new_objects)
 
 
 async def spare_cache(ready: asyncio.Event) -> None:

@@ -16,7 +16,7 @@ RUSH_WRITES: Final = 8
 """So many under way at once are a rush."""
 CALM_S: Final = 0.25
 """A rush is over when there were fewer for so long: it comes in waves."""
-SPARE_WRITES: Final = 32
+SPARE_WRITES: Final = 64
 """Of those that can wait, at once."""
 
 

@@ -46,9 +46,11 @@ DOWN = PREFIX + "down"
 STARTING = 40
 """Nodes that register at the same time: more would only wait for one another's writes, and ask in vain."""
 START_PATIENCE_S = 10.0
-CALLS = 100
-"""At the same time, of all nodes."""
+CALLS = 150
+"""At the same time, of all nodes: fewer than the API server lets one user have waiting."""
 RESTART_S = 1.0
+NEW_OBJECTS = 200_000
+"""Between two searches for garbage in cycles: a pod is hundreds of objects that stay."""
 
 
 @dataclass(frozen=True)
@@ -253,7 +255,7 @@ if __name__ == "__main__":
         "Nodes that only pretend to run their pods, many in one process.",
     )
     logs.setup(settings.log_level, settings.log_file)
-    process_memory.search_seldom()
+    process_memory.search_seldom(NEW_OBJECTS)
     try:
         uvloop.run(main(settings))
     except (OSError, ValueError) as error:

@@ -4,8 +4,12 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Sequence
+from typing import Final
 
 from argosy.objects.types import JsonObject
+
+LARGEST_BATCH: Final = 64
+"""More are not made sooner: they only keep the bindings and statuses of those before them waiting."""
 
 Act = Callable[[JsonObject], Awaitable[Exception | None]]
 """Writes one object; gives what failed."""
@@ -28,7 +32,7 @@ async def slow_start(count: int, create: Callable[[], Awaitable[None]]) -> tuple
             first = errors[0]
             return successes, first if isinstance(first, Exception) else None
         remaining -= batch
-        batch *= 2
+        batch = min(2 * batch, LARGEST_BATCH)
     return successes, None
 
 
