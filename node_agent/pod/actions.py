@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import lru_cache
 
 from argosy.node_agent.pod_spec.containers import is_sidecar
 from argosy.node_agent.runtime.interface import HASH_ANNOTATION, ContainerStatus, State
@@ -64,7 +65,12 @@ def restart_policy(pod: JsonObject, container: JsonObject) -> str:
 
 def container_hash(container: JsonObject) -> str:
     """Changes when the container must be made anew: name and image, the only mutable part of a running pod."""
-    return generate.hash_object({"name": container["name"], "image": container.get("image", "")})
+    return _hash(container["name"], container.get("image", ""))
+
+
+@lru_cache(1024)
+def _hash(name: str, image: str) -> str:
+    return generate.hash_object({"name": name, "image": image})
 
 
 def should_restart(pod: JsonObject, container: JsonObject, status: ContainerStatus | None) -> bool:

@@ -145,7 +145,8 @@ class PodRunner:
     def _health(self, seen: PodState) -> ContainerHealth:
         local = self._local
         health = self._context.probes.health(local.uid)
-        return replace(health, resized=local.resizer.must_restart(local.reporter.pod, seen))
+        resized = local.resizer.must_restart(local.reporter.pod, seen)
+        return replace(health, resized=resized) if resized else health
 
     async def _carry_out(self, todo: PodActions, seen: PodState, log_directory: str) -> float | None:
         """Seconds until what waits (back-off, a failed start) can go on, None when nothing waits."""

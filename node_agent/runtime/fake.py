@@ -85,6 +85,8 @@ class FakeRuntime:
         self._lifetime_s = lifetime_s
         self.times = times or FakeTimes()
         self._sandboxes: dict[str, tuple[rt.Sandbox, rt.SandboxConfig]] = {}
+        self._sandbox_rows: dict[str, rt.Sandbox] = {}
+        """The same as lists show them: without their network."""
         self._containers: dict[str, _FakeContainer] = {}
         self._images: dict[str, rt.Image] = {}
         self._listeners: list[asyncio.Queue[str]] = []
@@ -131,6 +133,7 @@ class FakeRuntime:
             if container.timer is not None:
                 container.timer.cancel()
         self._sandboxes.clear()
+        self._sandbox_rows.clear()
         self._containers.clear()
         self.held.clear()
 
@@ -162,11 +165,7 @@ class FakeRuntime:
 
     async def list_sandboxes(self, pod_uid: str = "") -> list[rt.Sandbox]:
         self._check()
-        return [
-            replace(item, ips=(), host_network=False)
-            for item, _ in self._sandboxes.values()
-            if not pod_uid or item.uid == pod_uid
-        ]
+        return [row for row in self._sandbox_rows.values() if not pod_uid or row.uid == pod_uid]
 
     async def sandbox_status(self, sandbox_id: str) -> rt.Sandbox:
         self._check()
@@ -196,7 +195,7 @@ class FakeRuntime:
             host_network,
             config.labels.get(rt.STATIC_LABEL) == "true",
         )
-        self._sandboxes[sandbox_id] = (sandbox, config)
+        self._put_sandbox(sandbox, config)
         return sandbox_id
 
     @finish_despite_cancel
@@ -213,7 +212,7 @@ class FakeRuntime:
         self._end_sandbox(sandbox_id, SIGKILL_EXIT_CODE)
         for container_id in [key for key, item in self._containers.items() if item.row.sandbox_id == sandbox_id]:
             del self._containers[container_id]
-        del self._sandboxes[sandbox_id]
+        del self._sandboxes[sandbox_id], self._sandbox_rows[sandbox_id]
 
     async def list_containers(self, pod_uid: str = "") -> list[rt.Container]:
         self._check()
@@ -422,6 +421,10 @@ class FakeRuntime:
             raise rt.RuntimeFailure(f"container {container_id} not found", rt.NOT_FOUND)
         return found
 
+    def _put_sandbox(self, sandbox: rt.Sandbox, config: rt.SandboxConfig) -> None:
+        self._sandboxes[sandbox.id] = (sandbox, config)
+        self._sandbox_rows[sandbox.id] = replace(sandbox, ips=(), host_network=False)
+
     def _put(
         self,
         container: _FakeContainer,
@@ -466,7 +469,7 @@ class FakeRuntime:
                 self._exit(container_id, exit_code, "Error")
         for ip in sandbox.ips:
             self.held.pop(ip, None)
-        self._sandboxes[sandbox_id] = (replace(sandbox, ready=False), config)
+        self._put_sandbox(replace(sandbox, ready=False), config)
         self._tell(sandbox_id)
 
     def _tell(self, identifier: str) -> None:

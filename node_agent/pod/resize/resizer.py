@@ -168,6 +168,8 @@ class Resizer:
 
     def must_restart(self, pod: JsonObject, seen: PodState) -> dict[str, str]:
         """Ids of running containers that only a new start gives what they were granted, and what is said then."""
+        if not self._actual:
+            return {}
         has, found = self.actual(pod, seen), {}
         for container in allocation.resizable(self.allocated_pod(pod)):
             status = seen.latest(container["name"])
@@ -181,6 +183,8 @@ class Resizer:
 
     async def carry_out(self, pod: JsonObject, seen: PodState) -> float | None:
         """Set running containers' groups; seconds until it is to be tried again, None when nothing is left to do."""
+        if not self._actual and self.progress is None:
+            return None  # all have what was granted, as nearly always
         has, restarting = self.actual(pod, seen), self.must_restart(pod, seen)
         granted = self.allocated_pod(pod)
         due = self._due(granted, seen, has)
