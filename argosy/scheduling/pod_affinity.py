@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import cached_property
 
 from argosy.objects import meta, selectors
 from argosy.objects.selectors import Operator, Requirement, Selector
@@ -24,6 +25,13 @@ class PodGroup:
     namespaces: frozenset[str]
     namespace_selector: Selector
     """Namespaces by their labels, besides those by name."""
+
+    def __hash__(self) -> int:
+        return self._hash
+
+    @cached_property
+    def _hash(self) -> int:
+        return hash((self.selector, self.namespaces, self.namespace_selector))
 
     def matches(self, pod: JsonObject, namespace_labels: Mapping[str, Mapping[str, str]]) -> bool:
         space = meta.namespace(pod)

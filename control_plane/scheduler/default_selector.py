@@ -18,6 +18,8 @@ class DefaultSelector:
         """`controllers`: informers by the kind that owner references name."""
         self._services = services
         self._controllers = controllers
+        self._last: tuple[JsonObject, tuple[Requirement, ...]] = ({}, ())
+        """The controller that was last asked about, and what it requires: its pods come in a row."""
 
     def __call__(self, pod: JsonObject) -> Selector:
         space, labels = meta.namespace(pod), meta.labels(pod)
@@ -27,17 +29,22 @@ class DefaultSelector:
                 wanted = meta.spec(service).get("selector")
                 if wanted and all(labels.get(key) == value for key, value in wanted.items()):
                     found.update(dict.fromkeys(selectors.from_labels(wanted).requirements))
-        owner = meta.controller_of(pod)
-        informer = self._controllers.get(str(owner.get("kind"))) if owner else None
-        if owner is not None and informer is not None:
-            controller = informer.get(f"{space}/{owner.get('name')}")
-            if controller is not None and meta.uid(controller) == owner.get("uid"):
-                written = meta.spec(controller).get("selector")
-                try:
-                    # A ReplicationController's is a plain map of labels.
-                    plain = owner.get("kind") == "ReplicationController"
-                    own = selectors.from_labels(written) if plain else selectors.from_object(written)
-                except SelectorError:
-                    own = NOTHING
-                found.update(dict.fromkeys(own.requirements))
+        found.update(dict.fromkeys(self._of_controller(pod)))
         return Selector(tuple(found)) if found else NOTHING
+
+    def _of_controller(self, pod: JsonObject) -> tuple[Requirement, ...]:
+        owner = meta.controller_of(pod) or {}
+        informer = self._controllers.get(str(owner.get("kind")))
+        controller = informer.get(f"{meta.namespace(pod)}/{owner.get('name')}") if informer is not None else None
+        if controller is None or meta.uid(controller) != owner.get("uid"):
+            return ()
+        if self._last[0] is not controller:
+            written = meta.spec(controller).get("selector")
+            try:
+                # A ReplicationController's is a plain map of labels.
+                plain = owner.get("kind") == "ReplicationController"
+                own = selectors.from_labels(written) if plain else selectors.from_object(written)
+            except SelectorError:
+                own = NOTHING
+            self._last = (controller, own.requirements)
+        return self._last[1]

@@ -201,11 +201,11 @@ class Scheduler:
                 self.queue.put(info)
 
     def _pod_updated(self, old: JsonObject, new: JsonObject) -> None:
+        is_same = meta.spec(old) == meta.spec(new) and _scheduling_part(old) == _scheduling_part(new)
+        if is_same and meta.spec(new).get("nodeName"):
+            return
         info, before = PodInfo.of(new), PodInfo.of(old)
-        is_same = _scheduling_part(old) == _scheduling_part(new)
         if info.node_name:
-            if is_same:
-                return
             self._confirm(info)
             self.queue.changed(Change.POD_GONE if before.node_name else Change.POD_PLACED)
         elif not self._ours(info):
@@ -521,6 +521,6 @@ def _notes(node: JsonObject) -> tuple[object, ...]:
 
 
 def _scheduling_part(pod: JsonObject) -> tuple[object, ...]:
-    """What of a pod matters to its placement and to others'."""
+    """What of a pod, beside its spec, matters to its placement and to others'."""
     held = resources.allocated_resources(pod)
-    return meta.spec(pod), meta.labels(pod), meta.is_deleting(pod), held, bool(held) and resources.is_infeasible(pod)
+    return meta.labels(pod), meta.is_deleting(pod), held, bool(held) and resources.is_infeasible(pod)

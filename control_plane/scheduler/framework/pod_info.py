@@ -54,6 +54,16 @@ class PodInfo:
     def tolerations(self) -> list[JsonObject]:
         return self.spec.get("tolerations") or []
 
+    def is_just_bound(self, before: PodInfo) -> bool:
+        """Whether it has got its node since, and is the same in all that is counted of it."""
+        return (
+            not before.node_name
+            and not before.claim_keys
+            and self.spec == {**before.spec, "nodeName": self.node_name}
+            and (meta.labels(self.pod), self.deleting) == (meta.labels(before.pod), before.deleting)
+            and resources.allocated_resources(self.pod) == resources.allocated_resources(before.pod) == {}
+        )
+
     @cached_property
     def requests(self) -> resources.Amounts:
         return resources.pod_requests(self.pod)

@@ -186,11 +186,14 @@ class Snapshot:
 
     def put_pod(self, info: PodInfo, node_name: str) -> None:
         """A pod is, or will be, on that node; a former word about it is replaced."""
-        self.remove_pod(info.uid)
+        before, was_on = self._pods.get(info.uid, (None, ""))
+        is_counted = before is not None and was_on == node_name and info.is_just_bound(before)
+        if not is_counted:
+            self.remove_pod(info.uid)
         self._pods[info.uid] = (info, node_name)
         self._by_node.setdefault(node_name, {})[info.uid] = info
         row = self.rows.get(node_name)
-        if row is not None:
+        if row is not None and not is_counted:
             self._count(row, info, 1)
 
     def remove_pod(self, uid: str) -> bool:

@@ -114,22 +114,23 @@ class PodTopologySpread:
         total: npt.NDArray[np.float64] = np.zeros(len(rows), np.float64)
         required = _has_all_keys([item for item in constraints if not item.default], snapshot)
         counting = required[rows]
-        affinity = node_affinity_mask(info, snapshot)
-        taints = hard_taints_tolerated(info, snapshot)
         for constraint in constraints:
+            domains = snapshot.labels.count(constraint.topology_key)
+            if not domains:
+                continue  # as with zones in most small clusters
             ids = snapshot.labels.ids(constraint.topology_key)
             pods = snapshot.group_counts(constraint.group, with_deleting=False)
             own_ids = ids[rows]
             with_key = own_ids >= 0
             if constraint.topology_key == HOSTNAME:
-                size = int(counting.sum())
+                size = int(np.count_nonzero(counting))
                 counts = pods[rows]
             else:
                 # np.unique would load numpy.ma, for which the first pod would wait 40 ms.
                 # Nodes without the label are one more domain.
                 size = int(np.count_nonzero(np.bincount(own_ids[counting] + 1)))
+                affinity, taints = node_affinity_mask(info, snapshot), hard_taints_tolerated(info, snapshot)
                 counted = _counted_nodes(constraint, required, affinity, taints)
-                domains = snapshot.labels.count(constraint.topology_key)
                 counts = at_domain(per_domain(ids[counted], pods[counted], domains), own_ids)
             weight = math.log(size + 2)
             total += np.where(with_key, counts * weight + (constraint.max_skew - 1), 0.0)
@@ -138,9 +139,10 @@ class PodTopologySpread:
 
 def _normalise(scores: Ints, counting: Mask) -> Ints | None:
     """The fewer pods, the better; rows that lack a label get nothing."""
-    if not counting.any():
+    counted = scores[counting]
+    if not len(counted):
         return None
-    low, high = int(scores[counting].min()), int(scores[counting].max())
+    low, high = int(counted.min()), int(counted.max())
     if high == 0:
         return np.where(counting, MAX_SCORE, 0)
     return np.where(counting, MAX_SCORE * (high + low - scores) // high, 0)
