@@ -80,11 +80,24 @@ def _with_directives(patch: JsonObject) -> JsonObject:
 
 def _take(original: JsonObject, key: str, change: Any) -> None:
     """A value that the original does not have, or has of another type: without nulls and directives."""
+    if _is_plain(change):
+        original[key] = change
+        return
     kept, value = _without_directives(_without_nulls(change))
     if kept:
         original[key] = value
     else:
         original.pop(key, None)
+
+
+def _is_plain(value: Any) -> bool:
+    """Whether it has neither nulls nor directives, as most have: to look costs less than to build it anew."""
+    if isinstance(value, dict):
+        for key, item in value.items():
+            if key.startswith("$") or (type(item) is not str and not _is_plain(item)):
+                return False
+        return True
+    return all(map(_is_plain, value)) if isinstance(value, list) else value is not None
 
 
 def _without_nulls(value: Any) -> Any:
