@@ -29,7 +29,8 @@ def measure(bench: Bench) -> Iterator[Table]:
     bench.need_root()
     bench.start("--nodes", "0", "--hollow-nodes", str(NODES))
     cluster = bench.cluster()
-    pids = {name: process.pid for name, process in cluster.processes().items() if process.pid}
+    # The supervisor is charged with its ended children, which have nothing to do with these pods.
+    pids = {name: each.pid for name, each in cluster.processes().items() if each.pid and name != "supervisor"}
     written, used = _writes(cluster), _cpu_s(pids)
     begun = time.monotonic()
     cluster.kubectl("create", "deployment", "crowd", "--image=crowd:1", f"--replicas={PODS}")

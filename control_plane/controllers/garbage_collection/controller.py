@@ -138,7 +138,9 @@ class GarbageCollector(Controller):
             self._tell_of_foreign_owners(identity, obj)
 
         def updated(_old: JsonObject, new: JsonObject) -> None:
-            put(new)
+            node = self.graph.get(meta.uid(new))
+            if node is None or node.virtual or meta.is_deleting(new) or node.owners != meta.owner_references(new):
+                put(new)
 
         def removed(obj: JsonObject) -> None:
             self._ended[meta.uid(obj)] = None

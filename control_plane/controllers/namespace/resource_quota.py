@@ -153,6 +153,8 @@ class ResourceQuotaController(Controller):
 
     def _changed(self, old: JsonObject, new: JsonObject) -> None:
         """What may have come to use less, or to be counted by other quotas."""
+        if not self.informer(RESOURCE_QUOTAS).count(meta.namespace(new)):
+            return
         now_s = self.host.clock.now()
         if new["kind"] == "Pod":
             changed = (quota.counts(old, now_s) and not quota.counts(new, now_s)) or _resized(old, new)
