@@ -42,6 +42,9 @@ TUNNEL: Final = "argosy.vxlan"
 """The link that leads to pods of other segments. It has the machine's addresses a second time."""
 NODE_STATUS_FILE: Final = "/run/argosy/init.json"
 """Inside a node: what its PID 1 keeps running."""
+HOLLOW_LABEL: Final = "argosy.dev/hollow=true"
+REAL_NODES: Final = HOLLOW_LABEL.replace("=", "!=")
+"""Selects those that need routes: nobody answers at the addresses of the others' pods."""
 
 OLDER_AGENTS: Final = "argosy:older-agents"
 """ClusterRole of node agents that read every Node, and its binding in a cluster that still has such agents."""

@@ -18,11 +18,12 @@ from typing import TYPE_CHECKING, Final
 from argosy import logs
 from argosy.deploy.network.network import Network
 from argosy.deploy.spec.cluster import ClusterConfig
-from argosy.deploy.spec.layout import HOLLOW_LABEL, Layout, lan_ipv6
+from argosy.deploy.spec.layout import Layout, lan_ipv6
 from argosy.errors import UserError
 from argosy.ip_families import family_of, of_family
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
+from argosy.places import REAL_NODES
 from argosy.pod_network.plan import peer_at, peer_of
 from argosy.pod_network.pod_routes import ControlPlaneRoutes
 
@@ -31,8 +32,6 @@ if TYPE_CHECKING:
 
 RETRY_S: Final = 1.0
 SOCKET_POLL_S: Final = 0.1
-REAL_NODES: Final = HOLLOW_LABEL.replace("=", "!=")
-"""Nobody answers at the addresses of the others."""
 
 log = logs.get("deploy.routes")
 

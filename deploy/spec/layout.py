@@ -14,6 +14,7 @@ from typing import Final
 
 from argosy.ip_families import IPV4
 from argosy.places import DEFAULT_NAME as DEFAULT_NAME
+from argosy.places import HOLLOW_LABEL as HOLLOW_LABEL
 from argosy.places import LOGS_ROOT, RUN_ROOT, STATE_ROOT
 
 NAME_PATTERN: Final = re.compile(r"[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?")
@@ -67,10 +68,10 @@ MAX_SEGMENTS: Final = 9
 """The nodes of the second have 10.77.8.0/24, those of the last 10.77.15.0/24."""
 FIRST_HOLLOW_IP: Final = "10.77.16.1"
 HOLLOW_RANGE: Final = "10.77.16.0/20"
-GO_AHEAD: Final = "go-ahead"
-HOLLOW_LABEL: Final = "argosy.dev/hollow=true"
 MAX_HOLLOW_NODES: Final = 3500
 """Each has a /24 of the wide cluster network, and the real ones have theirs."""
+GO_AHEAD: Final = "go-ahead"
+"""The name of `Layout.go_ahead_file`, which a node sees in another folder."""
 
 
 def check_name(name: str) -> str:

@@ -14,6 +14,7 @@ from argosy.informer import Informer
 from argosy.node_agent.node.node_status import pod_cidrs
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
+from argosy.places import REAL_NODES
 from argosy.pod_network.plan import peer_at, peer_of
 from argosy.pod_network.pod_routes import PodRoutes
 
@@ -45,7 +46,7 @@ class NodeRoutes:
         self._is_machine = is_machine
         self._failed = failed
         self._planes: set[str] = set()
-        self._informers = [Informer(client.nodes, host, transform=_essence)]
+        self._informers = [Informer(client.nodes, host, labels=REAL_NODES, transform=_essence)]
         self._informers[0].add_handler(
             added=self._on_node,
             updated=lambda _, new: self._on_node(new),

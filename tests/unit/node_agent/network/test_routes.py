@@ -1,0 +1,41 @@
+"""Whom a node keeps routes to."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+
+from argosy.host import SeededRng
+from argosy.node_agent.network.routes import NodeRoutes
+from argosy.pod_network.pod_routes import PodRoutes
+from argosy.wire.memory import MemoryNetwork
+from tests.memory_api import MemoryApi
+from tests.sim import virtual
+
+
+class Planned(PodRoutes):
+    async def run(self, failed: Callable[[str], None] = lambda _: None, *, looks_after: bool = True) -> None:
+        """Nothing reaches the kernel."""
+
+
+def test_hollow_nodes_get_none() -> None:
+    """Each would have all routes looked at again, on every real node."""
+
+    async def main() -> None:
+        host = virtual.virtual_host(asyncio.get_running_loop(), 1)
+        api, routes = MemoryApi(host), Planned(["10.77.3.1"])
+        for number, name in enumerate(("own", "other", "hollow"), start=1):
+            node = {
+                "kind": "Node",
+                "metadata": {"name": name, "labels": {"argosy.dev/hollow": "true"} if name == "hollow" else {}},
+                "spec": {"podCIDRs": [f"10.244.{number}.0/24"]},
+                "status": {"addresses": [{"type": "InternalIP", "address": f"10.77.3.{number}"}]},
+            }
+            api.put("nodes", node)
+        client = await api.client(MemoryNetwork(SeededRng(1)).host("one"))
+        running = asyncio.create_task(NodeRoutes("own", host, client, routes).run())
+        await asyncio.sleep(1.0)
+        running.cancel()
+        assert list(routes._peers) == ["other"]
+
+    virtual.run(main())
