@@ -40,7 +40,7 @@ log = logs.get("node_agent.node.registration")
 LEASE_NAMESPACE = "kube-node-lease"
 RUNTIME_GRACE_S = 30.0
 """A runtime that has not answered for so long makes the node NotReady."""
-NOT_READY_POLL_S = 0.2
+NOT_READY_POLL_S = 0.1
 CNI_POLL_S = 1.0
 """A network plug-in that others install may never come."""
 RETRY_MIN_S = 0.1
@@ -219,7 +219,8 @@ class Registration:
                 pause_s = RETRY_MIN_S
                 if not self.ready:
                     is_late = self._config.other_cni and self._host.clock.monotonic() - self._begun_s > LOADING_S
-                    wait_s = min(wait_s, CNI_POLL_S if is_late else NOT_READY_POLL_S)
+                    is_told = not self._config.other_cni and self._network_problem()  # by the Node's next change
+                    wait_s = min(wait_s, CNI_POLL_S if is_late or is_told else NOT_READY_POLL_S)
             except ApiError as error:
                 log.warning("node status was not written", code=error.code, error=error.message)
                 if error.code == 404:

@@ -121,6 +121,11 @@ class NodeIpamController(Controller):
         self._nodes = self.informer(NODES)
         self._nodes.add_handler(added=self._seen, updated=lambda _old, new: self._seen(new), deleted=self._gone)
 
+    @property
+    def workers(self) -> int:
+        """As upstream. Shares are taken before the write, without a pause in between."""
+        return 30
+
     def _seen(self, node: JsonObject) -> None:
         if not self._sets:
             return

@@ -49,7 +49,8 @@ class NodeLifecycleController(Controller):
 
     @property
     def workers(self) -> int:
-        return 4
+        """As many as give nodes their networks: each new node needs a write of both."""
+        return 30
 
     def loops(self) -> tuple[Loop, ...]:
         return (self._monitor, self._evict)
