@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import copy
 import os
-from collections.abc import Awaitable, Callable, Collection, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Final, TypeVar
@@ -33,7 +33,7 @@ from argosy.objects import meta, snapshots
 from argosy.objects.endpoint_slice import BUILT_IN, DNS_SLICE, MANAGED_BY_LABEL, SERVICE_LABEL
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from argosy.places import OLDER_AGENTS
+from argosy.places import OLDER_AGENTS, REAL_NODES
 from argosy.pod_network import other_cni
 from argosy.scheduling import taints
 from argosy.wire.http2.network import Http2Network
@@ -102,13 +102,36 @@ async def wait_nodes(
     Of a node that is started again, `over` has what `boot_id` gave before: the API says it was Ready until it speaks.
     """
 
-    async def attempt() -> bool | None:
-        found = [item for item in (await api.nodes.list()).items if boot_id(item) not in over]
-        open_ = {item["metadata"]["name"] for item in found if is_ready(item) and not _is_lost(item)}
-        open_ |= set() if own_cni else {meta.name(item) for item in found if other_cni.is_awaited(item)}
-        return True if set(names) <= open_ else None
+    def is_open(node: JsonObject) -> bool:
+        is_usable = is_ready(node) and not _is_lost(node)
+        return boot_id(node) not in over and (is_usable or (not own_cni and other_cni.is_awaited(node)))
 
-    await until(attempt, f"not all of {', '.join(names)} are Ready", timeout_s)
+    problem = "not yet"
+    try:
+        async with asyncio.timeout(timeout_s):
+            while True:
+                try:
+                    async for found in _nodes_that(is_open, api, REAL_NODES):
+                        if found.issuperset(names):
+                            return
+                except ApiError as error:
+                    problem = str(error)
+                await asyncio.sleep(POLL_S)
+    except TimeoutError:
+        raise NotUp(f"not all of {', '.join(names)} are Ready: not within {timeout_s:.0f} s ({problem})") from None
+
+
+async def _nodes_that(check: Callable[[JsonObject], bool], api: Client, labels: str) -> AsyncIterator[set[str]]:
+    """Their names after each change. They are followed: a list of thousands is not to be asked for again and again.
+
+    Raises ApiError."""
+    found: set[str] = set()
+    async for event in api.nodes.follow(labels=labels):
+        if event.type is not EventType.DELETED and check(event.object):
+            found.add(meta.name(event.object))
+        else:
+            found.discard(meta.name(event.object))
+        yield found
 
 
 def boot_id(node: JsonObject) -> str:
@@ -124,7 +147,7 @@ async def ensure_labels(api: Client, config: ClusterConfig) -> None:
     wanted = {
         node.name: dict(label.split("=", 1) for label in node.labels) for node in config.nodes if not node.group
     }
-    for found in (await api.nodes.list()).items:
+    for found in (await api.nodes.list(labels=REAL_NODES)).items:
         labels = wanted.get(found["metadata"]["name"])
         said = (found["metadata"].get("annotations") or {}).get(GIVEN_LABELS, "{}")
         given: dict[str, str] = orjson.loads(said)
@@ -137,16 +160,11 @@ async def ensure_labels(api: Client, config: ClusterConfig) -> None:
 
 
 async def wait_hollow_nodes(api: Client, count: int, timeout_s: float) -> None:
-    """Until so many are Ready. They are followed: a list of thousands is not to be asked for again and again."""
+    """Until so many are Ready."""
     ready: set[str] = set()
     try:
         async with asyncio.timeout(timeout_s):
-            async for event in api.nodes.follow(labels=HOLLOW_LABEL):
-                name = event.object["metadata"]["name"]
-                if event.type is not EventType.DELETED and is_ready(event.object):
-                    ready.add(name)
-                else:
-                    ready.discard(name)
+            async for ready in _nodes_that(is_ready, api, HOLLOW_LABEL):
                 if len(ready) >= count:
                     return
     except TimeoutError:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -16,6 +17,8 @@ from argosy.deploy.spec.layout import Layout
 
 RUNTIME_UP_S: Final = 60.0
 IMPORT_TIMEOUT_S: Final = 600.0
+_CTR: Final = {"GOMAXPROCS": "1", "GOGC": "400"}
+"""It lives for a moment and mostly waits: idle threads and searches for garbage would be much of its work."""
 
 
 def builtin_archive(layout: Layout) -> str:
@@ -69,6 +72,8 @@ def import_archive(sock: str, archive: str, node: str) -> None:
     platform = archive_contents.platform(archive)
     wanted = ["--platform", platform] if platform else ["--all-platforms"]
     line = ["ctr", "--address", sock, "--namespace", "k8s.io", "images", "import", *wanted, archive]
-    done = subprocess.run(line, capture_output=True, text=True, check=False, timeout=IMPORT_TIMEOUT_S)
+    done = subprocess.run(
+        line, capture_output=True, text=True, check=False, timeout=IMPORT_TIMEOUT_S, env=_CTR | dict(os.environ)
+    )
     if done.returncode != 0:
         raise LaunchError(f"{node}: {archive}: {(done.stderr or done.stdout).strip()}")

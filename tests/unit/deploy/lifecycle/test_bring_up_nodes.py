@@ -1,0 +1,44 @@
+"""Waiting for nodes: until each is Ready and open to pods, and no longer."""
+
+from __future__ import annotations
+
+import asyncio
+
+import pytest
+
+from argosy.deploy.lifecycle.bring_up import NotUp, wait_nodes
+from argosy.host import SeededRng
+from argosy.objects.types import JsonObject
+from argosy.scheduling import taints
+from argosy.wire.memory import MemoryNetwork
+from tests.memory_api import MemoryApi
+from tests.sim import virtual
+
+
+def node(name: str, *, ready: str = "True", taint: str = "", boot: str = "now") -> JsonObject:
+    return {
+        "kind": "Node",
+        "metadata": {"name": name},
+        "spec": {"taints": [{"key": taint, "effect": "NoSchedule"}] if taint else []},
+        "status": {"conditions": [{"type": "Ready", "status": ready}], "nodeInfo": {"bootID": boot}},
+    }
+
+
+@pytest.mark.parametrize(
+    "late", [node("b", ready="False"), node("b", taint=taints.NOT_READY), node("b", boot="over")]
+)
+def test_it_ends_with_the_change_that_makes_the_last_one_usable(late: JsonObject) -> None:
+    async def main() -> None:
+        loop = asyncio.get_running_loop()
+        api = MemoryApi(virtual.virtual_host(loop, 1))
+        api.put("nodes", node("a"))
+        api.put("nodes", late)
+        client = await api.client(MemoryNetwork(SeededRng(1)).host("one"))
+        with pytest.raises(NotUp, match="not all of a, b are Ready: not within 5 s"):
+            await wait_nodes(client, ["a", "b"], 5.0, ["over"])
+        waiting = asyncio.create_task(wait_nodes(client, ["a", "b"], 5.0, ["over"]))
+        await asyncio.sleep(1.0)
+        api.put("nodes", node("b"))
+        await asyncio.wait_for(waiting, 0.1)
+
+    virtual.run(main())
