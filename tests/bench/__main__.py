@@ -1,6 +1,6 @@
 """The runner: `python -m tests.bench [NAME…] [--json FILE]` measures and prints; `make bench` runs all of it.
 
-    up         argosy up to all nodes Ready
+    up         argosy up to all nodes Ready, also with 500 hollow ones
     idle       memory and processor time of a cluster at rest
     demo       the demo's pods, Ready and answering
     pods       pod start beside the bare CRI calls

@@ -1,4 +1,4 @@
-"""A whole cluster at rest: memory and processor time of each process (aims: 900 MB, 15 % of one core).
+"""A whole cluster at rest: memory and processor time of each process (aims: 300 MiB in all, 15 % of one core).
 
 containerd, its shims and what runs in containers are counted apart.
 """
@@ -16,7 +16,7 @@ from tests.bench.usage import Usage
 SETTLE_S = 35.0
 """By then the zygote has ended, whose processor time is the supervisor's from that moment on, and a start's."""
 QUIET_S = 60.0
-AIM_MIB = 900e6 / (1 << 20)
+AIM_MIB = 300.0
 AIM_PERCENT = 15.0
 
 
@@ -52,6 +52,7 @@ def _table(
     for _, name, mib, percent in sorted(rows):
         table.add(name, mib, percent)
     table.add("in all without containerd", *sums[False])
-    table.add("  aim at most", AIM_MIB, AIM_PERCENT)
     table.add("containerd and shims", *sums[True])
+    table.add("in all", *map(sum, zip(*sums.values(), strict=True)))
+    table.add("  aim at most", AIM_MIB, AIM_PERCENT)
     return table

@@ -1,4 +1,4 @@
-"""`argosy up`, from the command to all nodes Ready (aim: 10 s on 2 cores)."""
+"""`argosy up`, from the command to all nodes Ready: 3 real ones, and 500 hollow ones beside them."""
 
 from __future__ import annotations
 
@@ -7,20 +7,25 @@ from collections.abc import Iterator
 from tests.bench.bench import Bench, Start, median
 from tests.bench.table import Table
 
-ROUNDS = 3
-AIM_S = 10.0
+HOLLOW_NODES = 500
 
 
 def measure(bench: Bench) -> Iterator[Table]:
     bench.need_root()
-    starts: list[Start] = [bench.start() for _ in range(ROUNDS)]
+    yield _table(bench, rounds=5, aim_s=3.0)
+    yield _table(bench, "--hollow-nodes", str(HOLLOW_NODES), rounds=3, aim_s=8.0)
+    bench.stop()  # other benches want no hollow nodes
+
+
+def _table(bench: Bench, *flags: str, rounds: int, aim_s: float) -> Table:
+    starts: list[Start] = [bench.start(*flags) for _ in range(rounds)]
     table = Table(
-        f"argosy up: 3 store members, 3 nodes, to all nodes Ready (median of {ROUNDS})",
+        f"{' '.join(('argosy up', *flags))}: 3 store members, 3 nodes, to all nodes Ready (median of {rounds})",
         ("", "seconds", "aim at most"),
     )
-    table.add("in all", median([item.wall_s for item in starts]), AIM_S)
+    table.add("in all", median([item.wall_s for item in starts]), aim_s)
     for step in starts[0].steps:
         table.add(f"  {step}", median([item.steps.get(step, 0.0) for item in starts]), None)
     table.add("processor time of it", median([item.cpu_s for item in starts]), None)
     table.notes.append("all: " + ", ".join(f"{item.wall_s:.1f}" for item in starts))
-    yield table
+    return table
