@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import atexit
+import contextlib
 import ctypes
 import gc
 import os
 import runpy
 import sys
+import threading
 from collections.abc import Sequence
+from typing import NoReturn
 
 _ARG_START_FIELD, _ARG_END_FIELD = 45, 46
 """In /proc/PID/stat after the command's closing parenthesis."""
@@ -18,11 +22,30 @@ def module_of(arguments: Sequence[str]) -> str:
     return arguments[arguments.index("-m") + 1]
 
 
-def become(arguments: Sequence[str]) -> None:
+def become(arguments: Sequence[str]) -> NoReturn:
     """Run such a command line as the main program, on the modules that are here already."""
     gc.enable()
     take(arguments)
-    runpy.run_module(module_of(arguments), run_name="__main__", alter_sys=True)
+    try:
+        runpy.run_module(module_of(arguments), run_name="__main__", alter_sys=True)
+    except SystemExit as error:
+        leave(error.code)
+    leave(None)
+
+
+def leave(code: str | int | None) -> NoReturn:
+    """As `sys.exit`, without taking the modules apart, for which a fork would copy every page that it shares.
+
+    As for the children of `multiprocessing`, files that are still open are not flushed."""
+    if not isinstance(code, int | None):
+        print(code, file=sys.stderr)
+        code = 1
+    threading._shutdown()  # type: ignore[attr-defined]
+    atexit._run_exitfuncs()
+    for stream in (sys.stdout, sys.stderr):
+        with contextlib.suppress(OSError, ValueError):
+            stream.flush()
+    os._exit(code or 0)
 
 
 def take(arguments: Sequence[str]) -> None:

@@ -22,8 +22,8 @@ MODULE: Final = "argosy.deploy.supervisor.head_start"
 ROOM: Final = 8192
 """Bytes for the command lines that it and its forks will have: they stand where its own does."""
 MOST_ERROR_BYTES: Final = 1 << 16
-OF_CONTROL_PLANES: Final = ("argosy.etcd", "argosy.control_plane.apiserver")
-"""What is needed first where one starts."""
+OF_CONTROL_PLANES: Final = ("argosy.etcd", "argosy.kinds", "aiohttp.web", "cryptography.x509")
+"""What is needed first where one starts. The API server comes in parts, between which the store can be forked."""
 
 
 class HeadStart:

@@ -37,7 +37,6 @@ def main() -> None:
         link.close()
         ours.close()
         zygote.run(theirs, sys.argv[1:-1])
-        return
     theirs.close()
     with link, link.makefile("rb") as rest:
         outputs = socket.recv_fds(link, 1, 1)[1]

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import functools
 import gc
-import importlib
+import importlib.util
 import json
 import os
 import select
@@ -22,7 +22,7 @@ import threading
 from collections import deque
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, suppress
-from typing import Final
+from typing import Final, NoReturn
 
 from argosy import syscalls
 from argosy.daemon import fork as forked
@@ -127,12 +127,13 @@ def serve(link: socket.socket, modules: Sequence[str]) -> list[str] | None:
             return None
         order = json.loads(data)
         if "ahead" in order:
-            waiting = deque(order["ahead"])
+            waiting = deque([*waiting, *order["ahead"]])
             _belong_to(order["log"], fds[0])
             continue
         pause_s = QUIET_S
         for module in order["loads"]:
-            _load(module)
+            # It is run as the main one, and must not be there already.
+            sys.modules.pop(_load(module), None)
         gc.freeze()
         if len(sys.modules) != prepared:
             shared_pages.prepare()
@@ -165,13 +166,13 @@ def _belong_to(log: str, output: int) -> None:
 
 
 @functools.cache
-def _load(module: str) -> None:
-    """What `module` needs; itself it is run later, as the main one, and must not be there already."""
+def _load(module: str) -> str:
+    """A library, or what `python -m` runs by that name; gives the name of the module that this comes to."""
     with without_authorities():
-        package = importlib.import_module(module)
-        name = f"{module}.__main__" if hasattr(package, "__path__") else module
+        is_package = hasattr(importlib.import_module(module), "__path__")
+        name = f"{module}.__main__" if is_package and importlib.util.find_spec(f"{module}.__main__") else module
         importlib.import_module(name)
-    del sys.modules[name]
+    return name
 
 
 def _fork_orphan() -> int:
@@ -193,11 +194,12 @@ def _fork_orphan() -> int:
     return pid
 
 
-def run(link: socket.socket, modules: Sequence[str]) -> None:
-    """Be the zygote, beginning with `modules`; in what it forks, be that. The process is to end afterwards."""
+def run(link: socket.socket, modules: Sequence[str]) -> NoReturn:
+    """Be the zygote, beginning with `modules`; in what it forks, be that."""
     gc.disable()
     arguments = serve(link, modules)
     if arguments is not None and forked.module_of(arguments) == BOOT:
         arguments = boot.main(arguments[-1], execute=False)
     if arguments is not None:
         forked.become(arguments)
+    forked.leave(None)

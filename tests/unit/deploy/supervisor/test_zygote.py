@@ -35,7 +35,11 @@ if __name__ == "__main__":
     print(json.dumps(said | {"shared": sys.modules["large"].loaded != os.getpid()}), flush=True)
     if "wait" in sys.argv:
         signal.pause()
-    raise SystemExit(int(sys.argv[1]))
+    if "late" in sys.argv:
+        import atexit, threading
+        atexit.register(print, "at exit")
+        threading.Thread(target=lambda: (threading.main_thread().join(), print("by a thread"))).start()
+    raise SystemExit(int(sys.argv[1]) if sys.argv[1].isdecimal() else sys.argv[1])
 """
 
 
@@ -81,6 +85,12 @@ def test_it_is_as_if_executed(zygote: Zygote, tmp_path: Path) -> None:
     assert before == "before" and said["argv"] == ["3", "x" * 3000, *fds]
     assert said["line"] == [*line("3", "x" * 3000), *fds]
     assert said["leads"] and said["shared"]
+
+
+def test_it_ends_as_if_executed(zygote: Zygote, tmp_path: Path) -> None:
+    log = tmp_path / "log"
+    assert ended(zygote.spawn(line("cannot go on", "late"), namespace="", log=str(log), sockets={})) == "code 1"
+    assert log.read_text().splitlines()[1:] == ["cannot go on", "by a thread", "at exit"]
 
 
 @pytest.mark.root
