@@ -18,7 +18,8 @@ from argosy.deploy.spec.layout import Layout
 DIES = """
 import os, sys
 from argosy.deploy.lifecycle.head_start import HeadStart
-print(HeadStart(["notes"]).process.pid, flush=True)
+begun = HeadStart(["notes"])
+print(begun.process.pid, flush=True)
 sys.stdin.read()
 os._exit(0)
 """
