@@ -244,7 +244,8 @@ def test_leftovers_that_nothing_tells_of_are_no_hindrance_and_go(kept: Cluster) 
     up_and_keep(kept)
     works(kept)
     # Its processes run, but nothing says so any more.
-    shutil.rmtree(kept.state)
+    shutil.rmtree(kept.state, ignore_errors=True)  # a store that is started again meanwhile makes its folder anew
+    assert not (kept.state / "cluster.json").exists()
     shutil.rmtree(f"/run/argosy/{kept.name}")
     kept.argosy("down")
     gone(kept)
