@@ -22,6 +22,8 @@ if TYPE_CHECKING:
 
 WINDOW_BYTES: Final = 4 << 20
 """What a server may send of an answer before somebody takes it."""
+CALLS_AT_ONCE: Final = 16
+"""So many leave together at most. With fewer, the system calls cost more than the server's head start brings."""
 MAX_STREAM_ID: Final = (1 << 31) - 1
 DOUBT_S: Final = 1.0
 """A server that let a call's time pass in silence has so long for a sign of life."""
@@ -47,6 +49,8 @@ _HTTP: Final = {
 
 class ClientCall(Exchange):
     """One call: its messages out, its answers in, and how it ended."""
+
+    _connection: ClientConnection
 
     __slots__ = ("_changed", "_error", "_held_bytes", "_is_over", "_messages", "_partial")
 
@@ -95,6 +99,7 @@ class ClientCall(Exchange):
                 )
             )
         )
+        connection.asked()
 
     def open(self, head: bytes) -> None:
         connection = self._connection
@@ -254,6 +259,12 @@ class ClientConnection(Connection):
         call = ClientCall(self, self._last_stream_id)
         self._streams[call.id] = call
         return call
+
+    def asked(self) -> None:
+        """A call was written. Were all of a long round sent at its end, the server would rest while we work, and we
+        while it does."""
+        if len(self._out) >= CALLS_AT_ONCE:
+            self._flush()
 
     def finished(self, stream: Exchange) -> None:
         super().finished(stream)

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from argosy import logs
 from argosy.wire.http2 import frames
-from argosy.wire.http2.exchange import Exchange
+from argosy.wire.http2.exchange import GATHERED_BYTES, Exchange
 from argosy.wire.http2.frames import Http2Error
 from argosy.wire.http2.headers import MAX_HEADER_LIST_BYTES, HeadDecoder, HeadTooLong, refusal
 from argosy.wire.http2.window_probes import WindowProbes
@@ -479,7 +479,7 @@ class Connection(asyncio.Protocol):
         knows when it is too much."""
         self.has_moved = True
         self._out_bytes += size
-        if self._out_bytes > WRITE_BUFFER_BYTES:
+        if self._out_bytes >= GATHERED_BYTES:
             self._flush()
 
     def blocked(self, stream: Exchange) -> None:

@@ -16,6 +16,9 @@ from argosy.wire.http2 import frames
 if TYPE_CHECKING:
     from argosy.wire.http2.connection import Connection
 
+GATHERED_BYTES: Final = 64 << 10
+"""So much of answers goes to the transport at a time: its copies on the way through TLS stay in the processor's
+cache."""
 UNREAD_S: Final = 60.0
 """As long as upstream gives a request; there the time does not begin anew with what the client takes."""
 
@@ -160,13 +163,13 @@ class Exchange(ABC):
         pending = self._pending
         while pending:
             first = pending[0]
-            size = min(len(first), connection.max_frame_bytes, connection.window, self.window)
+            size = min(len(first), GATHERED_BYTES, connection.window, self.window)
             if size <= 0:
                 connection.blocked(self)
                 return
             connection.window -= size
             self.window -= size
-            connection.write(frames.frame(frames.DATA, 0, self.id, first[:size]))
+            connection.write(frames.data(self.id, first[:size], connection.max_frame_bytes))
             connection.moves(size)
             self._has_moved = True
             if size == len(first):

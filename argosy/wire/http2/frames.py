@@ -63,6 +63,18 @@ def frame(kind: int, flags: int, stream_id: int, payload: bytes | memoryview = b
     return b"".join((len(payload).to_bytes(3, "big"), bytes((kind, flags)), stream_id.to_bytes(4, "big"), payload))
 
 
+def data(stream_id: int, content: memoryview, most_bytes: int) -> bytes:
+    """As many DATA frames as the client's frame size asks for; `content` is copied once."""
+    if len(content) <= most_bytes:
+        return frame(DATA, 0, stream_id, content)
+    rest = bytes((DATA, 0)) + stream_id.to_bytes(4, "big")
+    parts: list[bytes | memoryview] = []
+    for start in range(0, len(content), most_bytes):
+        piece = content[start : start + most_bytes]
+        parts += (len(piece).to_bytes(3, "big") + rest, piece)
+    return b"".join(parts)
+
+
 def header_block(stream_id: int, flags: int, block: bytes, most_bytes: int) -> bytes:
     """HEADERS, and as many CONTINUATION frames as the client's frame size asks for."""
     if len(block) <= most_bytes:

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
+from unittest import mock
 
 import pytest
 
@@ -251,3 +252,17 @@ async def test_messages_beyond_every_window_pass_both_ways() -> None:
     finally:
         await caller.close()
         await server.stop(0)
+
+
+def test_many_calls_of_one_round_leave_before_it_ends() -> None:
+    async def body() -> None:
+        transport = mock.Mock(**{"is_closing.return_value": False})
+        link = client_connection.ClientConnection(Caller("127.0.0.1:1", None), client_connection.Pings(False))
+        link.connection_made(transport)
+        await asyncio.sleep(0)
+        transport.write.reset_mock()
+        for _ in range(3 * client_connection.CALLS_AT_ONCE - 1):
+            link.begin().ask(b"head", b"message")
+        assert transport.write.call_count == 2
+
+    asyncio.run(body())
