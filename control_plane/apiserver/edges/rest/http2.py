@@ -203,7 +203,7 @@ class RestStream(Exchange):
             self.credit()
 
     def credit(self) -> None:
-        if self._ended or self._link.is_held:
+        if self._ended or self._answered or self._link.is_held:
             return
         if self.receive_window < WINDOW_BYTES // 2:
             size, self.receive_window = WINDOW_BYTES - self.receive_window, WINDOW_BYTES
@@ -279,6 +279,8 @@ class RestStream(Exchange):
         ):
             log.error("an answer failed", path=self._head.message.path, error=repr(error))
         self.cut()
+        # They refer to us: without a cycle all is freed now, and the next request gets memory that is still warm.
+        del self._link, self._body
 
 
 def _is_whole(response: web.StreamResponse) -> TypeGuard[web.Response]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import json
 import shutil
 import ssl
@@ -253,3 +254,17 @@ async def test_a_brief_answer_has_the_headers_of_any_other(api, connect) -> None
     pretty, other = await client.answer(3)
     assert json.loads(content) == json.loads(pretty) and content != pretty
     assert brief == {**other, "date": brief["date"], "content-length": str(len(content))}
+
+
+@scene("with_clients")
+async def test_a_request_is_freed_without_a_search_for_cycles(_api, connect) -> None:
+    client = await connect()
+    gc.collect()
+    gc.disable()
+    try:
+        for stream_id in (1, 3, 5):
+            client.ask(stream_id, CONFIG_MAPS, method="POST", body=json.dumps(config_map(f"c{stream_id}")).encode())
+            assert (await client.status(stream_id))[0] == 201
+        assert {item.id for item in gc.get_objects() if type(item) is http2.RestStream} <= {5}
+    finally:
+        gc.enable()
