@@ -63,8 +63,7 @@ class ListOptions:
     send_initial_events: bool | None = None
 
 
-@dataclass(frozen=True)
-class WriteOptions:
+class WriteOptions(NamedTuple):
     dry_run: bool = False
     field_manager: str = ""
     field_validation: str = ""

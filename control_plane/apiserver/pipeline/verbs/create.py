@@ -8,7 +8,7 @@ from typing import Final
 
 from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation
 from argosy.control_plane.apiserver.pipeline.allocate.services import is_service
-from argosy.control_plane.apiserver.pipeline.verbs import body, field_managers
+from argosy.control_plane.apiserver.pipeline.verbs import body, field_managers, like_pods
 from argosy.control_plane.apiserver.pipeline.verbs.context import (
     Context,
     answer,
@@ -22,6 +22,7 @@ from argosy.control_plane.apiserver.state.resources import ServedResource
 from argosy.control_plane.apiserver.state.storage.store import Changed, ClaimTaken
 from argosy.control_plane.apiserver.types import offload
 from argosy.control_plane.apiserver.types.schema import metadata
+from argosy.kinds.pod.pod import POD
 from argosy.kinds.pod.strategy import drop_unreleased
 from argosy.objects import errors, meta
 from argosy.objects.errors import FieldError
@@ -144,10 +145,18 @@ def _complete(request: Request, obj: JsonObject) -> list[FieldError]:
     kind = request.served.kind
     kind.prepare_create(obj)
     drop_unreleased(kind, obj)
-    failures = metadata.validate(obj, kind) + kind.validate(obj) + kind.validate_create(obj)
+    failures = metadata.validate(obj, kind)
+    likeness = like_pods.likeness(obj) if kind is POD and request.size <= like_pods.MOST_BYTES else None
+    if likeness in like_pods.FAULTLESS:
+        return failures
+    failures += kind.validate(obj) + kind.validate_create(obj)
     if request.served.convert is not None:
         failures += request.served.convert.validate_create(obj)
-    if not failures:
-        for text in kind.warnings(obj):
-            request.warn(text)
-    return failures
+    if failures:
+        return failures
+    warnings = kind.warnings(obj)
+    for text in warnings:
+        request.warn(text)
+    if likeness is not None and not warnings:
+        like_pods.FAULTLESS.keep(likeness, None)
+    return []

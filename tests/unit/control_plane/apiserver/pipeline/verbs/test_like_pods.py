@@ -1,0 +1,48 @@
+"""Pods of one template are judged by their kind's rules once, and no other pod gets by with them."""
+
+from __future__ import annotations
+
+from unittest import mock
+
+from argosy.control_plane.apiserver.pipeline.verbs import like_pods
+from argosy.kinds.pod import validation
+from tests.scene import scene
+from tests.unit.control_plane.apiserver.pipeline.pod_cases import pod
+
+PODS = "/api/v1/namespaces/default/pods"
+
+
+async def fate(http, obj):
+    """(code, whether there is a warning)"""
+    response, _ = await http.call("POST", PODS, json=obj)
+    return response.status, "Warning" in response.headers
+
+
+@scene("with_rest")
+async def test_the_rules_run_for_the_first_only(api, http) -> None:
+    await api.account()
+    like_pods.FAULTLESS.clear()
+    with mock.patch.object(validation, "validate_spec", wraps=validation.validate_spec) as rules:
+        assert [await fate(http, pod(name)) for name in "abc"] == [(201, False)] * 3
+    assert rules.call_count == 1
+
+
+@scene("with_rest")
+async def test_what_differs_is_judged(api, http) -> None:
+    await api.account()
+    assert await fate(http, pod("first")) == (201, False)
+    assert await fate(http, pod("with.dot")) == (201, True)
+    assert await fate(http, pod("other", container={"name": "C"})) == (422, False)
+    twice = {"env": [{"name": "A"}, {"name": "A"}]}
+    assert [await fate(http, pod(name, container=twice)) for name in "ab"] == [(201, True)] * 2
+
+
+@scene("with_rest")
+async def test_a_name_counts_where_claims_are_named_after_it(api, http) -> None:
+    await api.account()
+    claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    volumes = [
+        {"name": "own", "ephemeral": {"volumeClaimTemplate": {"spec": claim}}},
+        {"name": "other", "persistentVolumeClaim": {"claimName": "b-own"}},
+    ]
+    assert [(await fate(http, pod(name, volumes=volumes)))[0] for name in "ab"] == [201, 422]
