@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from itertools import chain, islice, repeat
+from operator import attrgetter
 from typing import Final
 
 import orjson
@@ -23,7 +24,7 @@ _ITEM_INDENT: Final = b"\n    "
 
 
 def size_of(answer: ListAnswer) -> int:
-    return sum([len(entry.raw) for entry in answer.entries])
+    return sum(map(len, map(attrgetter("raw"), answer.entries)))
 
 
 def dumped(objects: Iterator[JsonObject], at_once: int) -> Iterator[bytes]:

@@ -1,12 +1,13 @@
 """Answers and watch frames in protobuf, for clients that ask for it first.
 
-Each object's message is kept beside its JSON (`Entry.message`), so that a list and every watcher join bytes that are
+Each object's message is kept beside its JSON (`Entry.item`), so that a list and every watcher join bytes that are
 there already. Metadata alone is written each time.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from operator import attrgetter
 
 from argosy.control_plane.apiserver.edges.rest import tables
 from argosy.control_plane.apiserver.pipeline.verbs.watching import line
@@ -14,10 +15,18 @@ from argosy.control_plane.apiserver.state.cache.events import CachedEvent
 from argosy.control_plane.apiserver.state.list_json import list_metadata
 from argosy.control_plane.apiserver.state.request import ListAnswer, ObjectAnswer, Request, WatchItem
 from argosy.control_plane.apiserver.state.resources import ServedResource
-from argosy.control_plane.apiserver.types.protobuf import MEDIA_TYPE, encode, encode_event, encode_raw, envelope
+from argosy.control_plane.apiserver.types.protobuf import (
+    MEDIA_TYPE,
+    encode,
+    encode_event,
+    encode_raw,
+    envelope,
+    list_item,
+)
 from argosy.control_plane.apiserver.types.protobuf import list_parts as parts_of
 
 _PARTIAL = "PartialObjectMetadata"
+_STORED = attrgetter("listed")
 
 
 def answer(result: ObjectAnswer | ListAnswer, partial: str) -> bytes:
@@ -31,10 +40,18 @@ def list_parts(result: ListAnswer, partial: str) -> Iterator[bytes]:
     """A list's body, to be joined; `partial` as for `answer`."""
     served = result.served
     if not partial:
-        items = [entry.message(served.convert, served.api_version) for entry in result.entries]
+        items = [entry.item(served.convert, served.api_version) for entry in result.entries]
         return parts_of(served.api_version, served.kind.list_kind, list_metadata(result), items)
-    items = [encode_raw(tables.partial(obj), "meta.k8s.io/v1", _PARTIAL) for obj in result.objects()]
+    items = [list_item(encode_raw(tables.partial(obj), "meta.k8s.io/v1", _PARTIAL)) for obj in result.objects()]
     return parts_of(f"meta.k8s.io/{partial}", f"{_PARTIAL}List", list_metadata(result), items)
+
+
+def list_at_hand(result: ListAnswer) -> Iterable[bytes] | None:
+    """`list_parts` of whole objects, if their messages are all there and have only to be put in a row."""
+    served, items = result.served, list(map(_STORED, result.entries))
+    if not served.is_stored_form or not all(items):
+        return None
+    return parts_of(served.api_version, served.kind.list_kind, list_metadata(result), items)
 
 
 def frame(request: Request, item: WatchItem, partial: str) -> bytes:

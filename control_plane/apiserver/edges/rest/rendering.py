@@ -109,7 +109,8 @@ async def render(
         if isinstance(result, ObjectAnswer) and len(result.raw) >= responses.LARGE_BYTES:
             parts = _later(lambda: (protobuf.answer(result, version),))
             return responses.in_parts(http, parts, code, PROTOBUF, None, request.warnings, aside=True)
-        content = await _binary(result, lambda: protobuf.answer(result, version))
+        at_hand = protobuf.list_at_hand(result) if plain and isinstance(result, ListAnswer) else None
+        content = b"".join(at_hand) if at_hand else await _binary(result, lambda: protobuf.answer(result, version))
         return responses.body(http, content, code, PROTOBUF, warnings=request.warnings)
     if wanted.media == YAML:
         content = await offload.run(len(content), lambda: yaml_text.dump(orjson.loads(content)))
@@ -143,7 +144,7 @@ async def _parts(
     if wanted.media == PROTOBUF:
         if not plain:
             return _later(lambda: protobuf.list_parts(result, wanted.version))
-        parts = await _binary(result, lambda: protobuf.list_parts(result, ""))
+        parts = protobuf.list_at_hand(result) or await _binary(result, lambda: protobuf.list_parts(result, ""))
         return parts if is_long else _later(lambda: (b"".join(parts),))
     whole = partial(_json, http, request, result, wanted, clock, plain=plain)
     if wanted.media == YAML:

@@ -10,7 +10,7 @@ from collections.abc import Callable
 import orjson
 
 from argosy.control_plane.apiserver.state.storage import codec
-from argosy.control_plane.apiserver.types.protobuf import encode_raw
+from argosy.control_plane.apiserver.types.protobuf import encode_raw, list_item, out_of_list
 from argosy.kinds.kind import Complete, Version
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
@@ -19,7 +19,7 @@ from argosy.objects.types import JsonObject
 class Entry:
     """`obj` carries metadata.resourceVersion; `raw` is its JSON."""
 
-    __slots__ = ("_forms", "_messages", "key", "obj", "raw", "revision")
+    __slots__ = ("_forms", "_messages", "key", "listed", "obj", "raw", "revision")
 
     def __init__(self, key: str, revision: int, obj: JsonObject, raw: bytes) -> None:
         self.key = key
@@ -29,6 +29,8 @@ class Entry:
         self.raw = raw
         self._forms: dict[str, tuple[JsonObject, bytes]] | None = None
         self._messages: dict[str, bytes] | None = None
+        self.listed = b""
+        """Its protobuf in the stored version as an item of a list, once somebody has asked for it."""
 
     @staticmethod
     def stored(key: str, value: bytes, revision: int) -> Entry:
@@ -69,11 +71,18 @@ class Entry:
         return found
 
     def message(self, version: Version | None, api_version: str) -> bytes:
-        """Its protobuf in a served version, made when the first client asks. Raises ProtobufError."""
+        """Its protobuf in a served version. Raises ProtobufError."""
+        return out_of_list(self.item(version, api_version))
+
+    def item(self, version: Version | None, api_version: str) -> bytes:
+        """The same as an item of a list, made when the first client asks. Raises ProtobufError."""
+        if version is None:
+            self.listed = self.listed or list_item(encode_raw(self.obj, api_version, self.obj["kind"]))
+            return self.listed
         if self._messages is None:
             self._messages = {}
         found = self._messages.get(api_version)
         if found is None:
             obj = self.form(version, api_version)[0]
-            found = self._messages[api_version] = encode_raw(obj, api_version, obj["kind"])
+            found = self._messages[api_version] = list_item(encode_raw(obj, api_version, obj["kind"]))
         return found

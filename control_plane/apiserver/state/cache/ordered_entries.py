@@ -16,19 +16,22 @@ _key = attrgetter("key")
 class OrderedEntries:
     def __init__(self, entries: Iterable[Entry] = ()) -> None:
         self._entries = sorted(entries, key=_key)
+        self._keys = list(map(_key, self._entries))
+        """Searched in their place: each entry that a search touches is a miss of the processor's cache."""
 
     def put(self, entry: Entry) -> None:
         """A new one, or another state of one that is there."""
-        at = self._place(entry.key)
-        if at < len(self._entries) and self._entries[at].key == entry.key:
+        at = bisect_left(self._keys, entry.key)
+        if at < len(self._keys) and self._keys[at] == entry.key:
             self._entries[at] = entry
         else:
             self._entries.insert(at, entry)
+            self._keys.insert(at, entry.key)
 
     def remove(self, key: str) -> None:
-        at = self._place(key)
-        if at < len(self._entries) and self._entries[at].key == key:
-            del self._entries[at]
+        at = bisect_left(self._keys, key)
+        if at < len(self._keys) and self._keys[at] == key:
+            del self._entries[at], self._keys[at]
 
     def walk(self, namespace: str = "", start: str = "") -> Iterator[Entry]:
         """Those of a namespace, or all, from key `start` on. To be used up before the next change."""
@@ -45,4 +48,4 @@ class OrderedEntries:
         return range(self._place(max(f"{namespace}/", start)), self._place(f"{namespace}0"))
 
     def _place(self, key: str) -> int:
-        return bisect_left(self._entries, key, key=_key)
+        return bisect_left(self._keys, key)

@@ -7,7 +7,9 @@ from argosy.control_plane.apiserver.types.protobuf.encoder import (
     encode_event,
     encode_raw,
     envelope,
+    list_item,
     list_parts,
+    out_of_list,
 )
 from argosy.control_plane.apiserver.types.protobuf.errors import ProtobufError
 from argosy.control_plane.apiserver.types.protobuf.wire import MAGIC, MEDIA_TYPE
@@ -22,5 +24,7 @@ __all__ = [
     "encode_raw",
     "envelope",
     "has_form",
+    "list_item",
     "list_parts",
+    "out_of_list",
 ]

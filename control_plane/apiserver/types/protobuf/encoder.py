@@ -13,7 +13,7 @@ import binascii
 import struct
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
-from functools import cache, lru_cache, partial
+from functools import cache, partial
 from itertools import chain
 from typing import Any, Final, NamedTuple
 
@@ -30,6 +30,7 @@ from argosy.control_plane.apiserver.types.protobuf.wire import (
     VARINT,
     length_delimited,
     tag,
+    varint,
     varint_bytes,
 )
 from argosy.objects.types import JsonObject
@@ -91,18 +92,21 @@ def envelope(api_version: str, kind: str, raw: bytes) -> bytes:
 
 
 def list_parts(api_version: str, kind: str, metadata: JsonObject, items: Sequence[bytes]) -> Iterator[bytes]:
-    """A list in its envelope, to be joined; every kind's has the same two fields. `items` are from `encode_raw`."""
+    """A list in its envelope, to be joined; every kind's has the same two fields. `items` are from `list_item`."""
     first = length_delimited(1, _writer("meta.ListMeta")(metadata))
-    heads = list(map(_item_head, map(len, items)))
-    size = len(first) + sum(map(len, heads)) + sum(map(len, items))
+    size = len(first) + sum(map(len, items))
     start = MAGIC + _type_meta(api_version, kind) + _ITEM + varint_bytes(size) + first
-    return chain((start,), chain.from_iterable(zip(heads, items, strict=True)), (_NOTHING_MORE,))
+    return chain((start,), items, (_NOTHING_MORE,))
 
 
-@lru_cache(4096)
-def _item_head(size: int) -> bytes:
-    """Before an item of a list; most have few different sizes, so that a list of heads takes hardly any memory."""
-    return _ITEM + varint_bytes(size)
+def list_item(message: bytes) -> bytes:
+    """What `encode_raw` gave, as it stands in a list."""
+    return _ITEM + varint_bytes(len(message)) + message
+
+
+def out_of_list(item: bytes) -> bytes:
+    """What `list_item` was given."""
+    return item[varint(item, len(_ITEM))[1] :]
 
 
 def encode_event(kind: str, obj: bytes) -> bytes:

@@ -19,6 +19,7 @@ from argosy.control_plane.apiserver.types.protobuf import (
     encode,
     encode_event,
     encode_raw,
+    list_item,
     list_parts,
 )
 from argosy.control_plane.apiserver.types.protobuf.encoder import MAX_PLANS
@@ -43,7 +44,7 @@ def test_the_bytes_are_upstreams(obj: dict[str, Any], wanted: bytes) -> None:
 
 def test_lists_and_frames_are_upstreams() -> None:
     items = [encode_raw({"metadata": {}}, "v1", "Binding")]
-    listed = b"".join(list_parts("v1", "PodList", {"resourceVersion": "248"}, items))
+    listed = b"".join(list_parts("v1", "PodList", {"resourceVersion": "248"}, list(map(list_item, items))))
     assert listed.hex(" ").startswith("6b 38 73 00 0a 0d 0a 02 76 31 12 07 50 6f 64 4c 69 73 74 12")
     assert b"\x0a\x09\x0a\x00\x12\x03248\x1a\x00\x12" in listed
     bookmark = {
