@@ -14,6 +14,9 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
+import orjson
+
+from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.testing import Cluster
 from tests.bench import peers, usage
@@ -27,7 +30,7 @@ PODS = 1000
 ROUNDS = 3
 AT_ONCE = 32
 WARM_UP_PODS = 50
-WATCHES = 10
+ROUND_S = 60.0
 QUIET = ("controllers-1", "autoscaler-1", "metrics-1", "dns-1")
 
 AMOUNTS = {"cpu": "32", "memory": "64Gi", "pods": "110", "ephemeral-storage": "100Gi"}
@@ -99,8 +102,10 @@ def _round(stack: Stack, namespace: str, count: int) -> list[float]:
     cluster.kubectl("create", "namespace", namespace)
     cluster.kubectl("create", "serviceaccount", "default", "-n", namespace)
     pods = f"/api/v1/namespaces/{namespace}/pods"
+    version = meta.resource_version(orjson.loads(cluster.kubectl("get", "--raw", pods)))
     with ThreadPoolExecutor() as threads:
-        bound = threads.submit(_until_seen, server, f"{pods}?watch=1&fieldSelector=spec.nodeName%21%3D", count)
+        placed = f"{pods}?watch=1&fieldSelector=spec.nodeName%21%3D"
+        bound = threads.submit(_until_seen, server, placed, count, version)
         before, begun = stack.cpu_s(), time.monotonic()
         server.rate([pods], count, AT_ONCE, "POST", POD)
         bound_s = bound.result() - begun
@@ -110,14 +115,21 @@ def _round(stack: Stack, namespace: str, count: int) -> list[float]:
     return [count / bound_s, count / told_s, *costs_ms]
 
 
-def _until_seen(server: Server, path: str, count: int) -> float:
-    """When a watch has told of so many objects; one that is cut off for lagging begins anew. Raises CannotMeasure."""
-    for _ in range(WATCHES):
-        with server.watch(path) as lines:
-            for number, _ in enumerate((line for line in lines if b'"ADDED"' in line[:20]), 1):
-                if number == count:
+def _until_seen(server: Server, path: str, count: int, version: str = "") -> float:
+    """When a watch has told of so many objects. One that is cut off for lagging goes on where it was, or without a
+    `version` begins anew. Raises CannotMeasure."""
+    names: set[str] = set()
+    deadline, last = time.monotonic() + ROUND_S, {}
+    while time.monotonic() < deadline:
+        with server.watch(f"{path}&resourceVersion={version}") as lines:
+            for last in map(orjson.loads, lines):
+                if last["type"] == "ERROR":
+                    break
+                names.add(meta.name(last["object"]))
+                version = version and meta.resource_version(last["object"])
+                if len(names) == count:
                     return time.monotonic()
-    raise CannotMeasure(f"{server.name}: {path} ended before it told of {count} objects")
+    raise CannotMeasure(f"{server.name}: {path} told of {len(names)} objects of {count}, at last: {last}")
 
 
 @contextlib.contextmanager
