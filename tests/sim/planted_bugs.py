@@ -21,6 +21,7 @@ from argosy.etcd import sim_member
 from argosy.etcd.consensus.raft import Raft
 from argosy.etcd.consensus.raft_guard import RaftGuard
 from argosy.etcd.consensus.reads import Reads
+from argosy.etcd.consensus.syncobj import Engine
 from argosy.etcd.state import watch_hub
 from argosy.etcd.storage.wal import Wal
 from argosy.host import SeededRng
@@ -35,10 +36,12 @@ from tests.sim.scenario import PARTS, Outcome, Part
 from tests.sim.workloads.cronjobs import Crons
 from tests.sim.workloads.sets import Workloads
 from tests.sim.world import World
+from tests.unit.etcd.resending import acknowledge_and_resend
 
 
 def stock_truncation() -> None:
-    """pysyncobj's own: a follower cuts off everything behind a resent message's first entry."""
+    """pysyncobj's own: a leader resends entries, and a follower cuts off everything behind the first of them."""
+    Engine.acknowledge = acknowledge_and_resend  # type: ignore[method-assign]
     RaftGuard.strip = lambda self, message: None  # type: ignore[method-assign]
 
 

@@ -9,13 +9,14 @@ import pytest
 
 from argosy.etcd import sim_member
 from argosy.etcd.consensus.raft_guard import RaftGuard
-from argosy.etcd.consensus.syncobj import Engine, RaftNode
+from argosy.etcd.consensus.syncobj import Engine
 from argosy.etcd.storage.snapshot import SnapshotCorrupt
 from argosy.etcd.storage.wal import Wal, WalCorrupt, WalFailed
 from tests.scene import scene, virtual_time
 from tests.sim import virtual
 from tests.soak import SOAKING
 from tests.unit.etcd import sim_cluster
+from tests.unit.etcd.resending import acknowledge_and_resend
 from tests.unit.etcd.sim_cluster import NAMES, Client, Cluster, watch_all
 
 KEYS = [b"a", b"b", b"c"]
@@ -189,15 +190,7 @@ def test_an_early_acknowledgement_is_noticed(monkeypatch: pytest.MonkeyPatch) ->
 
 
 def test_stock_truncation_is_noticed(monkeypatch: pytest.MonkeyPatch) -> None:
-    """It needs entries that come twice, as after a lost link. Here they do all the time, as pysyncobj has it."""
-    acknowledge = Engine.acknowledge
-
-    def send_again(self: Engine, follower: RaftNode, index: int) -> None:
-        if self.match_index(follower) < index:
-            self._SyncObj__raftNextIndex[follower] = index + 1
-        acknowledge(self, follower, index)
-
-    monkeypatch.setattr(Engine, "acknowledge", send_again)
+    monkeypatch.setattr(Engine, "acknowledge", acknowledge_and_resend)
     virtual.run(scenario(0, 10.0))
     monkeypatch.setattr(RaftGuard, "strip", lambda self, message: None)
     assert caught()
