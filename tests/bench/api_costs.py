@@ -53,7 +53,8 @@ def _rate_and_cost(load: Callable[[Server], float], count: int, server: Server) 
 
 
 async def _pods(server: Server) -> Table:
-    server.cluster.kubectl("create", "serviceaccount", "default", "-n", pod_writes.NAMESPACE)
+    account = {"name": "default", "namespace": pod_writes.NAMESPACE}  # the controllers may have made it or not
+    server.cluster.apply({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": account})
     costs: dict[str, list[float]] = {}
     async with server.cluster.client() as client, pod_writes.PodWrites(client) as writes:
         for _ in range(api.ROUNDS):
