@@ -6,9 +6,9 @@ bindings only, and one changed binding costs one change. Aggregated ClusterRoles
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Final
 
 from argosy.control_plane.apiserver.access.auth import policy_rules
 from argosy.control_plane.apiserver.access.auth.attributes import NO_OPINION, Action, Decision
@@ -70,17 +70,17 @@ class _Follower(Watcher):
 
 
 class _Forgetter(Watcher):
-    """Empties `memo` at every change of a cache, and when that was read afresh."""
+    """Calls `forget` at every change of a cache, and when that was read afresh."""
 
-    def __init__(self, memo: Memo[Any, Any]) -> None:
+    def __init__(self, forget: Callable[[], None]) -> None:
         super().__init__(None)
-        self._memo = memo
+        self._forget = forget
 
     def push(self, change: Change) -> None:
-        self._memo.clear()
+        self._forget()
 
     def close(self) -> None:
-        self._memo.clear()
+        self._forget()
 
 
 class Rbac:
@@ -96,7 +96,7 @@ class Rbac:
         self._grants = Memo[tuple[object, ...], list[Grant]](QUESTIONS)
         """By all that is asked but the object's name: clients ask the same of one object after another."""
         for cache in (self._roles, self._cluster_roles, self._bindings, self._cluster_bindings):
-            cache.watch(_Forgetter(self._grants), (ALL, ""), None)
+            cache.watch(_Forgetter(self._forget_grants), (ALL, ""), None)
 
     # the index
 
@@ -122,6 +122,10 @@ class Rbac:
         for entry in cache.entries():
             self.learn(entry, cache)
 
+    def _forget_grants(self) -> None:
+        """A new memo, as a thread that is deciding now may still write to the old one."""
+        self._grants = Memo(QUESTIONS)
+
     # decisions
 
     def decide(self, action: Action) -> Decision:
@@ -129,11 +133,12 @@ class Rbac:
             return Decision(True)
         user, verb, group, resource, subresource, namespace, _, path, _, _ = action
         question = (user.name, user.groups, verb, group, resource, subresource, namespace, path)
-        grants = self._grants.get(question)
+        known = self._grants
+        grants = known.get(question)
         if grants is None:
             grants = list(self._granting(action))
             if len(repr(question)) <= QUESTION_CHARS:
-                self._grants.keep(question, grants)
+                known.keep(question, grants)
         for names, decision in grants:
             if not names or action.name in names:
                 return decision

@@ -4,6 +4,10 @@ from __future__ import annotations
 
 import asyncio
 
+from argosy.control_plane.apiserver.access.auth import policy_rules
+from argosy.control_plane.apiserver.access.auth.attributes import Action
+from argosy.control_plane.apiserver.access.auth.rbac import Rbac
+from argosy.control_plane.apiserver.state.request import User
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import RBAC, bind, refused, simple
 
@@ -58,3 +62,21 @@ async def test_what_was_decided_for_one_name_or_before_a_change_does_not_count(a
     assert await codes() == [403, 403, 404]
     await roles.delete("some")
     assert await codes() == [403, 403, 403]
+
+
+@scene("with_api")
+async def test_what_a_thread_decided_while_a_binding_went_is_not_kept(api, *, monkeypatch) -> None:
+    """Policies ask the authoriser from threads."""
+    resources, action = api.server.parts.resources, Action(User("alice"), "list", "", "pods", "", "default")
+    await bind(api, "view", "alice")
+    rbac, bindings = Rbac(resources), resources.require(RBAC, "rolebindings").cache
+    rbac.rebuild(bindings)
+
+    def allows_meanwhile(*_):
+        bindings.apply("default/b", None, bindings.changed_revision + 1)
+        return True
+
+    with monkeypatch.context() as patched:
+        patched.setattr(policy_rules, "rule_allows", allows_meanwhile)
+        assert rbac.decide(action).allowed
+    assert not rbac.decide(action).allowed
