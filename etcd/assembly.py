@@ -108,7 +108,7 @@ def assemble(given: Given, callbacks: Callbacks) -> Parts:
     given.files.callback(marks.close)
     disk.sync_dir(config.data_dir)
 
-    peer_requests = PeerRequests(raft, peers.send)
+    peer_requests = PeerRequests(raft, peers.send, given.host.clock)
     reads = Reads(raft, membership, peer_requests, peers.send)
     leases = LeaseKeeper(
         given.host.clock, given.machine.leases, raft, reads, peer_requests, callbacks.revoke, callbacks.spawn

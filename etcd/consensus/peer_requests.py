@@ -10,18 +10,20 @@ from argosy.etcd.consensus import extensions, messages
 from argosy.etcd.consensus.raft import Raft
 from argosy.etcd.consensus.read_index import TIMEOUT_S, time_out
 from argosy.etcd.errors import StoreError
+from argosy.host import Clock
 
 
 class PeerRequests:
     """Both ends: a member asks while it follows, and answers while it leads."""
 
-    def __init__(self, raft: Raft, send: Callable[[str, bytes], bool]) -> None:
+    def __init__(self, raft: Raft, send: Callable[[str, bytes], bool], clock: Clock) -> None:
         self.answers: dict[str, Callable[[int], Awaitable[int]]] = {}
         """A leader's by what is asked, to its argument; they may raise StoreError. Whoever asks adds its own."""
         self._raft = raft
         self._send = send
         self._waiting: dict[int, asyncio.Future[int]] = {}
-        self._number = 0
+        self._number = int(clock.now() * 1e6)
+        """Not from 0: a late answer to a question of before a restart would give a read an outdated index."""
         self._light = 0
         """The last one that was asked lightly."""
 

@@ -102,7 +102,7 @@ class Reads:
     def answer_at_once(self, peer: str, ask: messages.Ask) -> bool:
         """As leader: answer a question for the index that is proof enough by itself; False for any other."""
         raft, voters = self._raft, self._membership.voters
-        is_majority = peer in voters and len(voters) <= 3
+        is_majority = peer in voters and raft.name in voters and len(voters) <= 3
         if ask.what != QUESTION or ask.argument != raft.term or not is_majority:
             return False
         if not raft.is_leader or not raft.term_is_committed:

@@ -1,0 +1,20 @@
+from types import SimpleNamespace
+
+from argosy.etcd.consensus import messages
+from argosy.etcd.consensus.peer_requests import PeerRequests
+from tests.clock import HandClock
+
+
+def test_an_answer_to_a_member_before_its_restart_is_none_to_it_afterwards() -> None:
+    clock, sent = HandClock(), []
+
+    def start_and_ask() -> PeerRequests:
+        requests = PeerRequests(SimpleNamespace(leader="m1"), lambda _, data: sent.append(data) or True, clock)
+        requests.ask_lightly("read_index", 1)
+        clock.time_s += 1.0
+        return requests
+
+    _, after = start_and_ask(), start_and_ask()
+    old, new = (messages.Answer(messages.decode(data).number, True, 7, "") for data in sent)
+    assert not after.answered(old)
+    assert after.answered(new)
