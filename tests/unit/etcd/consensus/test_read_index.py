@@ -110,6 +110,7 @@ async def test_a_followers_read_takes_a_question_and_its_answer() -> None:
         ({"voters": "ab"}, True),
         ({"voters": "abcd"}, False),
         ({"voters": "acd"}, False),  # a learner asks, or who was removed
+        ({"voters": "bcd"}, False),  # the leader was removed itself
         ({"asked_in": 0}, False),  # an earlier release
         ({"asked_in": 6}, False),
         ({"asked_in": 8}, False),  # another may have been elected
@@ -120,7 +121,7 @@ async def test_a_followers_read_takes_a_question_and_its_answer() -> None:
 )
 def test_when_a_question_is_proof_enough(otherwise: dict[str, object], is_proof: bool) -> None:
     usual = {"voters": "abc", "asked_in": 7, "what": QUESTION, "is_leader": True, "term_is_committed": True}
-    leader: Any = SimpleNamespace(term=7, commit_index=42, answers={}, **usual | otherwise)
+    leader: Any = SimpleNamespace(name="a", term=7, commit_index=42, answers={}, **usual | otherwise)
     sent: list[messages.Any] = []
     reads = Reads(leader, leader, leader, lambda _, data: sent.append(messages.decode(data)) or True)
     assert reads.answer_at_once("b", messages.Ask(5, leader.what, leader.asked_in)) == is_proof
