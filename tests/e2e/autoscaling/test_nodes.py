@@ -170,7 +170,7 @@ def test_nodes_come_for_pods(small: Cluster) -> None:
     small.eventually(lambda: len(nodes(small)) == 2, what="two nodes, the group's maximum")
     small.eventually(lambda: len(ready(small)) == 2 and ready(small) == nodes(small), what="a pod runs on each")
     # In one step or in two: the pods may come before and after a look.
-    assert events(small, "TriggeredScaleUp")[0].startswith("pod triggered scale-up: [{small 0->")
+    assert min(events(small, "TriggeredScaleUp")).startswith("pod triggered scale-up: [{small 0->")
     said = "pod didn't trigger scale-up: 1 max node group size reached, "
     said += "1 node(s) didn't match Pod's node affinity/selector"
     small.eventually(lambda: said in events(small, "NotTriggerScaleUp"), what="the third pod is told why")
