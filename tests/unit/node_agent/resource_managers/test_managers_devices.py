@@ -250,7 +250,8 @@ def test_after_the_nodes_restart_devices_are_allocated_anew_or_their_pod_fails(t
         await plugin.start()
         await world.until(lambda: world.container_id("b") != before)
         assert (plugin.calls, world.devices("b")) == ([("Allocate", ["gpu-1"])], "gpu-1")
-        await world.until(lambda: world.status("default/a")["phase"] == "Failed")
+        # At the first try after its time is over; they come 10, 20 and 40 s apart.
+        await world.until(lambda: world.status("default/a")["phase"] == "Failed", limit_s=90.0)
         assert world.status("default/a")["reason"] == "UnexpectedAdmissionError"
         assert "previously allocated devices are no longer healthy" in world.status("default/a")["message"]
 
