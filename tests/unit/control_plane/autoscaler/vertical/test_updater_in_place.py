@@ -117,10 +117,10 @@ async def test_in_place_alone_never_evicts(world: World, *, reason: str) -> None
         kept = [*meta.status(item)["conditions"], pending]
         told = {"conditions": kept, "containerStatuses": [{"name": "app", "resources": small}]}
         world.api.change("pods", meta.key(item), {"status": told})
-    await world.settle(7200)
+    await world.settle(3900)
     assert (resizes(world), evictions(world)) == (1, 0), "the node's refusal is remembered"
     metrics.cpu = "150m"
-    await world.settle(4 * 86400)
+    await world.settle(12 * 3600)  # until nine tenths of what was measured are less
     assert evictions(world) == 0
     assert (resizes(world) > 1) is (reason == "Infeasible"), "tried again when less is recommended"
 
