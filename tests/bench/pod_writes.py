@@ -39,6 +39,7 @@ class PodWrites:
         for watch in self._watches:
             watch.cancel()
         await asyncio.gather(*self._watches, return_exceptions=True)
+        await asyncio.sleep(1.0)  # grpcio tells the loop of cancelled calls later, and offers nothing to wait for
 
     async def _follow(self, fields: str, version: str) -> None:
         async for _ in self._pods.watch_batches(fields=fields, resource_version=version):
