@@ -62,5 +62,9 @@ def _start(path: str, question: tuple[object, ...], call: Callable[[], T]) -> as
         if not loop.is_closed():
             loop.call_soon_threadsafe(settle, result, error)
 
-    threading.Thread(target=run, name=f"look at {path}", daemon=True).start()
+    _aside(run, path)
     return future
+
+
+def _aside(run: Callable[[], None], path: str) -> None:
+    threading.Thread(target=run, name=f"look at {path}", daemon=True).start()

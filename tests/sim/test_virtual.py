@@ -1,6 +1,7 @@
 """The simulator's own machine does what it says."""
 
 import asyncio
+import threading
 
 import pytest
 
@@ -27,6 +28,16 @@ def test_waiting_for_nothing_is_a_deadlock() -> None:
 def test_threads_are_refused() -> None:
     async def main() -> None:
         await asyncio.to_thread(print)
+
+    with pytest.raises(RuntimeError, match="wants a thread"):
+        virtual.run(main())
+
+
+def test_a_thread_of_ones_own_is_refused_too() -> None:
+    """It would race the clock, and win or lose by the machine's speed."""
+
+    async def main() -> None:
+        threading.Thread(target=print).start()
 
     with pytest.raises(RuntimeError, match="wants a thread"):
         virtual.run(main())

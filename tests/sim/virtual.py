@@ -9,11 +9,13 @@ from __future__ import annotations
 import asyncio
 import errno
 import gc
+import threading
 from collections import deque
 from collections.abc import Coroutine, Iterator
 from contextlib import contextmanager
 from heapq import heappop, heappush
 from typing import TypeVar
+from unittest import mock
 
 from argosy.host import File, Host, SeededRng
 
@@ -117,7 +119,11 @@ class VirtualLoop(asyncio.BaseEventLoop):
         return self.call_soon(callback, *args, context=context)
 
     def run_in_executor(self, executor, func, *args):  # type: ignore[no-untyped-def]
-        raise RuntimeError(f"{func!r} wants a thread; the simulator has none")
+        _refuse_thread(func)
+
+
+def _refuse_thread(work: object) -> None:
+    raise RuntimeError(f"{work!r} wants a thread; the simulator has none")
 
 
 class VirtualClock:
@@ -277,7 +283,7 @@ def run(main: Coroutine[object, object, T]) -> T:
     collects = gc.isenabled()
     gc.disable()
     try:
-        with _the_only_loop(loop):
+        with _the_only_loop(loop), mock.patch.object(threading.Thread, "start", _refuse_thread):
             try:
                 return loop.run_until_complete(main)
             finally:

@@ -13,8 +13,7 @@ from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.hollow.hollow_agent import hollow_agent, hollow_config
 from argosy.node_agent.plugins.handshake import shake_hands
 from argosy.node_agent.plugins.registry import PluginRegistry
-from argosy.node_agent.volumes import claim as claims
-from argosy.node_agent.volumes import mounts
+from argosy.node_agent.volumes import bounded_io, mounts
 from argosy.node_agent.volumes.csi.source import CsiOnDemand
 from argosy.node_agent.volumes.node_volumes import NodeVolumes
 from argosy.objects import conditions, meta, storage
@@ -123,7 +122,7 @@ def with_driver(test: Callable[[CsiWorld], Awaitable[None]], *, registered: bool
         world.describe()
         with (
             mock.patch.object(asyncio, "to_thread", _at_once),
-            mock.patch.object(claims, "ask", lambda _path, _limit_s, *call: _at_once(*call)),
+            mock.patch.object(bounded_io, "_aside", lambda run, _path: run()),
             mock.patch.object(mounts, "is_mounted", lambda path: path in world.driver.published),
         ):
             try:
