@@ -9,10 +9,11 @@ three times the processor's time.
 from __future__ import annotations
 
 import asyncio
-import ctypes
 import gc
 import os
 from typing import Final
+
+from argosy.syscalls import libc
 
 PERIOD_S: Final = 30.0
 GROWTH_BYTES: Final = 32 << 20
@@ -27,7 +28,7 @@ def resident_bytes() -> int:
 
 async def tend() -> None:
     """Until cancelled; ends at once where the C library has no such call."""
-    trim = getattr(ctypes.CDLL(None), "malloc_trim", None)
+    trim = getattr(libc, "malloc_trim", None)
     if trim is None:
         return
     least = resident_bytes()

@@ -85,6 +85,8 @@ class Resource:
     def lean(self) -> Resource:
         """The same, but lists and watches give objects without managedFields, which is often half of them; an
         aggregated API may give it. An update of such an object leaves its managedFields as they are."""
+        if self._metadata_only:
+            return self
         return Resource(self._client, self.group, self.version, self.plural, lean=True)
 
     @property

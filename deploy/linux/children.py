@@ -7,7 +7,6 @@ The supervisor uses it for its children and for those that a supervisor before i
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import os
 import signal
 import socket
@@ -65,7 +64,7 @@ def kill_session(leader: subprocess.Popen[bytes]) -> None:
 
 def become_subreaper() -> None:
     """Orphans below this process become its children, so that none stays as a zombie."""
-    ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+    syscalls.libc.prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 
 
 def reap_orphans(pids: Iterable[int]) -> None:

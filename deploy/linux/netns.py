@@ -7,7 +7,6 @@ threads, and whatever library runs on them, never see a namespace change.
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import os
 import socket
 import subprocess
@@ -16,11 +15,11 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Final, TypeVar
 
 from argosy.errors import UserError
+from argosy.syscalls import enter_network
 
 T = TypeVar("T")
 
 FOLDER: Final = "/run/netns"
-_CLONE_NEWNET: Final = 0x40000000
 _BACKLOG: Final = 1024
 _CONNECT_S: Final = 2.0
 
@@ -59,14 +58,6 @@ def names() -> list[str]:
     return []
 
 
-def enter(fd: int) -> None:
-    """Move the calling thread, for good, into the network namespace that a file descriptor is of. Raises OSError."""
-    libc = ctypes.CDLL(None, use_errno=True)
-    if libc.setns(fd, _CLONE_NEWNET) != 0:
-        number = ctypes.get_errno()
-        raise OSError(number, os.strerror(number), "setns")
-
-
 @contextlib.contextmanager
 def within(namespace: str) -> Iterator[None]:
     """This thread is in the network namespace at that path meanwhile; empty: where it was. Raises OSError."""
@@ -74,11 +65,11 @@ def within(namespace: str) -> Iterator[None]:
         yield
         return
     with open("/proc/thread-self/ns/net", "rb") as own, open(namespace, "rb") as other:
-        enter(other.fileno())
+        enter_network(other.fileno())
         try:
             yield
         finally:
-            enter(own.fileno())
+            enter_network(own.fileno())
 
 
 def inside(path: str, action: Callable[[], T]) -> T:
@@ -89,7 +80,7 @@ def inside(path: str, action: Callable[[], T]) -> T:
     def run() -> None:
         try:
             with open(path, "rb") as file:
-                enter(file.fileno())
+                enter_network(file.fileno())
             results.append(action())
         except BaseException as error:
             errors.append(error)

@@ -28,7 +28,7 @@ from argosy import syscalls
 from argosy.daemon import fork as forked
 from argosy.daemon import shared_pages
 from argosy.daemon.loading import without_authorities
-from argosy.deploy.linux import children, netns
+from argosy.deploy.linux import children
 from argosy.deploy.linux.children import Running, SpawnError
 from argosy.deploy.nodes import boot
 
@@ -146,7 +146,7 @@ def serve(link: socket.socket, modules: Sequence[str]) -> list[str] | None:
             os.dup2(fds[0], 1)
             os.dup2(fds[1], 2)
             if order["enters"]:
-                netns.enter(fds[2])
+                syscalls.enter_network(fds[2])
             for fd in fds[: len(fds) - len(sockets)]:
                 os.close(fd)
             arguments: list[str] = order["arguments"]

@@ -8,6 +8,7 @@ import ctypes
 import os
 
 from argosy import logs
+from argosy.syscalls import libc
 
 log = logs.get("node_agent.plugins.folder_watch")
 
@@ -15,8 +16,6 @@ POLL_S = 1.0
 """Where the kernel has no inotify instance left: a user has 128 by default, for all nodes of a machine."""
 NAMES = 0x40 | 0x80 | 0x100 | 0x200 | 0x400 | 0x800
 """IN_MOVED_FROM, IN_MOVED_TO, IN_CREATE, IN_DELETE, IN_DELETE_SELF and IN_MOVE_SELF."""
-
-_libc = ctypes.CDLL(None, use_errno=True)
 
 
 class FolderWatch:
@@ -26,7 +25,7 @@ class FolderWatch:
         """Within a running event loop."""
         self._events = events
         self._changed = asyncio.Event()
-        self._descriptor: int = _libc.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC)
+        self._descriptor: int = libc.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC)
         self._polls = self._descriptor < 0
         if self._polls:
             log.warning("folders are polled: no inotify instance", error=os.strerror(ctypes.get_errno()))
@@ -35,7 +34,7 @@ class FolderWatch:
 
     def add(self, folder: str) -> None:
         """Before looking into it; idempotent."""
-        if self._descriptor < 0 or _libc.inotify_add_watch(self._descriptor, os.fsencode(folder), self._events) < 0:
+        if self._descriptor < 0 or libc.inotify_add_watch(self._descriptor, os.fsencode(folder), self._events) < 0:
             self._polls = True
 
     async def wait(self) -> None:

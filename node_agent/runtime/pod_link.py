@@ -7,16 +7,14 @@ Before 1.7 it loses its IPv6 address when it is down for a moment.
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import fcntl
 import json
-import os
 import socket
 import struct
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final
 
-from argosy import logs
+from argosy import logs, syscalls
 from argosy.node_agent.runtime import cni_results
 
 log = logs.get("node_agent.runtime.pod_link")
@@ -25,7 +23,6 @@ LINK: Final = "eth0"
 QUEUE_PACKETS: Final = 1000
 """The kernel's default."""
 _SIOCSIFTXQLEN: Final = 0x8943
-_CLONE_NEWNET: Final = 0x40000000
 
 
 def mend(sandbox_id: str) -> None:
@@ -44,8 +41,7 @@ def mend(sandbox_id: str) -> None:
 
 def _mend_within(namespace: str) -> None:
     with open(namespace, "rb") as file:
-        if ctypes.CDLL(None, use_errno=True).setns(file.fileno(), _CLONE_NEWNET) != 0:
-            raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()), namespace)
+        syscalls.enter_network(file.fileno())
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
         fcntl.ioctl(sock, _SIOCSIFTXQLEN, struct.pack("16si20x", LINK.encode(), QUEUE_PACKETS))
     with (

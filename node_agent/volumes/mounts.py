@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-import ctypes
 import os
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
+
+from argosy.syscalls import checked, libc
 
 MS_RDONLY = 1
 MS_NOSUID = 2
@@ -16,30 +17,22 @@ MS_REC = 16384
 MNT_DETACH = 2
 CLONE_FS = 0x200
 
-_libc = ctypes.CDLL(None, use_errno=True)
-
-
-def _check(result: int, path: str) -> None:
-    if result != 0:
-        number = ctypes.get_errno()
-        raise OSError(number, os.strerror(number), path)
-
 
 def tmpfs(path: str, *, size_bytes: int = 0, mode: int = 0o777) -> None:
     """Mount an empty tmpfs on a folder. Raises OSError."""
     options = f"mode={mode:o}" + (f",size={size_bytes}" if size_bytes else "")
-    _check(_libc.mount(b"tmpfs", os.fsencode(path), b"tmpfs", MS_NOSUID | MS_NODEV, options.encode()), path)
+    checked(libc.mount(b"tmpfs", os.fsencode(path), b"tmpfs", MS_NOSUID | MS_NODEV, options.encode()), path)
 
 
 def hugetlbfs(path: str, page_bytes: int, size_bytes: int = 0) -> None:
     """Mount an empty file system of huge pages on a folder. Raises OSError."""
     options = f"pagesize={page_bytes}" + (f",size={size_bytes}" if size_bytes else "")
-    _check(_libc.mount(b"nodev", os.fsencode(path), b"hugetlbfs", MS_NOSUID | MS_NODEV, options.encode()), path)
+    checked(libc.mount(b"nodev", os.fsencode(path), b"hugetlbfs", MS_NOSUID | MS_NODEV, options.encode()), path)
 
 
 def bind(source: str, target: str) -> None:
     """Raises OSError."""
-    _check(_libc.mount(os.fsencode(source), os.fsencode(target), None, MS_BIND | MS_REC, None), target)
+    checked(libc.mount(os.fsencode(source), os.fsencode(target), None, MS_BIND | MS_REC, None), target)
 
 
 def read_only(kind: str, source: str, target: str, options: Sequence[str]) -> None:
@@ -59,7 +52,7 @@ def read_only(kind: str, source: str, target: str, options: Sequence[str]) -> No
 
 def set_flags(target: str, flags: int) -> None:
     """Of one mount, not of its file system. Raises OSError."""
-    _check(_libc.mount(None, os.fsencode(target), None, MS_REMOUNT | MS_BIND | flags, None), target)
+    checked(libc.mount(None, os.fsencode(target), None, MS_REMOUNT | MS_BIND | flags, None), target)
 
 
 _FLAGS = {"ro": MS_RDONLY, "bind": MS_BIND, "rbind": MS_BIND}
@@ -76,11 +69,11 @@ def _mount_layers(kind: str, source: str, target: str, flags: int, data: list[st
             data[index] = "lowerdir=" + ":".join(os.path.relpath(folder, base) for folder in folders)
 
     def mount() -> None:
-        _check(_libc.unshare(CLONE_FS), target)
+        checked(libc.unshare(CLONE_FS), target)
         if base:
             os.chdir(base)
         options = ",".join(data).encode()
-        _check(_libc.mount(os.fsencode(source), os.fsencode(target), kind.encode(), flags, options), target)
+        checked(libc.mount(os.fsencode(source), os.fsencode(target), kind.encode(), flags, options), target)
 
     # A thread of its own: only it changes its folder.
     with ThreadPoolExecutor(1) as pool:
@@ -89,7 +82,7 @@ def _mount_layers(kind: str, source: str, target: str, flags: int, data: list[st
 
 def unmount(path: str) -> None:
     """Detach a mount, busy or not. Raises OSError."""
-    _check(_libc.umount2(os.fsencode(path), MNT_DETACH), path)
+    checked(libc.umount2(os.fsencode(path), MNT_DETACH), path)
 
 
 def mounted_under(folder: str) -> list[str]:

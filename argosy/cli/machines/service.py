@@ -95,6 +95,7 @@ def _carry(layout: Layout, config: ClusterConfig, found: Sequence[Url | Carried]
     import asyncio
     import sys
 
+    from argosy import syscalls
     from argosy.deploy.lifecycle.host_access import service_urls
     from argosy.deploy.linux import netns
     from argosy.deploy.network import relay
@@ -115,7 +116,7 @@ def _carry(layout: Layout, config: ClusterConfig, found: Sequence[Url | Carried]
     if path:
         # Sockets stay in this machine's network, and what is dialled from now on is the node's.
         with open(path, "rb") as file:
-            netns.enter(file.fileno())
+            syscalls.enter_network(file.fileno())
     asyncio.run(relay.run(relay.Config(tuple(sockets.values()), tuple(map(str, sockets)))))
 
 

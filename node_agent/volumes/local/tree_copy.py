@@ -11,13 +11,14 @@ All of it blocks: it runs in a thread.
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import errno
 import fcntl
 import os
 import stat
 from collections.abc import Iterator
 from typing import Final
+
+from argosy.syscalls import checked, libc
 
 FICLONE: Final = 0x40049409
 CHUNK_BYTES: Final = 16 << 20
@@ -28,7 +29,6 @@ SPARE_BYTES: Final = 1 << 30
 """What a copy leaves of the disk, or a twentieth of a small one: on a full disk the original's writers would fail."""
 
 _PATH: Final = os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC
-_libc = ctypes.CDLL(None, use_errno=True)
 
 
 class TreeCopy:
@@ -209,6 +209,4 @@ def _attribute_names(descriptor: int) -> list[str]:
 
 def _sync_file_system(path: str) -> None:
     with _opened(path, os.O_RDONLY | os.O_DIRECTORY) as descriptor:
-        if _libc.syncfs(descriptor) != 0:
-            number = ctypes.get_errno()
-            raise OSError(number, os.strerror(number), path)
+        checked(libc.syncfs(descriptor), path)

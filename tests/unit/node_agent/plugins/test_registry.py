@@ -131,7 +131,7 @@ async def test_a_failed_registration_is_tried_again_and_one_that_hangs_holds_up_
 
 @scene(on_a_node)
 async def test_without_inotify_the_folder_is_polled(node, *, monkeypatch):
-    monkeypatch.setattr(folder_watch._libc, "inotify_add_watch", lambda *_: -1)
+    monkeypatch.setattr(folder_watch.libc, "inotify_add_watch", lambda *_: -1)
     monkeypatch.setattr(folder_watch, "POLL_S", 0.01)
     await until(node.folder.exists)
     await node.serve("below/a.sock", "a")

@@ -103,7 +103,7 @@ def silent_server(target: Path) -> Iterator[None]:
     mounts.unmount(str(target))
     with open("/dev/fuse", "r+b", buffering=0) as server:
         options = f"fd={server.fileno()},rootmode=40000,user_id=0,group_id=0"
-        assert mounts._libc.mount(b"silent", bytes(target), b"fuse", 0, options.encode()) == 0
+        assert mounts.libc.mount(b"silent", bytes(target), b"fuse", 0, options.encode()) == 0
         yield
 
 

@@ -115,6 +115,7 @@ async def test_outlines_are_short_however_large_the_objects_are(api, *, monkeypa
     listed = await api.configmaps.outlines().list(namespace="default")
     assert names(listed.items) == [f"cm-{number:02}" for number in range(10)]
     assert len(sizes) == 1 and sizes[0] < 10_000
+    assert (await api.configmaps.outlines().lean().list(namespace="default")).items == listed.items
     first = listed.items[0]
     assert (first["apiVersion"], first["kind"], first["metadata"]["labels"]) == ("v1", "ConfigMap", {"app": "x"})
     assert first.keys() == {"apiVersion", "kind", "metadata"}
