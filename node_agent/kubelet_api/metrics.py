@@ -8,11 +8,10 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
-from pathlib import Path
 from typing import Final
 
 from argosy.daemon.exposition import Lines, braces, family, head, histogram
-from argosy.node_agent.pod.machine_interfaces import Space, VolumePlace, Volumes
+from argosy.node_agent.pod.machine_interfaces import Space, Volumes
 from argosy.node_agent.pod.probes.probe_metrics import ProbeMetrics
 from argosy.node_agent.runtime.agent_metrics import AgentMetrics
 from argosy.node_agent.runtime.interface import State
@@ -95,7 +94,7 @@ def state(node_name: str, relister: Relister) -> Iterator[Lines]:
 
 
 def volumes(pods: Iterable[JsonObject], held: Volumes) -> Iterator[Lines]:
-    """How many there are, and how full those of claims are. Asks file systems: not for the event loop."""
+    """How many there are, and how full those of claims are."""
     counts: dict[tuple[str, str], int] = {}
     claims: dict[tuple[str, str], Space] = {}
     for pod in pods:
@@ -104,8 +103,8 @@ def volumes(pods: Iterable[JsonObject], held: Volumes) -> Iterator[Lines]:
             for state_ in ("desired_state_of_world", *(("actual_state_of_world",) if place.path else ())):
                 counts[place.plugin, state_] = counts.get((place.plugin, state_), 0) + 1
             claim = claim_of(pod, sources[place.name])
-            if claim and (found := space_of(place)):
-                claims[meta.namespace(pod), claim] = found
+            if claim and place.space:
+                claims[meta.namespace(pod), claim] = place.space
     name = "volume_manager_total_volumes"
     yield family("gauge", name, "Number of volumes in Volume Manager", counts, ("plugin_name", "state"))
     for short, about in (
@@ -119,24 +118,6 @@ def volumes(pods: Iterable[JsonObject], held: Volumes) -> Iterator[Lines]:
         values = {key: getattr(found, short) for key, found in claims.items()}
         labels = ("namespace", "persistentvolumeclaim")
         yield family("gauge", f"kubelet_volume_stats_{short}", f"{about} of the volume", values, labels)
-
-
-def space(path: str) -> Space:
-    """Of the file system that a path is in. Raises OSError."""
-    fs = os.statvfs(path)
-    free, whole = fs.f_bavail * fs.f_frsize, fs.f_blocks * fs.f_frsize
-    used = (fs.f_blocks - fs.f_bfree) * fs.f_frsize
-    return Space(free, whole, fs.f_files, fs.f_ffree, used, fs.f_files - fs.f_ffree)
-
-
-def space_of(place: VolumePlace) -> Space | None:
-    """None for a volume that is not there, or does not tell."""
-    if not place.path or place.has_driver:
-        return place.space
-    try:
-        return space(place.path) if not Path(place.path).is_block_device() else None
-    except OSError:
-        return None
 
 
 def claim_of(pod: JsonObject, volume: JsonObject) -> str:

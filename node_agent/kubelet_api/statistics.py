@@ -7,6 +7,7 @@ the processor time that it said, from which the next one has its rates.
 from __future__ import annotations
 
 import asyncio
+import os
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Final
@@ -21,6 +22,7 @@ from argosy.node_agent.kubelet_api.usage import UsageReader, Usages
 from argosy.node_agent.machine.cgroups import NodeCgroups
 from argosy.node_agent.node.node_status import Capacity, SystemInfo
 from argosy.node_agent.pod.context import PodContext
+from argosy.node_agent.pod.machine_interfaces import Space
 from argosy.node_agent.pod.manager import PodManager
 from argosy.node_agent.pod.worker import PodWorker
 from argosy.node_agent.runtime.relister import Relister
@@ -151,8 +153,8 @@ class Statistics:
 
         def slow() -> Storage:
             return Storage(
-                metrics.space(self._config.root_dir),
-                replace(metrics.space(self._config.image_dir), used_bytes=images, inodes_used=None),
+                Space.of(os.statvfs(self._config.root_dir)),
+                replace(Space.of(os.statvfs(self._config.image_dir)), used_bytes=images, inodes_used=None),
                 {worker.uid: list(self._volumes(worker.pod)) for worker in workers},
                 layers,
                 {
@@ -166,11 +168,10 @@ class Statistics:
         return await asyncio.to_thread(slow)
 
     def _volumes(self, pod: JsonObject) -> Iterator[VolumeSpace]:
-        """Raises OSError."""
         volumes = {volume["name"]: volume for volume in meta.spec(pod).get("volumes") or ()}
         _, sizes = self._held.get(meta.uid(pod), (0.0, {}))
         for place in self._context.volumes.places(pod):
-            if found := metrics.space_of(place):
+            if found := place.space:
                 claim = metrics.claim_of(pod, volumes[place.name])
                 if not claim and not place.has_driver:
                     # It shares a file system with others.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Protocol
@@ -59,6 +60,12 @@ class Space:
     used_bytes: int | None = None
     inodes_used: int | None = None
 
+    @classmethod
+    def of(cls, fs: os.statvfs_result) -> Space:
+        free, whole = fs.f_bavail * fs.f_frsize, fs.f_blocks * fs.f_frsize
+        used = (fs.f_blocks - fs.f_bfree) * fs.f_frsize
+        return cls(free, whole, fs.f_files, fs.f_ffree, used, fs.f_files - fs.f_ffree)
+
 
 @dataclass(frozen=True)
 class VolumePlace:
@@ -72,7 +79,7 @@ class VolumePlace:
     has_driver: bool = False
     """It is its driver that tells how full it is, not the file system."""
     space: Space | None = None
-    """As that last told it."""
+    """As it was last measured; None if it does not tell."""
 
 
 class Volumes(Protocol):
@@ -88,7 +95,7 @@ class Volumes(Protocol):
         """Of each volume that the pod names."""
 
     async def measure(self) -> None:
-        """Ask drivers how full their volumes are, for `places`."""
+        """Ask drivers and file systems how full volumes are, for `places`. Who does not answer soon is left out."""
 
     def mount_image(self, pod: JsonObject, name: str, files: FileSystem) -> None:
         """Fill an `image` volume. Raises OSError."""

@@ -7,17 +7,19 @@ import contextlib
 import os
 import posixpath
 import shutil
-from collections.abc import Mapping
+import stat
+from collections.abc import Callable, Mapping
+from functools import partial
 from typing import TYPE_CHECKING
 
 from argosy import logs
 from argosy.host import Clock
 from argosy.node_agent.machine.machine import ObjectSource
-from argosy.node_agent.pod.machine_interfaces import VolumeError, VolumePlace, Warn
+from argosy.node_agent.pod.machine_interfaces import Space, VolumeError, VolumePlace, Warn
 from argosy.node_agent.pod_spec.environment import Surroundings, expand
 from argosy.node_agent.runtime.agent_metrics import AgentMetrics
 from argosy.node_agent.runtime.interface import Device, FileSystem, Mount, Propagation
-from argosy.node_agent.volumes import atomic, mounts, subpath
+from argosy.node_agent.volumes import atomic, mounts, nfs, subpath
 from argosy.node_agent.volumes.bounded_io import ANSWER_S, ask
 from argosy.node_agent.volumes.csi.source import DEVICES, VOLUMES, CsiOnDemand
 from argosy.node_agent.volumes.empty_dir import disk_bytes
@@ -40,6 +42,7 @@ _PROPAGATIONS = {
     "Bidirectional": Propagation.BIDIRECTIONAL,
 }
 READ_ONLY_SOURCES = ("configMap", "secret", "downwardAPI", "projected", "image")
+MEASURE_S = 2.0
 
 
 def source_of(volume: JsonObject) -> Source:
@@ -65,6 +68,31 @@ def _has_begun(pod: JsonObject) -> bool:
     return any(item.get("containerID") for item in statuses)
 
 
+class _FileSystems:
+    """How full some volumes are. One thread asks them in turn, so that no more than that one can hang."""
+
+    def __init__(self, paths: Callable[[], list[str]]) -> None:
+        self._paths = paths
+        self._wanted: list[str] = []
+        self.spaces: dict[str, Space] = {}
+        """By path; of those that answered in the last round."""
+
+    async def measure(self) -> None:
+        self._wanted = self._paths()
+        try:
+            self.spaces = await ask("volumes", MEASURE_S, self._ask_each) if self._wanted else {}
+        except OSError:
+            self.spaces = {}
+
+    def _ask_each(self) -> dict[str, Space]:
+        found = {}
+        for path in self._wanted:
+            with contextlib.suppress(OSError):
+                if not stat.S_ISBLK(os.stat(path).st_mode):
+                    found[path] = Space.of(os.statvfs(path))
+        return found
+
+
 class NodeVolumes:
     def __init__(
         self,
@@ -83,6 +111,8 @@ class NodeVolumes:
         self._paths: dict[tuple[str, str], str] = {}
         """Paths on the node by pod uid and volume name."""
         self._local_users: dict[str, dict[str, int | None]] = {}
+        self._file_systems = [_FileSystems(partial(self._measurable, of_servers=kind)) for kind in (False, True)]
+        """Those of file servers apart, so that the node's own are told of while one is away."""
 
     async def run(self) -> None:
         if self._csi is not None:
@@ -134,8 +164,12 @@ class NodeVolumes:
         return self._manager.place(pod_uid, name) if self._manager is not None else None
 
     async def measure(self) -> None:
-        if self._manager is not None:
-            await self._manager.measure()
+        by_drivers = [self._manager.measure()] if self._manager is not None else []
+        await asyncio.gather(*by_drivers, *(each.measure() for each in self._file_systems))
+
+    def _measurable(self, *, of_servers: bool) -> list[str]:
+        paths = {path for key, path in self._paths.items() if path and self._of_driver(*key) is None}
+        return sorted(path for path in paths if (f"/{nfs.FOLDER}/" in path) == of_servers)
 
     def places(self, pod: JsonObject) -> list[VolumePlace]:
         found = []
@@ -143,9 +177,9 @@ class NodeVolumes:
             name = str(volume["name"])
             with contextlib.suppress(VolumeError):
                 path = self._paths.get((meta.uid(pod), name), "")
-                found.append(
-                    self._of_driver(meta.uid(pod), name) or VolumePlace(name, _plugin(source_of(volume)), path)
-                )
+                space = next(filter(None, (each.spaces.get(path) for each in self._file_systems)), None)
+                own = VolumePlace(name, _plugin(source_of(volume)), path, space=space)
+                found.append(self._of_driver(meta.uid(pod), name) or own)
         return found
 
     def mount_image(self, pod: JsonObject, name: str, files: FileSystem) -> None:

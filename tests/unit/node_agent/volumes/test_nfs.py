@@ -6,13 +6,14 @@ import asyncio
 import contextlib
 import os
 import shutil
+import threading
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from argosy.node_agent.pod.machine_interfaces import VolumeError
-from argosy.node_agent.volumes import mounts, nfs, node_volumes
+from argosy.node_agent.volumes import bounded_io, mounts, nfs, node_volumes
 from tests.unit.node_agent.volumes.test_claim import CLAIMED, bound, complaint
 from tests.unit.node_agent.volumes.volume_cases import AROUND, Node, needs_root, with_volume
 
@@ -120,6 +121,30 @@ def test_a_server_that_is_away_holds_up_its_own_containers_alone(node: Node, mon
         with pytest.raises(VolumeError, match="does not answer"):
             asyncio.run(node.volumes.reach(pod, container))
         node.tear_down()
+
+
+@needs_root
+def test_statistics_leave_out_a_server_that_is_away_and_lose_one_thread_to_it(
+    node: Node, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(node_volumes, "MEASURE_S", 1.0)
+    pod = with_volume({"nfs": EXPORT})
+    pod["spec"]["volumes"].append({"name": "own", "emptyDir": {}})
+    node.set_up(pod)
+
+    async def told() -> list[str]:
+        await node.volumes.measure()
+        return [place.name for place in node.volumes.places(pod) if place.space]
+
+    async def scrape() -> None:
+        assert await told() == ["v", "own"]
+        with silent_server(node.path(pod)):
+            before = set(threading.enumerate())
+            assert [await told(), await told()] == [["own"], ["own"]]
+            assert len(set(threading.enumerate()) - before) == 1
+        await asyncio.gather(*bounded_io._asked.values())
+
+    asyncio.run(scrape())
 
 
 @needs_root
