@@ -204,6 +204,19 @@ def ephemeral_claim_name(pod: JsonObject, volume: JsonObject) -> str:
     return f"{meta.name(pod)}-{volume.get('name', '')}"
 
 
+def used_volumes(pod: JsonObject) -> list[JsonObject]:
+    """Those that a container mounts or maps. A node leaves the others alone, so what they name need not exist."""
+    spec = meta.spec(pod)
+    names = {
+        entry.get("name")
+        for kind in ("initContainers", "containers", "ephemeralContainers")
+        for container in spec.get(kind) or ()
+        for field in ("volumeMounts", "volumeDevices")
+        for entry in container.get(field) or ()
+    }
+    return [volume for volume in spec.get("volumes") or () if volume.get("name") in names]
+
+
 def pod_claim_name(pod: JsonObject, volume: JsonObject) -> str | None:
     """The claim that one of a pod's volumes stands for; None for every other source."""
     named = volume.get("persistentVolumeClaim")

@@ -92,7 +92,7 @@ class Volumes(Protocol):
         """`warn` hears of what takes long. Raises VolumeError."""
 
     def places(self, pod: JsonObject) -> Sequence[VolumePlace]:
-        """Of each volume that the pod names."""
+        """Of each volume that a container of the pod uses."""
 
     async def measure(self) -> None:
         """Ask drivers and file systems how full volumes are, for `places`. Who does not answer soon is left out."""

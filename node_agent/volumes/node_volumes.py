@@ -26,7 +26,7 @@ from argosy.node_agent.volumes.empty_dir import disk_bytes
 from argosy.node_agent.volumes.source import Setting, Source, is_read_only
 from argosy.node_agent.volumes.sources import ALL
 from argosy.node_agent.volumes.tokens import Tokens
-from argosy.objects import meta
+from argosy.objects import meta, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
@@ -121,7 +121,7 @@ class NodeVolumes:
     async def set_up(self, pod: JsonObject, around: Surroundings, warn: Warn | None = None) -> None:
         """A volume that was set up before keeps its contents when they cannot be renewed: the pod goes on with it."""
         stale: VolumeError | None = None
-        for volume in meta.spec(pod).get("volumes") or []:
+        for volume in storage.used_volumes(pod):
             source = source_of(volume)
             name, uid = str(volume["name"]), meta.uid(pod)
             path = os.path.join(self._pods, uid, "volumes", source.folder, name)
@@ -173,7 +173,7 @@ class NodeVolumes:
 
     def places(self, pod: JsonObject) -> list[VolumePlace]:
         found = []
-        for volume in meta.spec(pod).get("volumes") or []:
+        for volume in storage.used_volumes(pod):
             name = str(volume["name"])
             with contextlib.suppress(VolumeError):
                 path = self._paths.get((meta.uid(pod), name), "")

@@ -79,7 +79,7 @@ class Setting:
 
 class CsiVolumes(Protocol):
     async def set_up(self, setting: Setting, claim: JsonObject | None, volume: JsonObject | None) -> str:
-        """A claim's PersistentVolume, or else an inline volume; its path is empty while no container uses it."""
+        """A claim's PersistentVolume, or else an inline volume."""
 
 
 class Source(Protocol):

@@ -38,7 +38,7 @@ def of_pod(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
 
 def _volumes(snapshot: Snapshot, pod: JsonObject) -> Iterator[tuple[str, str, JsonObject]]:
     """Name in the pod, driver, and the PersistentVolume, which an inline volume lacks."""
-    for source in meta.spec(pod).get("volumes") or ():
+    for source in storage.used_volumes(pod):
         claim = snapshot.get(CLAIM, meta.namespace(pod), storage.pod_claim_name(pod, source) or "")
         volume = snapshot.get("PersistentVolume", "", storage.claim_volume(claim or {})) or {}
         if csi := source.get("csi") or storage.csi_source(volume):

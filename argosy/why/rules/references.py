@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
-from argosy.objects import meta
+from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, Reason
 from argosy.why.rules.phrases import hint, merge_patch, nearest, subject
@@ -29,7 +29,7 @@ def of(pod: JsonObject) -> list[Reference]:
     spec = meta.spec(pod)
     containers = (*(spec.get("initContainers") or ()), *(spec.get("containers") or ()))
     found = [each for container in containers for each in _of_container(container)]
-    found += [each for volume in spec.get("volumes") or () for each in _of_volume(volume)]
+    found += [each for volume in storage.used_volumes(pod) for each in _of_volume(volume)]
     return [each for each in found if each.name != _OF_EVERY_NAMESPACE]
 
 

@@ -15,7 +15,6 @@ from typing import Any, Final
 from argosy import logs
 from argosy.node_agent.machine.machine import NodeLinks
 from argosy.node_agent.pod.machine_interfaces import VolumePlace, Warn
-from argosy.node_agent.pod_spec.containers import named_containers
 from argosy.node_agent.runtime.agent_metrics import AgentMetrics
 from argosy.node_agent.volumes import mounts
 from argosy.node_agent.volumes.csi import layout
@@ -53,8 +52,8 @@ class CsiManager:
         """By the volume's unique name."""
         self._keeping: dict[str, asyncio.Task[None]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
-        self._named: dict[tuple[str, str], Publication | None] = {}
-        """By pod uid and the volume's name in the pod; None for one that no container uses."""
+        self._named: dict[tuple[str, str], Publication] = {}
+        """By pod uid and the volume's name in the pod."""
         os.makedirs(os.path.join(root_dir, OWN_FOLDER), mode=0o750, exist_ok=True)
         for place in layout.staged(root_dir):
             self._keepers.setdefault(place.unique_name, Keeper(self._shared, place)).staged = place
@@ -78,9 +77,6 @@ class CsiManager:
     async def set_up(self, setting: Setting, claim: JsonObject | None, volume: JsonObject | None) -> str:
         """Where it is published. One that is there already is brought up to date aside. Raises VolumeError."""
         key = (meta.uid(setting.pod), setting.name)
-        if not _is_used(setting):
-            self._named[key] = None
-            return ""
         use = Use(setting, claim, volume)
         place = use.place(self._root)
         keeper = self._keepers.setdefault(place.unique_name, Keeper(self._shared, place))
@@ -105,7 +101,7 @@ class CsiManager:
         """None for a volume of another kind."""
         publication = self._named.get((pod_uid, name))
         if publication is None:
-            return VolumePlace(name, storage.CSI_PLUGIN, "") if (pod_uid, name) in self._named else None
+            return None
         plugin, path = f"{storage.CSI_PLUGIN}:{publication.place.driver}", publication.place.target
         return VolumePlace(name, plugin, path if publication.is_live else "", True, publication.space)
 
@@ -113,7 +109,7 @@ class CsiManager:
         """Bring up to date how full `place` says that volumes are."""
         now_s, measuring = self._clock.monotonic(), []
         for item in self._named.values():
-            if item and item.is_live and (item.measured_at_s is None or now_s - item.measured_at_s >= MEASURED_S):
+            if item.is_live and (item.measured_at_s is None or now_s - item.measured_at_s >= MEASURED_S):
                 item.measured_at_s = now_s
                 measuring.append(self._start(self._measure(item), "measure a volume"))
         with contextlib.suppress(TimeoutError):
@@ -187,12 +183,3 @@ class CsiManager:
         for keeper in self._keepers.values():
             if keeper.driver == driver:
                 keeper.ask(urgently=True)
-
-
-def _is_used(setting: Setting) -> bool:
-    return any(
-        entry["name"] == setting.name
-        for container in named_containers(setting.pod)
-        for field in ("volumeMounts", "volumeDevices")
-        for entry in container.get(field) or ()
-    )

@@ -23,6 +23,7 @@ from argosy.objects.types import JsonObject
 from tests.scene import real_time, scene
 from tests.unit.node_agent.volumes.volume_cases import AROUND, Node, needs_root, with_volume
 
+MAPS = {"name": "main", "volumeDevices": [{"name": "v", "devicePath": "/dev/v"}]}
 CLAIMED = {"persistentVolumeClaim": {"claimName": "c"}}
 
 
@@ -39,9 +40,9 @@ def bound(node: Node, source: JsonObject, **spec: Any) -> JsonObject:
     return claim
 
 
-def complaint(node: Node, source: JsonObject | None = None) -> str:
+def complaint(node: Node, source: JsonObject | None = None, **spec: object) -> str:
     with pytest.raises(VolumeError) as caught:
-        node.set_up(with_volume(source or CLAIMED))
+        node.set_up(with_volume(source or CLAIMED, **spec))
     return caught.value.message
 
 
@@ -50,10 +51,9 @@ def test_a_local_block_device_is_given_as_it_is(tmp_path: Path) -> None:
     node, disk = Node(tmp_path), str(tmp_path / "disk")
     os.mknod(disk, stat.S_IFBLK)
     bound(node, {"local": {"path": disk}}, volumeMode="Block")
-    pod = with_volume({"persistentVolumeClaim": {"claimName": "c", "readOnly": True}})
+    pod = with_volume({"persistentVolumeClaim": {"claimName": "c", "readOnly": True}}, containers=[MAPS])
     node.set_up(pod)
-    container = {"volumeDevices": [{"name": "v", "devicePath": "/dev/v"}]}
-    assert node.volumes.devices(pod, container) == [Device("/dev/v", disk, "r")]
+    assert node.volumes.devices(pod, MAPS) == [Device("/dev/v", disk, "r")]
 
 
 @needs_root
@@ -118,9 +118,9 @@ def test_claims_that_cannot_be_used_say_why(tmp_path: Path) -> None:
     bound(node, {"iscsi": {"targetPortal": "a"}})
     assert complaint(node) == "volume source iscsi of PersistentVolume 'v' is not supported on this node"
     bound(node, {"local": {"path": str(tmp_path)}}, volumeMode="Block")
-    assert complaint(node) == f'path "{tmp_path}" is not a block device'
+    assert complaint(node, containers=[MAPS]) == f'path "{tmp_path}" is not a block device'
     bound(node, {"hostPath": {"path": str(tmp_path)}}, volumeMode="Block")
-    assert complaint(node) == "volumeMode Block is not supported for volume source hostPath"
+    assert complaint(node, containers=[MAPS]) == "volumeMode Block is not supported for volume source hostPath"
     bound(node, {"local": {"path": str(tmp_path)}}, mountOptions=["ro", "discard"])
     assert complaint(node).startswith("mountOptions discard are not supported for a folder")
     bound(node, {"hostPath": {"path": str(tmp_path)}}, mountOptions=["ro"])
@@ -178,6 +178,7 @@ def test_one_claim_may_be_two_volumes_of_a_pod(tmp_path: Path) -> None:
     node, pod = Node(tmp_path), with_volume(CLAIMED)
     bound(node, {"local": {"path": str(tmp_path)}})
     pod["spec"]["volumes"].append({"name": "again", **CLAIMED})
+    pod["spec"]["containers"][0]["volumeMounts"].append({"name": "again", "mountPath": "/again"})
     node.set_up(pod)
     assert node.path(pod) == node.path(pod, {"name": "again"}) == tmp_path
 

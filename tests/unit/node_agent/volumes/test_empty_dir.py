@@ -49,7 +49,8 @@ def test_an_empty_dir_in_memory_is_no_larger_than_its_pod(
     """Upstream's `calculateEmptyDirMemorySize`: the least of the volume's, the pod's and the node's."""
     node, source = Node(tmp_path), {"medium": "Memory", **({"sizeLimit": limit} if limit else {})}
     resources = {"limits": {"memory": pod_limit}} if pod_limit else {}
-    pod = with_volume({"emptyDir": source}, containers=[{"name": "main", "resources": resources}])
+    pod = with_volume({"emptyDir": source})
+    pod["spec"]["containers"][0]["resources"] = resources
     try:
         asyncio.run(node.volumes.set_up(pod, replace(AROUND, allocatable={"memory": "128Mi"})))
         found = os.statvfs(node.path(pod))

@@ -130,6 +130,7 @@ def test_statistics_leave_out_a_server_that_is_away_and_lose_one_thread_to_it(
     monkeypatch.setattr(node_volumes, "MEASURE_S", 1.0)
     pod = with_volume({"nfs": EXPORT})
     pod["spec"]["volumes"].append({"name": "own", "emptyDir": {}})
+    pod["spec"]["containers"][0]["volumeMounts"].append({"name": "own", "mountPath": "/own"})
     node.set_up(pod)
 
     async def told() -> list[str]:

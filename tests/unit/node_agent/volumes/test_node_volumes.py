@@ -215,3 +215,15 @@ def test_files_for_variables_are_read_from_inside(tmp_path: Path) -> None:
     for path, why in (("trap", "leads out"), ("large", "larger than"), ("pipe", "no file"), ("d", "no file")):
         with pytest.raises(VolumeError, match=why):
             node.volumes.read(pod, "v", path)
+
+
+@pytest.mark.parametrize(
+    "source", [{"secret": {"secretName": "absent"}}, {"persistentVolumeClaim": {"claimName": "absent"}}, {"fc": {}}]
+)
+def test_a_volume_is_left_alone_until_a_container_uses_it(tmp_path: Path, source: JsonObject) -> None:
+    node, pod = Node(tmp_path), with_volume(source, containers=[{"name": "main"}])
+    node.set_up(pod)
+    assert (node.volumes.places(pod), list(tmp_path.iterdir())) == ([], [])
+    pod["spec"]["ephemeralContainers"] = [{"name": "debug", "volumeMounts": [{"name": "v", "mountPath": "/v"}]}]
+    with pytest.raises(VolumeError, match=r"not found|not supported"):
+        node.set_up(pod)

@@ -71,6 +71,7 @@ class Node:
 
 
 def with_volume(source: JsonObject, **spec: Any) -> JsonObject:
+    spec.setdefault("containers", [{"name": "main", "volumeMounts": [{"name": "v", "mountPath": "/v"}]}])
     pod = make_pod(volumes=[{"name": "v", **source}], **spec)
     pod["metadata"]["uid"] = "uid-1"
     return pod

@@ -10,7 +10,7 @@ from tests.unit.argosy.why.objects import ago, condition, make, node, pod, told,
 
 DRIVER = "disk.test"
 USES = {"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}
-STARTING = pod(state=waiting("ContainerCreating"), spec=USES)
+STARTING = pod(state=waiting("ContainerCreating"), container={"volumeMounts": [{"name": "data"}]}, spec=USES)
 MANAGED = node(metadata={"annotations": {storage.CONTROLLER_ATTACHES: "true"}})
 REGISTERED = make("CSINode", "node-1", spec={"drivers": [{"name": DRIVER}]})
 VOLUME = make(
