@@ -69,7 +69,7 @@ def real_machine(config: Config, host: Host, network: Http2Network) -> tuple[Mac
     machine = Machine(
         runtime=runtime,
         volumes_of=lambda source, links: NodeVolumes(
-            config.root_dir, source, host.clock, metrics, CsiOnDemand(config.root_dir, links, plugins, metrics)
+            config.root_dir, source, host.clock, metrics, CsiOnDemand(config.root_dir, links, plugins, metrics), links
         ),
         files=NodeFiles(
             config.root_dir,

@@ -13,6 +13,7 @@ from pathlib import Path
 from argosy.node_agent.pod_spec.containers import named_containers
 from argosy.node_agent.volumes import local_disk, mount_options, nfs
 from argosy.node_agent.volumes.bounded_io import ANSWER_S, ask
+from argosy.node_agent.volumes.csi import claim_growth
 from argosy.node_agent.volumes.host_path import provide
 from argosy.node_agent.volumes.ownership import give_to_group
 from argosy.node_agent.volumes.source import Setting, is_read_only
@@ -42,9 +43,11 @@ class _Claimed:
         _check_use(setting, volume)
         if storage.csi_source(volume):
             return await setting.by_driver(claim, volume)
-        if storage.volume_mode(volume) == "Block":
-            return await _local_device(setting, volume)
-        return await self._provide(setting, volume)
+        is_block = storage.volume_mode(volume) == "Block"
+        path = await (_local_device(setting, volume) if is_block else self._provide(setting, volume))
+        if "local" in meta.spec(volume) and claim_growth.state(claim) in claim_growth.OUR_TURN:
+            await _grow_local(setting, claim, volume, path)
+        return path
 
     async def _provide(self, setting: Setting, volume: JsonObject) -> str:
         spec, name = meta.spec(volume), meta.name(volume)
@@ -123,6 +126,21 @@ async def _local_files(setting: Setting, source: JsonObject, options: list[str])
         return path
     mount_options.bind(path, setting.path, mount_options.flags(options))
     return setting.path
+
+
+async def _grow_local(setting: Setting, claim: JsonObject, volume: JsonObject, files: str) -> None:
+    """Somebody has grown the volume and left the rest to the node; only a disk's file system has a size of its own.
+
+    Raises VolumeError, OSError, ApiError."""
+    links, spec = setting.links, meta.spec(volume)
+    if links is None or is_read_only(setting.volume):
+        return
+    source = str(spec["local"]["path"])
+    if storage.volume_mode(volume) != "Block" and await ask(source, ANSWER_S, Path(source).is_block_device):
+        await local_disk.grow(setting, source, str(spec["local"].get("fsType") or ""), files)
+    size = claim_growth.allocated(claim) or str(spec["capacity"]["storage"])
+    await claim_growth.write(links, claim, claim_growth.finished(claim, size))
+    claim_growth.tell(links, setting.pod, claim, f'succeeded for volume "{meta.name(volume)}" {links.node_name}')
 
 
 async def _share(setting: Setting, source: str, files: str) -> None:

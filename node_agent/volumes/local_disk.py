@@ -46,6 +46,17 @@ async def mount(setting: Setting, device: str, fs_type: str, options: Sequence[s
         raise setting.error(f"local: failed to mount device {device} (fstype: {fs_type}): {error}") from None
 
 
+async def grow(setting: Setting, device: str, fs_type: str, mounted_at: str) -> None:
+    """To the device's size, while it is in use. Raises VolumeError."""
+    fs_type = fs_type or DEFAULT_TYPE
+    if fs_type not in ("ext3", "ext4", "xfs"):
+        raise setting.error(f"local: a file system of type {fs_type} cannot be grown; ext3, ext4 and xfs can")
+    try:
+        await run(["xfs_growfs", "-d", mounted_at] if fs_type == "xfs" else ["resize2fs", device])
+    except CommandError as error:
+        raise setting.error(f"local: failed to grow the file system of {device}: {error}") from None
+
+
 def _is_idle(device: str) -> bool:
     """Neither mounted nor held otherwise. Raises OSError for one that cannot be read: blkid calls that empty."""
     try:

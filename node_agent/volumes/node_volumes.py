@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from argosy import logs
 from argosy.host import Clock
-from argosy.node_agent.machine.machine import ObjectSource
+from argosy.node_agent.machine.machine import NodeLinks, ObjectSource
 from argosy.node_agent.pod.machine_interfaces import Space, VolumeError, VolumePlace, Warn
 from argosy.node_agent.pod_spec.environment import Surroundings, expand
 from argosy.node_agent.runtime.agent_metrics import AgentMetrics
@@ -101,7 +101,9 @@ class NodeVolumes:
         clock: Clock,
         metrics: AgentMetrics | None = None,
         csi: CsiOnDemand | None = None,
+        links: NodeLinks | None = None,
     ) -> None:
+        self._links = links
         self._csi = csi
         self._metrics = metrics or AgentMetrics()
         self._pods = os.path.join(root_dir, "pods")
@@ -129,7 +131,9 @@ class NodeVolumes:
                 self._paths[uid, name] = path
             is_new = (uid, name) not in self._paths and not _has_begun(pod)
             node = (self._objects, self._tokens, self._clock)
-            setting = Setting(pod, volume, path, around, *node, is_new, warn, self._csi, self._local_users)
+            setting = Setting(
+                pod, volume, path, around, *node, is_new, warn, self._csi, self._local_users, self._links
+            )
             try:
                 self._paths[uid, name] = await self._one(source, setting)
             except VolumeError as error:

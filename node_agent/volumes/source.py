@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from argosy.host import Clock
-from argosy.node_agent.machine.machine import ObjectSource
+from argosy.node_agent.machine.machine import NodeLinks, ObjectSource
 from argosy.node_agent.pod.machine_interfaces import VolumeError, Warn
 from argosy.node_agent.pod_spec.containers import all_containers
 from argosy.node_agent.pod_spec.environment import Surroundings
@@ -50,6 +50,7 @@ class Setting:
     csi: CsiVolumes | None = None
     local_users: dict[str, dict[str, int | None]] = field(default_factory=dict)
     """By a `local` volume's path, the uids of the pods that have it, as they came, each with its fsGroup."""
+    links: NodeLinks | None = None
 
     @property
     def name(self) -> str:

@@ -10,6 +10,8 @@ from __future__ import annotations
 from typing import Final
 
 from argosy.node_agent.machine.machine import NodeLinks
+from argosy.node_agent.volumes.csi import claim_growth
+from argosy.node_agent.volumes.csi.claim_growth import IN_PROGRESS, OUR_TURN
 from argosy.node_agent.volumes.csi.driver import Can, CsiError, Driver
 from argosy.node_agent.volumes.csi.layout import Place
 from argosy.node_agent.volumes.csi.use import Use
@@ -21,9 +23,6 @@ from argosy.pb import csi_pb2 as pb
 from argosy.wire.rpc import Code
 
 NOT_REQUIRED: Final = "volume.kubernetes.io/node-expansion-not-required"
-IN_PROGRESS: Final = "NodeResizeInProgress"
-OUR_TURN: Final = ("NodeResizePending", IN_PROGRESS)
-CONDITIONS: Final = ("Resizing", "FileSystemResizePending", "ControllerResizeError", "NodeResizeError")
 INFEASIBLE: Final = (Code.INVALID_ARGUMENT, Code.OUT_OF_RANGE, Code.NOT_FOUND)
 FAILED: Final = "Expander.NodeExpand failed to expand the volume : "
 
@@ -46,7 +45,7 @@ class Expansion:
             self._size_bytes = _has_bytes(use.claim)
         if self._is_offline_only:
             return False
-        state = _state(use.claim)
+        state = claim_growth.state(use.claim)
         return state in OUR_TURN or (not state and storage.volume_bytes(use.volume) > self._size_bytes)
 
     async def grow(self, use: Use, place: Place, staging: str, driver: Driver) -> None:
@@ -59,7 +58,7 @@ class Expansion:
             raise CsiError(f"the status of PVC {meta.key(known)} was not updated: {error.message}") from None
 
     async def _grow(self, use: Use, claim: JsonObject, place: Place, staging: str, driver: Driver) -> None:
-        state, allocated = _state(claim), (meta.status(claim).get("allocatedResources") or {}).get("storage")
+        state, allocated = claim_growth.state(claim), claim_growth.allocated(claim)
         size = str(allocated or meta.spec(use.volume or {})["capacity"]["storage"])
         is_told = not state and _has_bytes(claim) >= quantity.value(size)
         is_shared = "ReadWriteMany" in use.modes and NOT_REQUIRED not in meta.annotations(claim)
@@ -69,16 +68,17 @@ class Expansion:
         if not is_told and state not in OUR_TURN and (state or allocated):
             return
         if use.read_only:
-            self._tell(
-                use, claim, "Warning", "Failed", f'failed for volume "{place.name}" requested read-only file system'
-            )
+            words = f'failed for volume "{place.name}" requested read-only file system'
+            claim_growth.tell(self._links, use.setting.pod, claim, words, failed=True)
             return
         abilities = await driver.abilities()
         if Can.EXPAND_VOLUME not in abilities and not state:
             self._size_bytes = storage.volume_bytes(use.volume or {})
             return
         if state:
-            claim = await self._write(claim, {"allocatedResourceStatuses": {"storage": IN_PROGRESS}})
+            claim = await claim_growth.write(
+                self._links, claim, {"allocatedResourceStatuses": {"storage": IN_PROGRESS}}
+            )
         request = pb.NodeExpandVolumeRequest(
             volume_id=place.handle,
             volume_path=place.target,
@@ -94,14 +94,15 @@ class Expansion:
         except CsiError as error:
             await self._failed(claim, size, error)
             return
-        self._tell(use, claim, "Normal", "Successful", f'succeeded for volume "{place.name}" {self._links.node_name}')
+        words = f'succeeded for volume "{place.name}" {self._links.node_name}'
+        claim_growth.tell(self._links, use.setting.pod, claim, words)
         if not is_told:
-            await self._write(claim, _finished(claim, size))
+            await claim_growth.write(self._links, claim, claim_growth.finished(claim, size))
         self._size_bytes, self._has_failed = max(quantity.value(size), storage.volume_bytes(use.volume or {})), False
 
     async def _failed(self, claim: JsonObject, size: str, error: CsiError) -> None:
         """Raises CsiError, unless the volume is only too busy to grow."""
-        if error.is_final and _state(claim):
+        if error.is_final and claim_growth.state(claim):
             now = rfc3339(self._links.host.clock.now())
             found = conditions.make(
                 "NodeResizeError", True, now, message=f"failed to expand pvc with {FAILED}{error}"
@@ -113,37 +114,11 @@ class Expansion:
             if error.code in INFEASIBLE or is_given_up:
                 change["allocatedResourceStatuses"] = {"storage": "NodeResizeInfeasible"}
             self._has_failed = True
-            await self._write(claim, change)
+            await claim_growth.write(self._links, claim, change)
         if error.code is not Code.FAILED_PRECONDITION:
             raise CsiError(f"{FAILED}{error}")
         self._is_offline_only = True
 
-    async def _write(self, claim: JsonObject, status: JsonObject) -> JsonObject:
-        patch = {"metadata": {"resourceVersion": meta.resource_version(claim)}, "status": status}
-        return await self._links.client.persistentvolumeclaims.patch(
-            meta.name(claim), patch, namespace=meta.namespace(claim), subresource="status"
-        )
-
-    def _tell(self, use: Use, claim: JsonObject, type_: str, outcome: str, words: str) -> None:
-        for obj in (use.setting.pod, claim):
-            self._links.recorder.event(
-                obj, type_, f"FileSystemResize{outcome}", f"MountVolume.NodeExpandVolume {words}"
-            )
-
-
-def _state(claim: JsonObject) -> str:
-    return str((meta.status(claim).get("allocatedResourceStatuses") or {}).get("storage") or "")
-
 
 def _has_bytes(claim: JsonObject) -> int:
     return quantity.value((meta.status(claim).get("capacity") or {}).get("storage") or "0")
-
-
-def _finished(claim: JsonObject, size: str) -> JsonObject:
-    status = meta.status(claim)
-    others = any(name != "storage" for name in status.get("allocatedResourceStatuses") or ())
-    return {
-        "capacity": {"storage": size},
-        "allocatedResourceStatuses": {"storage": None} if others else None,
-        "conditions": [item for item in status.get("conditions") or () if item["type"] not in CONDITIONS] or None,
-    }

@@ -11,12 +11,14 @@ import threading
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 
 from argosy.node_agent.pod.machine_interfaces import VolumeError
 from argosy.node_agent.runtime.interface import Device
 from argosy.node_agent.volumes import mounts, ownership
+from argosy.node_agent.volumes.node_volumes import NodeVolumes
 from argosy.node_agent.volumes.ownership import own_tree
 from argosy.objects import storage
 from argosy.objects.types import JsonObject
@@ -289,3 +291,27 @@ def test_a_disk_is_not_formatted_for_a_reader_over_partitions_or_by_any_program(
     assert "it holds partitions" in complaint(node)
     bound(node, {"local": {"path": disk, "fsType": "d/../x"}})
     assert "no file system's name" in complaint(node)
+
+
+@needs_root
+def test_a_disk_grows_when_it_is_the_nodes_turn(tmp_path: Path, disk: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A script stands in for resize2fs, which needs CAP_SYS_RESOURCE, as root in a sandbox has not."""
+    tool, asked = tmp_path / "resize2fs", tmp_path / "asked"
+    fails_first = f"test -e {asked} || {{ touch {asked}; echo no room >&2; exit 1; }}"
+    tool.write_text(f'#!/bin/sh\n{fails_first}\necho "$@" > {asked}')
+    tool.chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    node, patch = Node(tmp_path / "node"), mock.AsyncMock()
+    links = mock.Mock(**{"client.persistentvolumeclaims.patch": patch})
+    node.volumes = NodeVolumes(node.root, node.objects, node.objects.clock, links=links)
+    claim = bound(node, {"local": {"path": disk}})
+    node.set_up(with_volume(CLAIMED))
+    assert not asked.exists()
+    claim["status"]["allocatedResources"] = {"storage": "64Mi"}
+    claim["status"]["allocatedResourceStatuses"] = {"storage": "NodeResizePending"}
+    assert "no room" in complaint(node)
+    patch.assert_not_awaited()
+    node.set_up(with_volume(CLAIMED))
+    told = patch.await_args.args[1]["status"]
+    assert asked.read_text() == f"{disk}\n"
+    assert (told["capacity"], told["allocatedResourceStatuses"]) == ({"storage": "64Mi"}, None)

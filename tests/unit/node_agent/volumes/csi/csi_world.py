@@ -41,7 +41,7 @@ class CsiWorld(World):
 
         def volumes_of(objects, links):
             csi = CsiOnDemand(root, links, self.registry, hollow.metrics)
-            return NodeVolumes(root, objects, self.host.clock, hollow.metrics, csi)
+            return NodeVolumes(root, objects, self.host.clock, hollow.metrics, csi, links)
 
         self.agent = NodeAgent(
             config, self.host, self.client, dataclasses.replace(hollow, volumes_of=volumes_of, plugins=self.registry)
