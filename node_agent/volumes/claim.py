@@ -18,6 +18,7 @@ from argosy.node_agent.volumes.host_path import provide
 from argosy.node_agent.volumes.ownership import give_to_group
 from argosy.node_agent.volumes.source import Setting, is_read_only
 from argosy.objects import meta, storage
+from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.scheduling import volume_binding as matching
 
@@ -139,7 +140,12 @@ async def _grow_local(setting: Setting, claim: JsonObject, volume: JsonObject, f
     if storage.volume_mode(volume) != "Block" and await ask(source, ANSWER_S, Path(source).is_block_device):
         await local_disk.grow(setting, source, str(spec["local"].get("fsType") or ""), files)
     size = claim_growth.allocated(claim) or str(spec["capacity"]["storage"])
-    await claim_growth.write(links, claim, claim_growth.finished(claim, size))
+    try:
+        await claim_growth.write(links, claim, claim_growth.finished(claim, size))
+    except ApiError as error:
+        if error.code != 409:
+            raise
+        return  # the newer claim wakes the pod
     claim_growth.tell(links, setting.pod, claim, f'succeeded for volume "{meta.name(volume)}" {links.node_name}')
 
 

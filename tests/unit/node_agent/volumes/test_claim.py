@@ -20,7 +20,7 @@ from argosy.node_agent.runtime.interface import Device
 from argosy.node_agent.volumes import mounts, ownership
 from argosy.node_agent.volumes.node_volumes import NodeVolumes
 from argosy.node_agent.volumes.ownership import own_tree
-from argosy.objects import storage
+from argosy.objects import errors, storage
 from argosy.objects.types import JsonObject
 from tests.scene import real_time, scene
 from tests.unit.node_agent.volumes.volume_cases import AROUND, Node, needs_root, with_volume
@@ -315,3 +315,6 @@ def test_a_disk_grows_when_it_is_the_nodes_turn(tmp_path: Path, disk: str, monke
     told = patch.await_args.args[1]["status"]
     assert asked.read_text() == f"{disk}\n"
     assert (told["capacity"], told["allocatedResourceStatuses"]) == ({"storage": "64Mi"}, None)
+    patch.side_effect = errors.conflict("", "persistentvolumeclaims", "c")
+    node.set_up(with_volume(CLAIMED))
+    assert links.recorder.event.call_count == 2, "to the pod and to the claim, once"

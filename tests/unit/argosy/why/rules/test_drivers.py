@@ -41,6 +41,13 @@ def of_pod(*others: dict):
     return finding
 
 
+def test_volumes_that_no_container_uses_are_not_blamed() -> None:
+    volumes = [*USES["volumes"], {"name": "keys", "secret": {"secretName": "absent"}}]
+    idle = pod(state=waiting("ContainerCreating"), spec={"volumes": volumes})
+    (finding,) = told(idle, bound(), VOLUME, MANAGED, make("CSINode", "node-1", spec={"drivers": []})).findings
+    assert finding.cause == "it is still starting"
+
+
 def test_a_driver_that_is_not_registered_is_named() -> None:
     finding = of_pod(MANAGED, make("CSINode", "node-1", spec={"drivers": [{"name": "other"}]}))
     assert finding.cause == "its volume data needs the CSI driver disk.test, which is not registered on node-1"
