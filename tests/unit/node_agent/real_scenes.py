@@ -246,7 +246,8 @@ async def hanging_volume(world: RealWorld) -> None:
     options = f"fd={device},rootmode=40000,user_id=0,group_id=0,allow_other"
     assert ctypes.CDLL(None).mount(b"away", b"/run/away", b"fuse", 0, options.encode()) == 0
     away = {"name": "away", "hostPath": {"path": "/run/away/data", "type": "Directory"}}
-    world.api.put("pods", make_pod("stuck", containers=[SLEEPER], volumes=[away]))
+    mounting = {**SLEEPER, "volumeMounts": [{"name": "away", "mountPath": "/away"}]}
+    world.api.put("pods", make_pod("stuck", containers=[mounting], volumes=[away]))
     await asyncio.sleep(1)
     world.api.put("pods", make_pod(containers=[SLEEPER]))
     await world.until(lambda: world.condition("default/web", "Ready") == "True", limit_s=8)
