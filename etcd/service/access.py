@@ -40,13 +40,25 @@ class Access:
 
     async def _propose_as_user(self, kind: Kind, request: bytes, call: Call) -> bytes:
         await self.settle(call)
+        try:
+            name = self._allowed_user(kind, request, call)
+        except errors.StoreError:
+            # This member may not have heard yet of a permission that was granted, or that users were switched off.
+            await self._store.read_barrier()
+            if not self._store.machine.users.enabled:
+                return await self._store.propose(kind, request)
+            name = self._allowed_user(kind, request, call)
+        asked = users_pb2.AsUser(name=name, kind=kind, request=request)
+        return await self._store.propose(Kind.AS_USER, asked.SerializeToString())
+
+    def _allowed_user(self, kind: Kind, request: bytes, call: Call) -> str:
+        """Raises StoreError."""
         name = self.user(call)
         try:
             self._store.machine.check(name, kind, request)
         except DecodeError:
             raise errors.malformed("request") from None
-        asked = users_pb2.AsUser(name=name, kind=kind, request=request)
-        return await self._store.propose(Kind.AS_USER, asked.SerializeToString())
+        return name
 
     async def settle(self, call: Call) -> None:
         """To be awaited before `user`: this member may not have heard of the login yet. Raises StoreError."""

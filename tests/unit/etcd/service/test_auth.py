@@ -9,14 +9,18 @@ import pytest
 
 from argosy.etcd.local import LocalStore
 from argosy.etcd.member import Member
+from argosy.etcd.state.machine import Kind
 from argosy.host import SeededRng, real_host
 from argosy.pb import etcd_pb2 as pb
+from argosy.pb import users_pb2
 from argosy.pki import Authority
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Channel, RpcError, Tls, wait_ready
-from tests.scene import real_time, scene
+from tests.scene import real_time, scene, virtual_time
 from tests.stored.write_users import ADDRESS, config
+from tests.unit.etcd.sim_cluster import NAMES, settled
+from tests.unit.etcd.users import SWITCH_ON
 
 
 async def switch_on(channel: Channel, *names: str) -> None:
@@ -75,3 +79,21 @@ async def test_neither_passwords_nor_tokens_are_on_disk(*, tmp_path: Path) -> No
     stored = b"".join(path.read_bytes() for path in tmp_path.rglob("*") if path.is_file())
     assert b"$scrypt$" in stored
     assert b"a secret" not in stored and token.encode() not in stored and bytes.fromhex(token) not in stored
+
+
+@scene(virtual_time)
+async def test_a_member_that_lags_refuses_no_write_by_rules_that_are_gone() -> None:
+    cluster, client = await settled()
+    store = cluster.members[cluster.leader()]
+    for kind, request in SWITCH_ON:
+        await store.propose(kind, request.SerializeToString())
+    await cluster.until_converged()
+    late = next(name for name in NAMES if name != cluster.leader())
+    channel = client.channels[NAMES.index(late)]
+    with pytest.raises(RpcError, match="user name is empty"):
+        await put(channel)
+    cluster.network.set_latency(cluster.leader(), late, 0.05)
+    await store.propose(Kind.AS_USER, users_pb2.AsUser(name="root", kind=Kind.AUTH_DISABLE).SerializeToString())
+    assert cluster.members[late].machine.users.enabled
+    await put(channel)
+    await cluster.close()
