@@ -104,11 +104,10 @@ class Statistics:
 
         def slow() -> list[Lines]:
             files = {"client": config.certificate, "server": config.server_certificate}
-            ends = metrics.certificates(files, self._clock.now(), self._own.renew_errors)
-            return [*metrics.volumes(pods, self._context.volumes), *ends]
+            return list(metrics.certificates(files, self._clock.now(), self._own.renew_errors))
 
         await self._context.volumes.measure()
-        slowly = await asyncio.to_thread(slow)
+        slowly = [*metrics.volumes(pods, self._context.volumes), *await asyncio.to_thread(slow)]
         quickly = [*metrics.state(config.node_name, self._own.relister), *metrics.work(self._context.metrics)]
         return text([*quickly, *slowly, *self._own.calls.families(), *self._own.further(), *process()])
 
