@@ -213,7 +213,7 @@ def _claim(claim: JsonObject) -> Usage:
 
 def _allocated(claim: JsonObject) -> Quantity:
     """What a volume was to grow to, which may be more than its claim asks for by now."""
-    return _parse((meta.status(claim).get("allocatedResources") or {}).get("storage") or "0")
+    return _parse(storage.allocated_size(claim) or "0")
 
 
 # Quotas

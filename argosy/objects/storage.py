@@ -204,6 +204,16 @@ def ephemeral_claim_name(pod: JsonObject, volume: JsonObject) -> str:
     return f"{meta.name(pod)}-{volume.get('name', '')}"
 
 
+def growth_state(claim: JsonObject) -> str:
+    """Such as NodeResizePending; empty while it does not grow, or its resizer does not tell."""
+    return str((meta.status(claim).get("allocatedResourceStatuses") or {}).get("storage") or "")
+
+
+def allocated_size(claim: JsonObject) -> str:
+    """To which the resizer grows its volume; empty if that does not tell."""
+    return str((meta.status(claim).get("allocatedResources") or {}).get("storage") or "")
+
+
 def used_volumes(pod: JsonObject) -> list[JsonObject]:
     """Those that a container mounts or maps. A node leaves the others alone, so what they name need not exist."""
     spec = meta.spec(pod)

@@ -46,7 +46,7 @@ class _Claimed:
             return await setting.by_driver(claim, volume)
         is_block = storage.volume_mode(volume) == "Block"
         path = await (_local_device(setting, volume) if is_block else self._provide(setting, volume))
-        if "local" in meta.spec(volume) and claim_growth.state(claim) in claim_growth.OUR_TURN:
+        if "local" in meta.spec(volume) and storage.growth_state(claim) in claim_growth.OUR_TURN:
             await _grow_local(setting, claim, volume, path)
         return path
 
@@ -139,7 +139,7 @@ async def _grow_local(setting: Setting, claim: JsonObject, volume: JsonObject, f
     source = str(spec["local"]["path"])
     if storage.volume_mode(volume) != "Block" and await ask(source, ANSWER_S, Path(source).is_block_device):
         await local_disk.grow(setting, source, str(spec["local"].get("fsType") or ""), files)
-    size = claim_growth.allocated(claim) or str(spec["capacity"]["storage"])
+    size = storage.allocated_size(claim) or str(spec["capacity"]["storage"])
     try:
         await claim_growth.write(links, claim, claim_growth.finished(claim, size))
     except ApiError as error:

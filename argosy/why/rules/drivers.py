@@ -120,7 +120,7 @@ def _said(claim: JsonObject, *types: str) -> str:
 def _growth(snapshot: Snapshot, claim: JsonObject) -> Finding:
     status, asked = meta.status(claim), meta.spec(claim)["resources"]["requests"]["storage"]
     sizes = f"it asks for {asked} and has {(status.get('capacity') or {}).get('storage')}"
-    state = (status.get("allocatedResourceStatuses") or {}).get("storage", "")
+    state = storage.growth_state(claim)
     error = _said(claim, "ControllerResizeError", "NodeResizeError")
     if state == "ControllerResizeInfeasible":
         smaller = merge_patch(snapshot, claim, {"spec": {"resources": {"requests": {"storage": "SIZE"}}}})

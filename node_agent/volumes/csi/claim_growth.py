@@ -13,15 +13,6 @@ OUR_TURN: Final = ("NodeResizePending", IN_PROGRESS)
 CONDITIONS: Final = ("Resizing", "FileSystemResizePending", "ControllerResizeError", "NodeResizeError")
 
 
-def state(claim: JsonObject) -> str:
-    return str((meta.status(claim).get("allocatedResourceStatuses") or {}).get("storage") or "")
-
-
-def allocated(claim: JsonObject) -> str:
-    """The size to which the resizer has grown the volume; empty if it does not tell."""
-    return str((meta.status(claim).get("allocatedResources") or {}).get("storage") or "")
-
-
 def finished(claim: JsonObject, size: str) -> JsonObject:
     """A patch of its status."""
     status = meta.status(claim)

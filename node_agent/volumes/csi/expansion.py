@@ -45,7 +45,7 @@ class Expansion:
             self._size_bytes = _has_bytes(use.claim)
         if self._is_offline_only:
             return False
-        state = claim_growth.state(use.claim)
+        state = storage.growth_state(use.claim)
         return state in OUR_TURN or (not state and storage.volume_bytes(use.volume) > self._size_bytes)
 
     async def grow(self, use: Use, place: Place, staging: str, driver: Driver) -> None:
@@ -58,7 +58,7 @@ class Expansion:
             raise CsiError(f"the status of PVC {meta.key(known)} was not updated: {error.message}") from None
 
     async def _grow(self, use: Use, claim: JsonObject, place: Place, staging: str, driver: Driver) -> None:
-        state, allocated = claim_growth.state(claim), claim_growth.allocated(claim)
+        state, allocated = storage.growth_state(claim), storage.allocated_size(claim)
         size = str(allocated or meta.spec(use.volume or {})["capacity"]["storage"])
         is_told = not state and _has_bytes(claim) >= quantity.value(size)
         is_shared = "ReadWriteMany" in use.modes and NOT_REQUIRED not in meta.annotations(claim)
@@ -102,7 +102,7 @@ class Expansion:
 
     async def _failed(self, claim: JsonObject, size: str, error: CsiError) -> None:
         """Raises CsiError, unless the volume is only too busy to grow."""
-        if error.is_final and claim_growth.state(claim):
+        if error.is_final and storage.growth_state(claim):
             now = rfc3339(self._links.host.clock.now())
             found = conditions.make(
                 "NodeResizeError", True, now, message=f"failed to expand pvc with {FAILED}{error}"
