@@ -42,6 +42,33 @@ KubeconfigOption = Annotated[
         help="The file with the cluster's context, in the place of your own kubeconfig.",
     ),
 ]
+
+
+def _use_wait(context: typer.Context, duration: str) -> str:
+    """Extend every time limit of this command. Raises ValueError.
+
+    kind's --wait never fails a start, so a short one must not shorten any limit here.
+    """
+    if duration:
+        from argosy.deploy.linux import time_limits
+
+        asked_s, least_s = seconds(duration, "--wait"), time_limits.DEFAULT_WAIT_S
+        if asked_s < least_s:
+            waits = "until every node is Ready" if context.info_name == "up" else "until it is done"
+            print(f"Note: --wait {duration}: `{context.info_name}` always waits {waits}, up to {least_s:g} s.")
+        context.with_resource(time_limits.extended(max(asked_s, least_s)))
+    return duration
+
+
+WaitOption = Annotated[
+    str,
+    typer.Option(
+        "--wait",
+        envvar="ARGOSY_WAIT",
+        callback=_use_wait,
+        help="For slow machines: how long each step of the start may take, if more than 2m.",
+    ),
+]
 NameOption = Annotated[
     str, typer.Option("--name", envvar=NAME_VARIABLE, autocompletion=known_clusters, help="The cluster's name.")
 ]

@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 from typing import Final
 
-from argosy.deploy.linux import netns, programs
+from argosy.deploy.linux import netns, programs, time_limits
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.cluster import LOOPBACK, ClusterConfig
@@ -48,6 +48,6 @@ def prepare(layout: Layout, config: ClusterConfig) -> None:
 def await_answer(layout: Layout, config: ClusterConfig) -> None:
     """Until it takes images, if the cluster has one. Raises RegistryError."""
     port = config.local_registry_port
-    if port and not wait_until(lambda: netns.accepts("", LOOPBACK, port), READY_S):
+    if port and not wait_until(lambda: netns.accepts("", LOOPBACK, port), time_limits.step_s(READY_S)):
         logs = f"`argosy logs {REGISTRY}{which(layout.name)}`"
         raise RegistryError(f"the local registry does not answer: {logs} may say why")

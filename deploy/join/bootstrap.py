@@ -18,6 +18,7 @@ from argosy.deploy.join import cluster_info, discovery, server_tokens
 from argosy.deploy.join.cluster_info import ClusterInfo
 from argosy.deploy.join.server_tokens import Bundle, ServerToken
 from argosy.deploy.join.tokens import JoinToken
+from argosy.deploy.linux import time_limits
 from argosy.deploy.spec.layout import API_PORT, Layout
 from argosy.errors import UserError
 from argosy.host import Clock
@@ -78,7 +79,7 @@ class _Api:
         data = json.dumps(body).encode() if body is not None else b""
         request = Request(method, self._base + path, self._headers, data)
         try:
-            response = await self._http.send(request, timeout_s=CALL_TIMEOUT_S, tls=self._tls)
+            response = await self._http.send(request, timeout_s=time_limits.step_s(CALL_TIMEOUT_S), tls=self._tls)
         except HttpError as error:
             raise JoinError(f"the API server cannot be asked: {error}") from None
         if response.status == 404:
@@ -156,7 +157,8 @@ async def _request_certificate(api: _Api, clock: Clock, request: bytes) -> bytes
     path = f"/apis/{requests.GROUP}/v1/{requests.PLURAL}"
     answer = await api.call("POST", path, requests.new(requests.CLIENT, request))
     name = answer["metadata"]["name"] if answer is not None else ""
-    deadline_s = clock.monotonic() + ISSUE_TIMEOUT_S
+    limit_s = time_limits.step_s(ISSUE_TIMEOUT_S)
+    deadline_s = clock.monotonic() + limit_s
     while clock.monotonic() < deadline_s:
         found = await api.call("GET", f"{path}/{name}")
         if found is None:
@@ -169,7 +171,7 @@ async def _request_certificate(api: _Api, clock: Clock, request: bytes) -> bytes
             return certificate
         await asyncio.sleep(POLL_S)
     raise JoinError(
-        f"the certificate request {name} was not answered within {ISSUE_TIMEOUT_S:.0f} s; does the controller run?"
+        f"the certificate request {name} was not answered within {limit_s:.0f} s; does the controller run?"
     )
 
 

@@ -11,6 +11,7 @@ import ssl
 from typing import BinaryIO, Final
 
 from argosy.deploy.join.tokens import pin_of
+from argosy.deploy.linux import time_limits
 from argosy.errors import UserError
 from argosy.ip_families import host_port
 
@@ -52,6 +53,7 @@ def served_chain(host: str, port: int, timeout_s: float = TIMEOUT_S) -> list[byt
 
     Raises DiscoveryError.
     """
+    timeout_s = time_limits.step_s(timeout_s)
     try:
         with socket.create_connection((host, port), timeout=timeout_s) as sock:
             sock.settimeout(timeout_s)

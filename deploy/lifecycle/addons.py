@@ -19,7 +19,7 @@ from argosy.client import Client
 from argosy.deploy.images import local_registry
 from argosy.deploy.lifecycle import bring_up, control_socket, gateway_api, launch, registry_hosting
 from argosy.deploy.lifecycle.host_access import published_ports
-from argosy.deploy.linux import netns
+from argosy.deploy.linux import netns, time_limits
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.network.network import topology_of
 from argosy.deploy.spec.addon_list import ALL, GATEWAY, INGRESS, LOAD_BALANCER, METRICS, REGISTRY, Addon, Reference
@@ -78,7 +78,7 @@ def add(layout: Layout, wanted: Sequence[Addon]) -> ClusterConfig:
     for item in wanted:
         for group in topology.control if item.port else ():
             answers = partial(netns.accepts, group.namespace, group.ip, item.port)
-            if not wait_until(answers, READY_S, launch.FRUGAL_POLL_S):
+            if not wait_until(answers, time_limits.step_s(READY_S), launch.FRUGAL_POLL_S):
                 logs = f"`argosy logs {item.name}-1{which(layout.name)}`"
                 raise AddonError(f"add-on {item.name} does not answer: {logs} may say why")
     return config
@@ -99,7 +99,7 @@ def remove(layout: Layout, unwanted: Sequence[Addon]) -> list[str]:
 def _running(layout: Layout) -> ClusterConfig:
     """Raises ConfigError, NotRunning."""
     config = launch.current(layout)
-    control_socket.call(layout, "ping", timeout_s=5.0)
+    control_socket.call(layout, "ping", timeout_s=time_limits.step_s(5.0))
     return config
 
 

@@ -16,7 +16,7 @@ from typing import Final
 
 from argosy.deploy.lifecycle import cleanup, launch
 from argosy.deploy.lifecycle.credentials import certificates
-from argosy.deploy.linux import netns
+from argosy.deploy.linux import netns, time_limits
 from argosy.deploy.machine import preflight
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig
@@ -70,7 +70,9 @@ class Starting:
             self._is_told = True
             with contextlib.suppress(BrokenPipeError):
                 socket.send_fds(self._link, [b"go"], [self._listener.fileno()])
-            if not select.select([self._link], [], [], READY_S)[0] or not self._link.recv(len(READY)):
+            if not select.select([self._link], [], [], time_limits.step_s(READY_S))[0] or not self._link.recv(
+                len(READY)
+            ):
                 self._kill()
                 errors = self._layout.error_log(PROCESS)
                 path = errors if os.path.getsize(errors) else self._layout.log(PROCESS)

@@ -22,6 +22,7 @@ from argosy.control_plane.dns.corefile import config_maps
 from argosy.deploy.join import cluster_info
 from argosy.deploy.join.cluster_info import ClusterInfo, Resource
 from argosy.deploy.lifecycle import definitions, gateway_api, registry_hosting
+from argosy.deploy.linux import time_limits
 from argosy.deploy.network.network import topology_of
 from argosy.deploy.spec import addon_objects
 from argosy.deploy.spec.cluster import ClusterConfig
@@ -66,7 +67,11 @@ def client(layout: Layout, config: ClusterConfig) -> Client:
 
 
 async def until(attempt: Callable[[], Awaitable[T | None]], what: str, timeout_s: float) -> T:
-    """Try until `attempt` gives something; API errors are tried again. Raises NotUp with the last problem."""
+    """Retry `attempt` until it returns something, also after API errors. `--wait` extends the timeout.
+
+    Raises NotUp with the last problem.
+    """
+    timeout_s = time_limits.step_s(timeout_s)
     loop = asyncio.get_running_loop()
     deadline_s = loop.time() + timeout_s
     problem = "not yet"
@@ -106,7 +111,7 @@ async def wait_nodes(
         is_usable = is_ready(node) and not _is_lost(node)
         return boot_id(node) not in over and (is_usable or (not own_cni and other_cni.is_awaited(node)))
 
-    problem = "not yet"
+    problem, timeout_s = "not yet", time_limits.step_s(timeout_s)
     try:
         async with asyncio.timeout(timeout_s):
             while True:
@@ -162,6 +167,7 @@ async def ensure_labels(api: Client, config: ClusterConfig) -> None:
 async def wait_hollow_nodes(api: Client, count: int, timeout_s: float) -> None:
     """Until so many are Ready."""
     ready: set[str] = set()
+    timeout_s = time_limits.step_s(timeout_s)
     try:
         async with asyncio.timeout(timeout_s):
             async for ready in _nodes_that(is_ready, api, HOLLOW_LABEL):

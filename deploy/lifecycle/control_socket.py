@@ -1,6 +1,7 @@
 """How the command line speaks to a cluster's supervisor: one JSON object a line, over a Unix socket for root only.
 
 A request is `{"op": NAME, …}`; the answer `{"ok": true, …}` or `{"ok": false, "error": TEXT}`.
+A request may carry its command's `--wait` as `wait_s`, which the supervisor keeps from then on.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any, Final
 
 from argosy import logs
+from argosy.deploy.linux import time_limits
 from argosy.deploy.spec.layout import Layout
 from argosy.errors import UserError
 from argosy.places import which
@@ -42,6 +44,8 @@ class Silent(ControlError):
 
 def call(layout: Layout, op: str, *, timeout_s: float = CALL_TIMEOUT_S, **arguments: object) -> Answer:
     """Ask the supervisor. Raises NotRunning, Silent, ControlError."""
+    if time_limits.wait_s():
+        arguments["wait_s"] = time_limits.wait_s()
     try:
         with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as sock:
             sock.settimeout(timeout_s)
@@ -94,6 +98,7 @@ async def _handle(line: bytes, handlers: dict[str, Handler]) -> Answer:
     except (ValueError, KeyError, TypeError):
         return {"ok": False, "error": f"not a request; known operations: {', '.join(sorted(handlers))}"}
     try:
+        time_limits.extend(request.get("wait_s", 0.0))
         return {"ok": True, **await handler(request)}
     except Exception as error:
         log.exception("request failed", op=request["op"])

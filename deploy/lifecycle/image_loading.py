@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -10,7 +11,7 @@ from typing import Final
 
 from argosy.deploy.lifecycle.cluster_nodes import running_pids, runtime_socket
 from argosy.deploy.lifecycle.launch import FRUGAL_POLL_S, LaunchError, tail
-from argosy.deploy.linux import netns
+from argosy.deploy.linux import netns, time_limits
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.cluster import current
 from argosy.deploy.spec.layout import Layout
@@ -19,6 +20,16 @@ RUNTIME_UP_S: Final = 60.0
 IMPORT_TIMEOUT_S: Final = 600.0
 _CTR: Final = {"GOMAXPROCS": "1", "GOGC": "400"}
 """It lives for a moment and mostly waits: idle threads and searches for garbage would be much of its work."""
+_UNAVAILABLE: Final = re.compile(
+    r"failed to dial|cannot access socket|deadline exceeded|unavailable|connection (refused|reset|error)"
+    r"|error reading from server|transport is closing|not initialized",
+    re.IGNORECASE,
+)
+"""What ctr prints when containerd is slow or restarting, as opposed to when the archive is bad."""
+
+
+class RuntimeUnavailable(LaunchError):
+    """containerd did not respond to ctr; another attempt may succeed."""
 
 
 def builtin_archive(layout: Layout) -> str:
@@ -55,10 +66,25 @@ def load_images(
             found[name] = runtime_socket(pid)
             return netns.accepts_unix(found[name])
 
-        if not wait_until(lambda: give_up() or ready(), RUNTIME_UP_S, FRUGAL_POLL_S) or give_up():
-            raise LaunchError(f"{name}: containerd does not answer: {tail(layout.log(name + '/containerd'))}")
-        for archive in archives:
-            import_archive(found[name], archive, name)
+        waiting = list(archives)
+        problems: list[str] = []
+
+        def imported() -> bool:
+            """Import what is left; the socket is looked up each time, as the node may have restarted."""
+            if not ready():
+                return False
+            try:
+                while waiting:
+                    import_archive(found[name], waiting[0], name)
+                    del waiting[0]
+            except RuntimeUnavailable as error:
+                problems[:] = [f" ({error})"]
+            return not waiting
+
+        limit_s = time_limits.step_s(RUNTIME_UP_S)
+        if not wait_until(lambda: give_up() or imported(), limit_s, FRUGAL_POLL_S) or give_up():
+            log = tail(layout.log(name + "/containerd"))
+            raise LaunchError(f"{name}: containerd does not answer{''.join(problems)}: {log}")
 
     with ThreadPoolExecutor(max_workers=max(1, min(8, len(wanted)))) as pool:
         list(pool.map(load, wanted))
@@ -72,8 +98,14 @@ def import_archive(sock: str, archive: str, node: str) -> None:
     platform = archive_contents.platform(archive)
     wanted = ["--platform", platform] if platform else ["--all-platforms"]
     line = ["ctr", "--address", sock, "--namespace", "k8s.io", "images", "import", *wanted, archive]
-    done = subprocess.run(
-        line, capture_output=True, text=True, check=False, timeout=IMPORT_TIMEOUT_S, env=_CTR | dict(os.environ)
-    )
+    limit_s = time_limits.step_s(IMPORT_TIMEOUT_S)
+    try:
+        done = subprocess.run(
+            line, capture_output=True, text=True, check=False, timeout=limit_s, env=_CTR | dict(os.environ)
+        )
+    except subprocess.TimeoutExpired:
+        raise LaunchError(f"{node}: {archive}: the import did not finish within {limit_s:g} s") from None
     if done.returncode != 0:
-        raise LaunchError(f"{node}: {archive}: {(done.stderr or done.stdout).strip()}")
+        said = (done.stderr or done.stdout).strip()
+        kind = RuntimeUnavailable if done.returncode < 0 or _UNAVAILABLE.search(said) else LaunchError
+        raise kind(f"{node}: {archive}: {said}")

@@ -14,7 +14,7 @@ from typing import Any, Final
 
 from argosy.deploy.lifecycle import control_socket
 from argosy.deploy.lifecycle.head_start import HeadStart
-from argosy.deploy.linux import children, locks
+from argosy.deploy.linux import children, locks, time_limits
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec import cluster, node_stop
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
@@ -109,10 +109,11 @@ def start_supervisor(layout: Layout, begun: HeadStart | None = None) -> None:
     Raises LaunchError with the end of its log."""
     os.makedirs(layout.logs, exist_ok=True)
     line = [sys.executable, "-m", SUPERVISOR, "--name", layout.name, "--log-file", layout.log("supervisor")]
+    line += ["--wait-s", str(time_limits.wait_s())] if time_limits.wait_s() else []
     with begun or HeadStart() as head_start, open(layout.error_log("supervisor"), "ab") as output:
         head_start.go_on(line, output.fileno())
         process = head_start.process
-        up = wait_until(lambda: process.poll() is not None or is_running(layout), SUPERVISOR_UP_S)
+        up = wait_until(lambda: process.poll() is not None or is_running(layout), time_limits.step_s(SUPERVISOR_UP_S))
         if process.poll() is not None or not up:
             said = head_start.errors() or tail(layout.log("supervisor"))
             raise LaunchError(f"the supervisor did not come up: {said}")
@@ -140,7 +141,7 @@ def _is_well(layout: Layout) -> bool:
     """
     check_supervised(layout)
     try:
-        found = control_socket.call(layout, "status", timeout_s=5.0, brief=True)
+        found = control_socket.call(layout, "status", timeout_s=time_limits.attempt_s(5.0), brief=True)
     except control_socket.ControlError:
         return False
     down = {item["name"] for item in found["nodes"] if item["crashed"] or item["leaving"]}
@@ -150,7 +151,8 @@ def _is_well(layout: Layout) -> bool:
 
 def await_well(layout: Layout) -> None:
     """Until every process is well, but for what faults keep from it. Raises LaunchError."""
-    if not os.path.isdir(layout.chaos) and not wait_until(lambda: _is_well(layout), WELL_S, FRUGAL_POLL_S):
+    limit_s = time_limits.step_s(WELL_S)
+    if not os.path.isdir(layout.chaos) and not wait_until(lambda: _is_well(layout), limit_s, FRUGAL_POLL_S):
         raise LaunchError(f"not every process is well; `argosy status{which(layout.name)}` tells which")
 
 
@@ -181,13 +183,15 @@ def halt(layout: Layout) -> None:
 
     Raises ControlError, ConfigError, and LaunchError when it takes too long.
     """
-    if not _end_supervisor(layout, remove=False, within_s=STOP_S + node_stop.most_s(current(layout))):
+    if not _end_supervisor(
+        layout, remove=False, within_s=time_limits.step_s(STOP_S) + node_stop.most_s(current(layout))
+    ):
         raise LaunchError(f"the supervisor does not end: {tail(layout.log('supervisor'))}")
 
 
 def _end_supervisor(layout: Layout, *, remove: bool, within_s: float = STOP_S) -> bool:
     """Whether it ended in time, and all that it runs with it. Raises ControlError where none answers."""
-    pid = int(control_socket.call(layout, "stop", timeout_s=5.0, remove=remove)["pid"])
+    pid = int(control_socket.call(layout, "stop", timeout_s=time_limits.step_s(5.0), remove=remove)["pid"])
     return wait_until(lambda: children.start_ticks(pid) == 0, within_s, FRUGAL_POLL_S)
 
 
@@ -197,7 +201,7 @@ def reload(config: ClusterConfig, layout: Layout) -> None:
 
     prepare(config, layout)
     node.compile_packages()
-    control_socket.call(layout, "reload")
+    control_socket.call(layout, "reload", timeout_s=time_limits.step_s(control_socket.CALL_TIMEOUT_S))
 
 
 def status(layout: Layout, memory: bool = True) -> dict[str, Any]:

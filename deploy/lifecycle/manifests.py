@@ -17,6 +17,7 @@ from typing import Any, Final
 
 from argosy.client import Client, Resource
 from argosy.config_file.documents import Document, documents, read_text
+from argosy.deploy.linux import time_limits
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.spec.layout import Layout
 from argosy.discovery import discover
@@ -106,7 +107,7 @@ async def apply(api: Client, layout: Layout, found: Sequence[Manifest]) -> None:
     """Raises ManifestError with what the API server says of the first that it refuses."""
     clock = RealClock()
     brings = any(item.obj["kind"] in _BRINGERS for item in found)
-    deadline_s = clock.monotonic() + (SETTLE_S if brings else BRIEFLY_S)
+    deadline_s = clock.monotonic() + (time_limits.step_s(SETTLE_S) if brings else time_limits.attempt_s(BRIEFLY_S))
     for item in found:
         while True:
             try:

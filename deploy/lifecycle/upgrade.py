@@ -13,7 +13,7 @@ import os
 import signal
 
 from argosy.deploy.chaos.components import supervisor_pid
-from argosy.deploy.linux import children
+from argosy.deploy.linux import children, time_limits
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.nodes.node import CONTROLLED
 from argosy.deploy.nodes.services import host_pids, services
@@ -30,7 +30,7 @@ def end_former_supervisor(layout: Layout) -> bool:
         return False
     with contextlib.suppress(ProcessLookupError):
         os.kill(pid, signal.SIGKILL)
-    wait_until(lambda: children.start_ticks(pid) == 0, END_S)
+    wait_until(lambda: children.start_ticks(pid) == 0, time_limits.step_s(END_S))
     _show_nodes_what_changed()
     _exchange_agents(layout)
     return True

@@ -12,6 +12,7 @@ import signal
 from dataclasses import dataclass
 from typing import Final
 
+from argosy.deploy.linux import time_limits
 from argosy.deploy.linux.polling import wait_until
 
 ROOT: Final = "/sys/fs/cgroup"
@@ -162,8 +163,9 @@ def empty(group: str) -> None:
     A group that a node leaves hands its controllers down, and version 2 lets no process into such a one.
     """
     kill(group)
-    if not wait_until(lambda: _remove_tree(group), EMPTY_TIMEOUT_S):
-        raise TimeoutError(f"processes of {group} live on {EMPTY_TIMEOUT_S:g} s after they were killed")
+    limit_s = time_limits.step_s(EMPTY_TIMEOUT_S)
+    if not wait_until(lambda: _remove_tree(group), limit_s):
+        raise TimeoutError(f"processes of {group} live on {limit_s:g} s after they were killed")
 
 
 def remove(group: str) -> bool:

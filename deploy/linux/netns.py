@@ -14,6 +14,7 @@ import threading
 from collections.abc import Callable, Iterable, Iterator
 from typing import Final, TypeVar
 
+from argosy.deploy.linux import time_limits
 from argosy.errors import UserError
 from argosy.syscalls import enter_network
 
@@ -31,7 +32,9 @@ class CommandError(UserError):
 def tool(arguments: list[str], *, stdin: str = "") -> str:
     """Run a system tool to its end and give its output. Raises CommandError."""
     try:
-        done = subprocess.run(arguments, input=stdin, capture_output=True, text=True, check=False, timeout=30)
+        done = subprocess.run(
+            arguments, input=stdin, capture_output=True, text=True, check=False, timeout=time_limits.step_s(30)
+        )
     except (OSError, subprocess.TimeoutExpired) as error:
         raise CommandError(f"{' '.join(arguments)}: {error}") from None
     if done.returncode != 0:

@@ -22,7 +22,7 @@ from argosy.daemon import fault_controls
 from argosy.daemon.flags import FAULT_CONTROLS
 from argosy.deploy.config import checks, loopback_registries
 from argosy.deploy.images import builtin as builtin_images
-from argosy.deploy.linux import cgroups, children, netns, programs
+from argosy.deploy.linux import cgroups, children, netns, programs, time_limits
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.nodes import containerd, disks, loop_devices
 from argosy.deploy.spec import node_stop
@@ -281,19 +281,20 @@ def let_go(layout: Layout, name: str) -> None:
 
 def boot(spec_file: str, log: int) -> str:
     """Run `deploy/nodes/boot.py`, its errors to the file descriptor `log`; what it prints. Raises BootError."""
+    limit_s = time_limits.step_s(BOOT_TIMEOUT_S)
     try:
         done = subprocess.run(
             [sys.executable, "-I", "-S", BOOT, spec_file],
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=log,
-            timeout=BOOT_TIMEOUT_S,
+            timeout=limit_s,
             start_new_session=True,
             check=False,
             text=True,
         )
     except subprocess.TimeoutExpired:
-        raise BootError(f"not booted after {BOOT_TIMEOUT_S} s") from None
+        raise BootError(f"not booted after {limit_s:g} s; on a slow machine, --wait allows more time") from None
     return done.stdout
 
 

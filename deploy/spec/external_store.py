@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from typing import Final
 from urllib.parse import urlsplit
 
+from argosy.deploy.linux import time_limits
 from argosy.deploy.spec.cluster import ConfigError
 from argosy.deploy.spec.layout import ETCD_CLIENT_PORT, LAN_CIDR, Layout
 from argosy.wire.loopback import is_loopback
@@ -93,7 +94,7 @@ def _check_reachable(url: str, host: str, port: int, uplink: bool) -> None:
                 "leave out --no-uplink"
             )
     try:
-        with socket.create_connection((host, port), timeout=CONNECT_S):
+        with socket.create_connection((host, port), timeout=time_limits.attempt_s(CONNECT_S)):
             pass
     except OSError as error:
         raise ConfigError(f"--etcd-servers {url}: nothing answers there ({error})") from None

@@ -7,6 +7,7 @@ import sys
 
 from argosy import logs
 from argosy.daemon.flags import parse
+from argosy.deploy.linux import time_limits
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.supervisor.listening_sockets import CannotListen
@@ -20,6 +21,7 @@ def main(zygote: Zygote | None = None) -> None:
     """Without a zygote, every process of the cluster is executed."""
     flags = parse(Config, "argosy.deploy.supervisor", "Keeps a cluster running.")
     logs.setup(flags.log_level, flags.log_file)
+    time_limits.extend(flags.wait_s)
     try:
         layout = Layout(flags.name)
         config = cluster.load(layout)

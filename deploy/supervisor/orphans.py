@@ -12,7 +12,7 @@ import signal
 from collections.abc import Collection, Iterable, Sequence
 
 from argosy import logs
-from argosy.deploy.linux import children
+from argosy.deploy.linux import children, time_limits
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import Process
@@ -37,7 +37,7 @@ def end(layout: Layout, specs: Iterable[Process], adoptees: Collection[int]) -> 
                 os.kill(pid, signal.SIGKILL)
         return not pids
 
-    if not wait_until(gone, END_S):
+    if not wait_until(gone, time_limits.attempt_s(END_S)):
         log.error("processes of the supervisor before this one do not end")
 
 

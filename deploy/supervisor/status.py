@@ -13,7 +13,7 @@ import socket
 from dataclasses import asdict, dataclass, replace
 from typing import TYPE_CHECKING, Any, Final
 
-from argosy.deploy.linux import netns
+from argosy.deploy.linux import netns, time_limits
 from argosy.deploy.nodes import containerd
 from argosy.deploy.nodes.services import host_pids, services
 from argosy.deploy.spec.cluster import NodeConfig
@@ -102,7 +102,8 @@ async def brief(supervisor: Supervisor) -> dict[str, Any]:
             break
         if name not in down:
             spec = supervisor.specs.get(name)
-            problem = await _problem(spec.namespace if spec else "", spec.probe if spec else None, unit.pid)
+            namespace, probe = (spec.namespace, spec.probe) if spec else ("", None)
+            problem = await _problem(namespace, probe, unit.pid, time_limits.attempt_s(PROBE_TIMEOUT_S))
             lines.append(_line(name, unit.pid, unit.state.value, problem, unit.restarts, unit.exit))
     return {"processes": [asdict(line) for line in lines], "nodes": [asdict(item) for item in config.nodes]}
 
@@ -172,16 +173,16 @@ def times(pid: int) -> tuple[float, float]:
     return round(cpu_s, 2), round(up_s, 2)
 
 
-async def _problem(namespace: str, probe: Probe | None, pid: int) -> str:
+async def _problem(namespace: str, probe: Probe | None, pid: int, timeout_s: float = PROBE_TIMEOUT_S) -> str:
     """Empty for one that is well."""
     if not pid:
         return NOT_WELL
     if probe is None:
         return ""
-    return await asyncio.to_thread(_tls_problem, namespace, probe)
+    return await asyncio.to_thread(_tls_problem, namespace, probe, timeout_s)
 
 
-def _tls_problem(namespace: str, probe: Probe) -> str:
+def _tls_problem(namespace: str, probe: Probe, timeout_s: float = PROBE_TIMEOUT_S) -> str:
     """Empty when a server completes a TLS handshake, with a certificate of the cluster.
 
     A process that hangs accepts connections but does not; one with another's certificate is of use to nobody.
@@ -190,7 +191,7 @@ def _tls_problem(namespace: str, probe: Probe) -> str:
 
     def shake() -> str:
         # One that starts refuses the connection, and is asked time and again: certificates are read for no other.
-        with socket.create_connection((probe.host, probe.port), timeout=PROBE_TIMEOUT_S) as sock:
+        with socket.create_connection((probe.host, probe.port), timeout=timeout_s) as sock:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
             context.check_hostname = False
             context.load_verify_locations(probe.ca)

@@ -26,7 +26,7 @@ from argosy.daemon.flags import option
 from argosy.deploy.config import loopback_registries
 from argosy.deploy.lifecycle import control_socket
 from argosy.deploy.lifecycle.credentials import renewal
-from argosy.deploy.linux import cgroups, children, netns
+from argosy.deploy.linux import cgroups, children, netns, time_limits
 from argosy.deploy.linux.children import Running
 from argosy.deploy.network.network import network_of, topology_of
 from argosy.deploy.network.registry_gateway import RegistryGateway
@@ -70,6 +70,7 @@ class Config:
     name: str = option(help="the cluster's name")
     log_level: str = option("info", "debug, info, warning or error")
     log_file: str = option("", "write the log here instead of to stderr")
+    wait_s: float = option(0.0, "the --wait of the command that starts the cluster")
 
 
 class AlreadyRunning(UserError):
@@ -292,7 +293,7 @@ class Supervisor:
     async def _until(self, condition: Callable[[], bool]) -> None:
         """Poll for a short while: a stage that hangs must not keep the others from starting."""
         loop = asyncio.get_running_loop()
-        deadline_s = loop.time() + STAGE_S
+        deadline_s = loop.time() + time_limits.attempt_s(STAGE_S)
         while not await asyncio.to_thread(condition):
             if loop.time() >= deadline_s or self._stopping.is_set():
                 return

@@ -28,7 +28,7 @@ from argosy import syscalls
 from argosy.daemon import fork as forked
 from argosy.daemon import shared_pages
 from argosy.daemon.loading import without_authorities
-from argosy.deploy.linux import children
+from argosy.deploy.linux import children, time_limits
 from argosy.deploy.linux.children import Running, SpawnError
 from argosy.deploy.nodes import boot
 
@@ -49,7 +49,6 @@ class Zygote:
         """Of a child of this process that is in `run`, with the other end of `link`."""
         self._lock = threading.Lock()
         self._link, self._pid = link, pid
-        self._link.settimeout(ANSWER_S)
 
     def plan(self, log: str, modules: Sequence[str]) -> None:
         """Before the first fork: where it prints, and what it loads while nothing is asked of it.
@@ -81,7 +80,7 @@ class Zygote:
                 running = self._fork([sys.executable, "-m", BOOT, spec_file], IN_NODES, [writer, log], [], False)
             finally:
                 os.close(writer)
-            if not select.select([running.pidfd], [], [], ANSWER_S)[0]:
+            if not select.select([running.pidfd], [], [], time_limits.step_s(ANSWER_S))[0]:
                 running.kill(signal.SIGKILL)
                 select.select([running.pidfd], [], [])
             running.reap()
@@ -94,6 +93,7 @@ class Zygote:
         order = json.dumps({"arguments": arguments, "loads": loads, "enters": enters}).encode()
         with self._lock:
             try:
+                self._link.settimeout(time_limits.step_s(ANSWER_S))
                 socket.send_fds(self._link, [order], fds)
                 answer = json.loads(self._link.recv(LARGEST))
                 pid = int(answer["pid"])

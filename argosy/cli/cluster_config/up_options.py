@@ -11,7 +11,7 @@ from argosy.cli.cluster_config import flag_values, node_groups
 from argosy.cli.cluster_config.address_ranges import IpFamilyOption
 from argosy.cli.cluster_config.kubelet_file import KubeletConfigOption
 from argosy.cli.cluster_config.scheduler_file import SchedulerConfigOption
-from argosy.cli.options import DEFAULT_NAME, NAME_VARIABLE, KubeconfigOption, known_clusters
+from argosy.cli.options import DEFAULT_NAME, NAME_VARIABLE, KubeconfigOption, WaitOption, known_clusters
 
 
 def _not_empty(context: typer.Context, name: str) -> str:
@@ -92,7 +92,7 @@ class Options:
         bool, typer.Option("--like-kind", help="What kind makes without a file: one node, the class standard.")
     ] = False
     image: Annotated[str, typer.Option(help="kind's node image: it is said when its Kubernetes is not ours.")] = ""
-    wait: Annotated[str, typer.Option(help="How long nodes may take to be Ready, if more than 2m.")] = ""
+    wait: WaitOption = ""
     kubeconfig: KubeconfigOption = ""
     skip_unsupported: Annotated[
         bool, typer.Option("--skip-unsupported", help="Leave out what that file asks for and Argosy lacks.")

@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from argosy.cli.options import DEFAULT_NAME, NameOption, own_name
+from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption, own_name
 from argosy.cli.progress import Progress
 
 
@@ -18,6 +18,7 @@ def register(app: typer.Typer) -> None:
 def restore(
     file: Annotated[str, typer.Argument(help="What `argosy backup` wrote.")],
     name: NameOption = DEFAULT_NAME,
+    wait: WaitOption = "",
 ) -> None:
     """Start a new cluster with all that a backup has."""
     import asyncio

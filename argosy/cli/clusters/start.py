@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import typer
 
-from argosy.cli.options import DEFAULT_NAME, NameOption
+from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption
 
 
 def register(app: typer.Typer) -> None:
     app.command("start")(start)
 
 
-def start(name: NameOption = DEFAULT_NAME) -> None:
+def start(name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
     """Start a cluster that was stopped, as it was."""
     from argosy.cli.cluster_config.up_options import Options
     from argosy.cli.clusters.up import up

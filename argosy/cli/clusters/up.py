@@ -16,7 +16,7 @@ import typer
 
 from argosy import places
 from argosy.cli.cluster_config.up_options import Options
-from argosy.cli.options import DEFAULT_NAME, command_of, own_name, seconds
+from argosy.cli.options import DEFAULT_NAME, command_of, own_name
 from argosy.cli.progress import Progress
 
 if TYPE_CHECKING:
@@ -58,7 +58,7 @@ def _up(options: Options, begun: HeadStart | None) -> None:
     from argosy.deploy.spec import cluster, external_store
     from argosy.deploy.spec.layout import Layout
 
-    wanted, ready_s = _wanted(options), _ready_s(options)
+    wanted = _wanted(options)
     _say_version(options)
     options = changes.merged(replace(options, name=options.name or wanted.name or DEFAULT_NAME), wanted)
     registries, objects = _registries(options, wanted), manifests.read(options.manifests or ())
@@ -85,7 +85,7 @@ def _up(options: Options, begun: HeadStart | None) -> None:
             objects = objects or manifests.read_again(existing)
         is_changed = _keep_registries(layout, registries) or config != existing
         processes.start(layout, config, progress, files, is_changed=is_changed, begun=begun)
-        processes.wait(layout, config, progress, ready_s)
+        processes.wait(layout, config, progress)
         if wanted.storage_class:
             _ensure_class(layout, config, wanted.storage_class)
         manifests.apply(layout, config, objects, progress)
@@ -106,18 +106,6 @@ def _up(options: Options, begun: HeadStart | None) -> None:
         _say_what_to_try(layout, progress)
     else:
         print(f"This machine is node {config.nodes[0].name!r} again after {progress.total_s():.1f} s.")
-
-
-def _ready_s(options: Options) -> float:
-    """kind's --wait is how long it waits at most, and fails nothing; so a short one shall not. Raises ValueError."""
-    from argosy.cli.startup.processes import READY_TIMEOUT_S
-
-    asked_s = seconds(options.wait, "--wait") if options.wait else READY_TIMEOUT_S
-    if asked_s < READY_TIMEOUT_S:
-        print(
-            f"Note: --wait {options.wait}: `up` always waits until every node is Ready, up to {READY_TIMEOUT_S:g} s."
-        )
-    return max(asked_s, READY_TIMEOUT_S)
 
 
 def _say_version(options: Options) -> None:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, check_output
+from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, WaitOption, check_output
 from argosy.cli.progress import Progress
 from argosy.cli.table import table
 
@@ -44,7 +44,7 @@ def list_(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> Non
     table([("ADDON", "ADDED", "WHAT IT DOES"), *lines])
 
 
-def add(names: NamesArgument, name: NameOption = DEFAULT_NAME) -> None:
+def add(names: NamesArgument, name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
     """Add them, and wait until they work. One that is there already is fine."""
     from argosy.deploy.lifecycle import addons, launch
     from argosy.deploy.lifecycle.host_access import reachability
@@ -59,7 +59,7 @@ def add(names: NamesArgument, name: NameOption = DEFAULT_NAME) -> None:
     _say_others(layout)
 
 
-def remove(names: NamesArgument, name: NameOption = DEFAULT_NAME) -> None:
+def remove(names: NamesArgument, name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
     """Remove them with all that they brought. What is yours stays, and is named."""
     from argosy.cli.startup.processes import api_url
     from argosy.deploy.lifecycle import addons, launch

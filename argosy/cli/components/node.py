@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeVar
 import typer
 
 from argosy.cli.cluster_config import kubelet_file
-from argosy.cli.options import DEFAULT_NAME, NameOption, check_root
+from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption, check_root
 from argosy.cli.progress import Progress
 from argosy.places import which
 
@@ -47,6 +47,7 @@ def add(
     node_memory: Annotated[str, typer.Option(help="Memory, such as 4Gi; empty: its share.")] = "",
     node_disk: Annotated[str, typer.Option(help="A file system of its own, such as 8Gi; empty: the machine's.")] = "",
     kubelet_config: kubelet_file.KubeletConfigOption = "",
+    wait: WaitOption = "",
 ) -> None:
     """Add a node and wait until it is Ready."""
     from argosy.cli.cluster_config.flag_values import disk_size, node_size
@@ -116,7 +117,7 @@ def crash(node: NodeArgument, name: NameOption = DEFAULT_NAME) -> None:
         cluster_nodes.crash_node(layout, node)
 
 
-def start(node: NodeArgument, name: NameOption = DEFAULT_NAME) -> None:
+def start(node: NodeArgument, name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
     """Switch a crashed node on again and wait until it is Ready."""
     from argosy.deploy.lifecycle import cluster_nodes, launch
     from argosy.deploy.spec.layout import Layout

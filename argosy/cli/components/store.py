@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from argosy.cli.components.store_contents import get, keys, members, watch
-from argosy.cli.options import DEFAULT_NAME, NameOption, check_root
+from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption, check_root
 from argosy.cli.progress import Progress
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ def register(app: typer.Typer) -> None:
     app.add_typer(group, name="store")
 
 
-def add(name: NameOption = DEFAULT_NAME) -> None:
+def add(name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
     """Add a member. It counts once it has all data."""
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.store import store_members
@@ -53,7 +53,7 @@ def remove(member: MemberArgument, name: NameOption = DEFAULT_NAME) -> None:
     _say(layout, f"{member} is gone")
 
 
-def replace(member: MemberArgument, name: NameOption = DEFAULT_NAME) -> None:
+def replace(member: MemberArgument, name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
     """Put a new member in the place of one that lost its data, or is to begin anew."""
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.store import store_members

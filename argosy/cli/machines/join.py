@@ -11,7 +11,7 @@ import typer
 from argosy import places
 from argosy.cli.cluster_config import flag_values, kubelet_file
 from argosy.cli.machines import node_options
-from argosy.cli.options import DEFAULT_NAME, NAME_VARIABLE, own_name
+from argosy.cli.options import DEFAULT_NAME, NAME_VARIABLE, WaitOption, own_name
 from argosy.cli.progress import Progress
 
 if TYPE_CHECKING:
@@ -49,6 +49,7 @@ def join(
     registry: Annotated[list[str] | None, typer.Option(help="HOST=URL: where images of HOST come from.")] = None,
     flag: Annotated[list[str] | None, typer.Option(help="PROCESS:--flag=value, passed on; more than once.")] = None,
     kubelet_config: kubelet_file.KubeletConfigOption = "",
+    wait: WaitOption = "",
 ) -> None:
     """Make this machine a node of the cluster whose control plane is at HOST:PORT."""
     from argosy.cli.cluster_config import process_flags

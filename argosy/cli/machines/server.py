@@ -10,7 +10,7 @@ import typer
 from argosy.cli.cluster_config import address_ranges, flag_values, scheduler_file
 from argosy.cli.cluster_config.address_ranges import IpFamilyOption
 from argosy.cli.cluster_config.scheduler_file import SchedulerConfigOption
-from argosy.cli.options import DEFAULT_NAME, NameOption, command_of
+from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption, command_of
 from argosy.cli.progress import Progress
 from argosy.places import anew, which
 
@@ -53,6 +53,7 @@ class Options:
     cni: Annotated[str, typer.Option(help=flag_values.CNI_HELP)] = ""
     flag: Annotated[list[str] | None, typer.Option(help="PROCESS:--flag=value, passed on; more than once.")] = None
     scheduler_config: SchedulerConfigOption = ""
+    wait: WaitOption = ""
 
 
 def register(app: typer.Typer) -> None:
@@ -147,7 +148,7 @@ def _join(layout: Layout, options: Options, progress: Progress) -> None:
         making = f"`argosy token create --server{which(layout.name)}` on a control plane"
         raise ValueError(f"--join and --token belong together: {making} prints both")
     for item in fields(Options):
-        is_own = item.name in ("name", "advertise_address", "tls_san", "join", "token", "flag")
+        is_own = item.name in ("name", "advertise_address", "tls_san", "join", "token", "flag", "wait")
         if not is_own and getattr(options, item.name) != item.default:
             raise ValueError(f"--{item.name.replace('_', '-')}: with --join that is as the cluster has it")
     wanted = further_plane.Wanted(

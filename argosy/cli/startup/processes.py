@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from argosy.cli.progress import Progress
 from argosy.cli.startup import other_cni
+from argosy.deploy.linux import time_limits
 from argosy.ip_families import host_port
 from argosy.places import which as which
 
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
     from argosy.deploy.spec.external_store import Files
     from argosy.deploy.spec.layout import Layout
 
-READY_TIMEOUT_S = 120.0
+READY_TIMEOUT_S = time_limits.DEFAULT_WAIT_S
 HOLLOW_TIMEOUT_S = 600.0
 SUPERVISED_S = 1.0
 
@@ -100,6 +101,7 @@ def wait(layout: Layout, config: ClusterConfig, progress: Progress, ready_s: flo
     from argosy.deploy.lifecycle import image_loading, launch
     from argosy.deploy.lifecycle.host_access import reachability
 
+    ready_s = time_limits.step_s(ready_s)
     if config.endpoint is not None:
         from argosy.deploy.lifecycle.store import planes
 
@@ -137,7 +139,7 @@ def _await_endpoint(layout: Layout, endpoint: Endpoint, progress: Progress) -> N
 
     if endpoint.is_virtual:
         with progress.step(f"{endpoint} answers"):
-            if not wait_until(answers, launch.WELL_S, launch.FRUGAL_POLL_S):
+            if not wait_until(answers, time_limits.step_s(launch.WELL_S), launch.FRUGAL_POLL_S):
                 logs = f"`argosy logs failover-1{which(layout.name)}`"
                 raise launch.LaunchError(f"nobody answers at {endpoint}; {logs} may say why")
     elif not answers():

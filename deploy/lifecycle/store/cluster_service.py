@@ -9,6 +9,7 @@ from typing import Final, TypeVar
 from google.protobuf.message import Message
 
 from argosy.deploy.lifecycle import control_socket
+from argosy.deploy.linux import time_limits
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import StorePlace
 from argosy.errors import UserError
@@ -71,7 +72,7 @@ class Store:
         member = await self.expect(new)
         promotion = pb.MemberPromoteRequest(ID=member.ID)
         loop = asyncio.get_running_loop()
-        deadline_s = loop.time() + CATCHING_UP_S
+        deadline_s = loop.time() + time_limits.step_s(CATCHING_UP_S)
         while member.isLearner:
             try:
                 await self.call("MemberPromote", promotion, pb.MemberPromoteResponse, PATIENCE_S)
@@ -95,7 +96,7 @@ class Store:
     async def call(self, method: str, request: Message, answer: type[M], patience_s: float = PATIENCE_S) -> M:
         """Try again what may pass: no leader, or members not linked for long enough. Raises StoreError."""
         loop = asyncio.get_running_loop()
-        begun_s, tried = loop.time(), 0
+        begun_s, tried, patience_s = loop.time(), 0, time_limits.step_s(patience_s)
         patience = {
             Code.UNAVAILABLE: patience_s,
             Code.DEADLINE_EXCEEDED: patience_s,
@@ -105,7 +106,9 @@ class Store:
             channel = self._channels[self._turn % len(self._channels)]
             try:
                 data = await channel.unary(
-                    f"/etcdserverpb.Cluster/{method}", request.SerializeToString(), timeout_s=CALL_S
+                    f"/etcdserverpb.Cluster/{method}",
+                    request.SerializeToString(),
+                    timeout_s=time_limits.attempt_s(CALL_S),
                 )
                 return answer.FromString(data)
             except RpcError as error:

@@ -21,7 +21,7 @@ from typing import Final
 from argosy.client import Client
 from argosy.deploy.lifecycle import control_socket, launch
 from argosy.deploy.lifecycle.store.cluster_service import RETRY_S, Store, StoreError, peer_url
-from argosy.deploy.linux import netns
+from argosy.deploy.linux import netns, time_limits
 from argosy.deploy.network.network import topology_of
 from argosy.deploy.nodes import disks
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, StoreConfig
@@ -184,7 +184,7 @@ def _be_followed(layout: Layout) -> None:
     async def main() -> None:
         running = [path for path in layout.api_sockets(config.apiservers) if netns.accepts_unix(path)]
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(FOLLOWED_S):
+            async with asyncio.timeout(time_limits.attempt_s(FOLLOWED_S)):
                 await asyncio.gather(*map(follows, running))
 
     asyncio.run(main())

@@ -2,10 +2,16 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
-from argosy.deploy.images import archives
+import pytest
+
+from argosy.deploy.images import archives, builtin
 from argosy.deploy.lifecycle import image_loading
+from argosy.deploy.lifecycle.launch import LaunchError
+from argosy.deploy.linux import netns
+from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
 
 
@@ -14,3 +20,30 @@ def test_a_new_node_gets_what_was_loaded(tmp_path: Path, layout: Layout) -> None
     (tmp_path / "image").write_bytes(b"as a tar file has it")
     kept = archives.keep(f"{tmp_path}/image", layout.loaded_images)
     assert image_loading.known_archives(layout) == [image_loading.builtin_archive(layout), kept]
+
+
+@pytest.mark.parametrize(
+    ("first_error", "attempts"),
+    [('failed to dial "containerd.sock": context deadline exceeded', 2), ("unrecognized image format", 1)],
+)
+def test_ctr_is_retried_only_when_containerd_did_not_respond(
+    first_error: str, attempts: int, tmp_path: Path, layout: Layout, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    calls, ctr, archive = tmp_path / "calls", tmp_path / "ctr", f"{tmp_path}/images.tar"
+    ctr.write_text(
+        f"#!/bin/sh\necho >> {calls}\n[ $(wc -l < {calls}) = 2 ] && exit\necho '{first_error}' >&2\nexit 1\n"
+    )
+    ctr.chmod(0o755)
+    builtin.write_archive(archive)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    monkeypatch.setattr(
+        image_loading, "current", lambda _: ClusterConfig("unit", nodes=(NodeConfig("a", 1, 1.0, 1 << 30),))
+    )
+    monkeypatch.setattr(image_loading, "running_pids", lambda _: {"a": 1})
+    monkeypatch.setattr(netns, "accepts_unix", lambda _: True)
+    if attempts == 1:
+        with pytest.raises(LaunchError, match=first_error):
+            image_loading.load_images(layout, [archive])
+    else:
+        assert image_loading.load_images(layout, [archive]) == ["a"]
+    assert calls.read_text().count("\n") == attempts

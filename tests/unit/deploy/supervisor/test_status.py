@@ -72,7 +72,7 @@ def test_a_start_is_looked_at_up_to_what_is_not_well_yet(monkeypatch: pytest.Mon
     asked: list[str] = []
     well = {"apiserver-1"}
 
-    async def problem(namespace: str, probe: str, pid: int) -> str:
+    async def problem(namespace: str, probe: str, pid: int, _timeout_s: float) -> str:
         asked.append(probe)
         return "" if probe in well else "not well"
 

@@ -19,6 +19,7 @@ from argosy.cli.startup import processes
 from argosy.deploy.lifecycle import cleanup, launch
 from argosy.deploy.lifecycle.addons import AddonError
 from argosy.deploy.lifecycle.store import store_members
+from argosy.deploy.linux import time_limits
 from argosy.deploy.machine import preflight
 from argosy.deploy.network import machine_network
 from argosy.deploy.spec import cluster, external_store
@@ -296,7 +297,7 @@ def test_kinds_flags_are_met_or_answered(
     flags: str, note: str, ready_s: float, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     waited: list[float] = []
-    monkeypatch.setattr(processes, "wait", lambda *given: waited.append(given[-1]))
+    monkeypatch.setattr(processes, "wait", lambda *_: waited.append(time_limits.step_s(processes.READY_TIMEOUT_S)))
     said = CliRunner().invoke(app_of(["up"]), ["up", "--name", "unit", *flags.split()]).output
     assert (waited, "Note: " in said, note in said) == ([ready_s], bool(note), True)
 
