@@ -6,12 +6,13 @@ therefore told which one to take; what no node can use is refused before any nod
 
 from __future__ import annotations
 
+import io
 import json
 import posixpath
 import tarfile
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import IO, Any, Final
 
 from argosy.host import architecture
 
@@ -67,6 +68,36 @@ def check(path: str) -> list[str]:
     return notes
 
 
+def names(path: str) -> list[str]:
+    """Return the names under which nodes find the archive's images. Raises ValueError, OSError."""
+    return list(dict.fromkeys(image.name for image in read(path) if _is_full(image.name)))
+
+
+def full_name(name: str) -> str:
+    """Complete an image name as Docker and containerd do: `app` is `docker.io/library/app:latest`."""
+    host, _, path = (name if _is_full(name) else f"docker.io/{name}").partition("/")
+    if host in ("docker.io", "index.docker.io"):
+        host, path = "docker.io", path if "/" in path else f"library/{path}"
+    return f"{host}/{path}" if ":" in path else f"{host}/{path}:latest"
+
+
+def write_selection(path: str, wanted: Collection[str], target: IO[bytes]) -> None:
+    """Write a copy of the archive that lists only the images with these names. Raises OSError.
+
+    The lists come last, so containerd imports nothing from a copy that is cut short.
+    """
+    with tarfile.open(path, "r:") as tar, tarfile.open(fileobj=target, mode="w|") as copy:
+        members = {posixpath.normpath(member.name): member for member in tar}
+        lists = _Archive(tar, members).lists_of(wanted)
+        for name, member in members.items():
+            if name not in lists:
+                copy.addfile(member, tar.extractfile(member) if member.isreg() else None)
+        for name, content in lists.items():
+            data, member = json.dumps(content).encode(), tarfile.TarInfo(name)
+            member.size = len(data)
+            copy.addfile(member, io.BytesIO(data))
+
+
 def platform(path: str) -> str:
     """The one to take of each image: this machine's where all have it.
 
@@ -98,14 +129,27 @@ class _Archive:
             raise ValueError("it has neither an index.json nor a manifest.json")
         if "index.json" in self._members:
             for item in self._json("index.json")["manifests"]:
-                notes = item.get("annotations") or {}
-                name = notes.get("io.containerd.image.name") or notes.get("org.opencontainers.image.ref.name") or ""
-                yield Held(name, tuple(dict.fromkeys(self._whole(item, DEEPEST))))
+                yield Held(_name_in_index(item), tuple(dict.fromkeys(self._whole(item, DEEPEST))))
         else:
             for item in self._json("manifest.json"):
                 config = self._json(item["Config"])
                 for name in item.get("RepoTags") or ("",):
-                    yield Held(_as_docker_means(name), (_platform(config),))
+                    yield Held(name and full_name(name), (_platform(config),))
+
+    def lists_of(self, wanted: Collection[str]) -> dict[str, Any]:
+        """Return the archive's lists of images by file name, reduced to the wanted names."""
+        lists: dict[str, Any] = {}
+        if "index.json" in self._members:
+            index = self._json("index.json")
+            kept = [item for item in index["manifests"] if _name_in_index(item) in wanted]
+            lists["index.json"] = {**index, "manifests": kept}
+        if "manifest.json" in self._members:
+            lists["manifest.json"] = [
+                {**item, "RepoTags": tags}
+                for item in self._json("manifest.json")
+                if (tags := [tag for tag in item.get("RepoTags") or () if full_name(tag) in wanted])
+            ]
+        return lists
 
     def _whole(self, item: dict[str, Any], depth: int) -> Iterator[str]:
         """The platforms that an entry of an index leads to, of which no part is missing."""
@@ -139,8 +183,6 @@ def _platform(stated: dict[str, Any]) -> str:
     return "/".join(part for part in (stated.get("os"), stated["architecture"], stated.get("variant")) if part)
 
 
-def _as_docker_means(name: str) -> str:
-    """containerd completes the names in Docker's own form."""
-    if not name or _is_full(name):
-        return name
-    return f"docker.io/{name}" if "/" in name else f"docker.io/library/{name}"
+def _name_in_index(item: dict[str, Any]) -> str:
+    notes = item.get("annotations") or {}
+    return notes.get("io.containerd.image.name") or notes.get("org.opencontainers.image.ref.name") or ""

@@ -40,6 +40,8 @@ def keep(source: str, folder: str, cluster: str = DEFAULT_NAME) -> str:
     try:
         with open(part, "wb") as file:
             _write(source, file, cluster)
+            file.flush()
+            os.fsync(file.fileno())
         kept = f"{folder}/{_digest(part)}.tar"
         os.replace(part, kept)
     finally:
@@ -49,10 +51,11 @@ def keep(source: str, folder: str, cluster: str = DEFAULT_NAME) -> str:
 
 
 def kept(folder: str) -> list[str]:
-    """What `keep` left there."""
+    """Return the archives that `keep` has written to `folder`, oldest first."""
     if not os.path.isdir(folder):
         return []
-    return [f"{folder}/{name}" for name in sorted(os.listdir(folder)) if name.endswith(".tar")]
+    paths = [f"{folder}/{name}" for name in os.listdir(folder) if name.endswith(".tar")]
+    return sorted(paths, key=lambda path: (os.stat(path).st_mtime_ns, path))
 
 
 def _write(source: str, file: IO[bytes], cluster: str) -> None:

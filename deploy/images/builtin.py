@@ -173,4 +173,6 @@ def write_archive(path: str) -> None:
     temporary = path + ".new"
     with open(temporary, "wb") as file:
         file.write(oci.archive(images()))
+        file.flush()
+        os.fsync(file.fileno())
     os.rename(temporary, path)

@@ -37,6 +37,7 @@ from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import Process
 from argosy.deploy.spec.topology import node_member
 from argosy.deploy.supervisor import adoption, orphans
+from argosy.deploy.supervisor.image_sync import ImageSync
 from argosy.deploy.supervisor.listening_sockets import ListeningSockets
 from argosy.deploy.supervisor.node_removal import NodeRemovals
 from argosy.deploy.supervisor.recorder import Recorder
@@ -107,6 +108,7 @@ class Supervisor:
         self._begun_s = 0.0
         self._node_removals = NodeRemovals(layout, self._bring_about, self._clear_node)
         self._spawner = Spawner(layout, zygote)
+        self._images = ImageSync(layout)
         self._recorder = Recorder(layout, self.units, lambda: self.config)
         self._registries: RegistryGateway | None = None
 
@@ -163,6 +165,7 @@ class Supervisor:
                 await groups.close()
             await self._node_removals.close()
             await self._shut_down()
+            self._images.close()
             await self._spawner.end_zygote()
             recording.cancel()
             server.close()
@@ -248,6 +251,7 @@ class Supervisor:
             self.sockets.open(self.topology.sockets, adoptable)
             for name in nodes.keys() & adoptable.keys():
                 await self._lead_pulls(name)
+                self._images.start(name)
             await self._start_staged(nodes, adoptable)
             await self._renew_older_api_servers(before)
 
@@ -285,7 +289,7 @@ class Supervisor:
         if fresh and self.config.has_control_plane:
             await self._until(self._api_answers)
         for name in booting:
-            node.let_go(self.layout, name)
+            self._images.let_go(name)
         for spec in later:
             self._begin(spec.name, spec.stop_order, self._process_hooks(spec), adoptable)
         self._step("control plane started")
@@ -355,13 +359,16 @@ class Supervisor:
             await asyncio.to_thread(self.network.ensure, [node_member(self.config, item)])
             await asyncio.to_thread(self._reassert_faults)
             await self._lead_pulls(item.name)
+            await self._images.before_boot(item.name)
             pid = await asyncio.to_thread(node.start, self.layout, self.config, topology, item, self._spawner.boot)
             running = children.watch(pid)
             if running is None:
                 raise node.BootError(f"{item.name} ended at once; see {self.layout.log(item.name)}")
+            self._images.start(item.name)
             return running
 
         async def ended() -> None:
+            self._images.stop(item.name)
             # What a machine loses with its power: its processes and its network.
             if self._registries is not None:
                 self._registries.close(item.name)

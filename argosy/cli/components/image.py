@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import shlex
 import shutil
 import sys
@@ -26,6 +25,7 @@ def register(app: typer.Typer) -> None:
     group = typer.Typer(help="Images of the nodes.", no_args_is_help=True)
     group.command("list")(list_)
     group.command("load")(load)
+    group.command("remove")(remove)
     group.command("from-packages")(from_packages)
     app.add_typer(group, name="image")
 
@@ -43,14 +43,27 @@ def load(
     node: Annotated[list[str] | None, typer.Option(help="Only into this node; more than once.")] = None,
 ) -> None:
     """Load Docker or OCI images into every node, and into those that come later."""
-    from argosy.deploy.images import archives
     from argosy.deploy.spec.layout import Layout
 
     layout, progress = Layout(name), Progress()
     _check_nodes(name)
     with progress.step(f"{len(sources)} archive(s) loaded"):
         for source in sources:
-            _load(layout, archives.keep(source, layout.loaded_images, name), source, node or ())
+            _load(layout, source, source, node or ())
+
+
+def remove(
+    images: Annotated[list[str], typer.Argument(metavar="IMAGE…", help="Image names, such as my-app:1.")],
+    name: NameOption = DEFAULT_NAME,
+    node: Annotated[list[str] | None, typer.Option(help="Only from this node; may be repeated.")] = None,
+) -> None:
+    """Remove images from every node, and from what nodes that are added later get."""
+    from argosy.deploy.lifecycle import image_changes
+    from argosy.deploy.spec.layout import Layout
+
+    _check_nodes(name)
+    with Progress().step(f"{len(images)} image(s) removed"):
+        image_changes.remove(Layout(name), images, node or ())
 
 
 def list_(
@@ -85,31 +98,19 @@ def list_(
     table(lines)
 
 
-def _load(layout: Layout, archive: str, source: str, nodes: Sequence[str] = ()) -> None:
-    """Raises LaunchError naming the source. What does not load, and what only some nodes are to have, is not kept."""
-    from argosy.deploy.images import archive_contents
-    from argosy.deploy.lifecycle import image_loading, launch
+def _load(layout: Layout, source: str, label: str, nodes: Sequence[str] = ()) -> None:
+    """Load one source, and print notes about its images under `label`."""
+    from argosy.deploy.lifecycle import image_changes
 
-    is_kept = False
-    try:
-        for note in archive_contents.check(archive):
-            print(f"{source}: {note}", file=sys.stderr)
-        image_loading.load_images(layout, [archive], nodes)
-        is_kept = not nodes
-    except launch.LaunchError as error:
-        raise launch.LaunchError(str(error).replace(archive, source)) from None
-    except ValueError as error:
-        raise launch.LaunchError(f"{source}: {error}") from None
-    finally:
-        if not is_kept:
-            os.unlink(archive)
+    image_changes.load(layout, source, nodes, lambda note: print(f"{label}: {note}", file=sys.stderr))
 
 
 def _check_nodes(name: str) -> None:
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.spec.layout import Layout
 
-    if not launch.current(Layout(name)).nodes:
+    config = launch.current(Layout(name))
+    if not config.nodes and not config.node_groups:
         raise ValueError(f"no node of cluster {name!r} is on this machine: load images on the machines that joined")
 
 
@@ -127,7 +128,6 @@ def from_packages(
     name: NameOption = DEFAULT_NAME,
 ) -> None:
     """Make an image of Debian packages: fetched by apt, not installed; no Docker needed."""
-    from argosy.deploy.images import archives
     from argosy.deploy.images import debian as package_image
     from argosy.deploy.spec.layout import Layout
 
@@ -147,4 +147,4 @@ def from_packages(
     if load:
         layout = Layout(name)
         with progress.step("loaded"):
-            _load(layout, archives.keep(str(archive), layout.loaded_images), image)
+            _load(layout, str(archive), image)

@@ -65,7 +65,7 @@ def add(
         node = cluster_nodes.add_node(
             layout, node, cpus=cpus, memory_bytes=memory_bytes, disk_bytes=disk_bytes, flags=flags
         )
-        image_loading.load_images(layout, image_loading.known_archives(layout), [node])
+        image_loading.converge(layout, [node])
         with progress.step(f"node {node} is {_awaited(layout)}"):
             _wait_ready(layout, node)
 
@@ -119,13 +119,14 @@ def crash(node: NodeArgument, name: NameOption = DEFAULT_NAME) -> None:
 
 def start(node: NodeArgument, name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
     """Switch a crashed node on again and wait until it is Ready."""
-    from argosy.deploy.lifecycle import cluster_nodes, launch
+    from argosy.deploy.lifecycle import cluster_nodes, image_loading, launch
     from argosy.deploy.spec.layout import Layout
 
     layout, progress = Layout(name), Progress()
     with launch.changing(layout):
         before = _boot_id(layout, node) if launch.current(layout).node(node).crashed else ""
         cluster_nodes.start_node(layout, node)
+        image_loading.converge(layout, [node])
         with progress.step(f"node {node} is {_awaited(layout)}"):
             _wait_ready(layout, node, before)
 

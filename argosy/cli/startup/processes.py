@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import sys
 from typing import TYPE_CHECKING
 
 from argosy.cli.progress import Progress
@@ -40,7 +41,6 @@ def start(
 
     `files` are those of an external store; `begun` becomes the supervisor, if one is needed.
     """
-    from argosy.deploy.images import builtin as builtin_images
     from argosy.deploy.lifecycle import image_loading, launch, upgrade
     from argosy.deploy.lifecycle.credentials import user_kubeconfigs
     from argosy.deploy.lifecycle.host_access import published_ports
@@ -64,10 +64,8 @@ def start(
         with progress.step("what changed is applied"):
             launch.reload(config, layout)
             registry_update.renew(layout, config)
-    archive = image_loading.builtin_archive(layout)
-    if (config.nodes or config.node_groups) and not os.path.exists(archive):
-        builtin_images.write_archive(archive)
     if config.nodes or config.node_groups:
+        image_loading.ensure_builtin(layout)
         node.compile_packages()
 
 
@@ -110,16 +108,17 @@ def wait(layout: Layout, config: ClusterConfig, progress: Progress, ready_s: flo
             planes.settle(layout, config)
     failed = threading.Event()
     with ThreadPoolExecutor(max_workers=1) as pool:
-        # What was loaded by hand is on their disks.
-        own, archives = _own_nodes(config), [image_loading.builtin_archive(layout)]
-        loading = pool.submit(image_loading.load_images, layout, archives, own, failed.is_set) if own else None
+        loading = pool.submit(image_loading.converge, layout, _own_nodes(config), failed.is_set)
         try:
             asyncio.run(_wait_supervised(layout, config, progress, ready_s))
         except BaseException:
             failed.set()
             raise
-        if loading is not None:
+        try:
             loading.result()
+        except image_loading.LoadedImagesFailed as error:
+            # One image that does not fit must not keep a cluster from starting.
+            print(f"Warning: {error}.", file=sys.stderr)
     with progress.step("every process runs"):
         launch.await_well(layout)
         local_registry.await_answer(layout, config)

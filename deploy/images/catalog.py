@@ -1,0 +1,133 @@
+"""The catalog of loaded images: which archive each image name comes from, and which names were removed.
+
+It is the desired state that nodes converge on (`argosy.deploy.lifecycle.image_loading`). A load or a removal takes
+effect when the catalog file is replaced, so an interrupted command leaves either the old state or the new one.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import asdict, dataclass, field, replace
+from typing import Final
+
+from argosy.deploy.linux.files import write_private
+from argosy.errors import UserError
+
+FILE: Final = "catalog.json"
+MAX_REMOVALS: Final = 1000
+"""How many removed names are remembered, for nodes that were stopped at the time."""
+
+
+class CatalogError(UserError):
+    """The catalog file cannot be read."""
+
+
+@dataclass(frozen=True)
+class Entry:
+    """The last load or removal of one image name."""
+
+    number: int
+    """Counts the cluster's loads and removals."""
+    archive: str = ""
+    """The name of a file beside the catalog; empty if the image was removed."""
+
+    @property
+    def version(self) -> str:
+        """Identify the entry in a node's checkpoint. The number alone is reused after a load that failed."""
+        return f"{self.number}:{self.archive}"
+
+
+@dataclass(frozen=True)
+class Catalog:
+    """Entries by full image name, such as `docker.io/library/app:1`."""
+
+    last_number: int = 0
+    images: Mapping[str, Entry] = field(default_factory=dict)
+    """For every node, including those that are added later."""
+    nodes: Mapping[str, Mapping[str, Entry]] = field(default_factory=dict)
+    """For single nodes (`--node`). Each is newer than the entry of the same name in `images`."""
+
+    def for_node(self, node: str) -> dict[str, Entry]:
+        """Return the entries that apply to a node."""
+        return {**self.images, **self.nodes.get(node, {})}
+
+    def changed(self, names: Iterable[str], archive: str, nodes: Sequence[str] = ()) -> Catalog:
+        """Return the catalog after loading `names` from `archive`, or after removing them if `archive` is empty."""
+        number = self.last_number + 1
+        new = dict.fromkeys(names, Entry(number, archive))
+        if nodes:
+            own = {node: _bounded({**self.nodes.get(node, {}), **new}) for node in nodes}
+            return Catalog(number, self.images, {**self.nodes, **own})
+        rest = {
+            node: {name: entry for name, entry in entries.items() if name not in new}
+            for node, entries in self.nodes.items()
+        }
+        return Catalog(number, _bounded({**self.images, **new}), {node: own for node, own in rest.items() if own})
+
+    def without_node(self, node: str) -> Catalog:
+        """Return the catalog without the entries that apply to this node only."""
+        return replace(self, nodes={name: own for name, own in self.nodes.items() if name != node})
+
+    def archives(self) -> set[str]:
+        """Return the file names of the archives that at least one image still comes from."""
+        return {entry.archive for own in (self.images, *self.nodes.values()) for entry in own.values()} - {""}
+
+
+def _bounded(entries: dict[str, Entry]) -> dict[str, Entry]:
+    removed = sorted((entry.number, name) for name, entry in entries.items() if not entry.archive)
+    forgotten = {name for _, name in removed[:-MAX_REMOVALS]}
+    return {name: entry for name, entry in entries.items() if name not in forgotten}
+
+
+def read(directory: str) -> Catalog:
+    """Return the catalog in `directory`, or recover one from its archives. Raises CatalogError, OSError."""
+    path = f"{directory}/{FILE}"
+    try:
+        with open(path, "rb") as file:
+            stored = json.load(file)
+        nodes = {node: _entries(own) for node, own in stored["nodes"].items()}
+        return Catalog(int(stored["last_number"]), _entries(stored["images"]), nodes)
+    except FileNotFoundError:
+        return _recover(directory)
+    except (ValueError, KeyError, TypeError, AttributeError) as error:
+        raise CatalogError(
+            f"{path} is damaged ({error}); delete it, and the list of images is rebuilt from the archives beside it"
+        ) from None
+
+
+def _entries(stored: Mapping[str, Mapping[str, str]]) -> dict[str, Entry]:
+    return {name: Entry(int(item["number"]), os.path.basename(item["archive"])) for name, item in stored.items()}
+
+
+def _recover(directory: str) -> Catalog:
+    """Replay the archives of a release that kept no catalog. Each load set its archive's modification time."""
+    catalog = Catalog()
+    if not os.path.isdir(directory):
+        return catalog
+    from argosy.deploy.images import archive_contents, archives
+
+    for path in archives.kept(directory):
+        with contextlib.suppress(ValueError):  # an interrupted load could leave a file that is no image archive
+            catalog = catalog.changed(archive_contents.names(path), os.path.basename(path))
+    return catalog
+
+
+def needs_migration(directory: str) -> bool:
+    """Return whether `directory` was written by a release that kept no catalog."""
+    return os.path.isdir(directory) and not os.path.exists(f"{directory}/{FILE}")
+
+
+def write(directory: str, catalog: Catalog) -> None:
+    """Replace the catalog, then delete every file that it does not refer to. Raises OSError."""
+    os.makedirs(directory, mode=0o700, exist_ok=True)
+    write_private(f"{directory}/{FILE}", json.dumps(asdict(catalog), indent=1))
+    drop_unused(directory, catalog)
+
+
+def drop_unused(directory: str, catalog: Catalog) -> None:
+    """Delete replaced archives and the leftovers of interrupted loads. Raises OSError."""
+    for name in set(os.listdir(directory)) - catalog.archives() - {FILE}:
+        os.unlink(f"{directory}/{name}")

@@ -1,0 +1,110 @@
+"""Imports, lists and removes the images of one node with containerd's client, `ctr`."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import subprocess
+from collections.abc import Collection, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from typing import Final
+
+from argosy.deploy.linux import time_limits
+from argosy.errors import UserError
+
+TIMEOUT_S: Final = 600.0
+_ENVIRONMENT: Final = {"GOMAXPROCS": "1", "GOGC": "400"}
+"""ctr is short-lived and mostly waits, so idle threads and garbage collection would be much of its CPU time."""
+_UNAVAILABLE: Final = re.compile(
+    r"failed to dial|cannot access socket|deadline exceeded|unavailable|connection (refused|reset|error)"
+    r"|error reading from server|transport is closing|not initialized",
+    re.IGNORECASE,
+)
+"""What ctr prints when containerd is slow or restarting, as opposed to when the archive is bad."""
+
+
+class CtrError(UserError):
+    """ctr failed; the message is its error output."""
+
+
+class RuntimeUnavailable(CtrError):
+    """containerd did not respond to ctr; another attempt may succeed."""
+
+
+@dataclass(frozen=True)
+class Ctr:
+    """A client of one containerd. Every method raises CtrError."""
+
+    socket: str
+    locks: Sequence[int] = ()
+    """File descriptors that ctr inherits, so that their locks last while it runs, even if its caller is killed."""
+
+    def names(self) -> set[str]:
+        """Return the names of all images."""
+        return set(self._run(["list", "--quiet"]).split())
+
+    def load(self, archive: str, names: Collection[str] | None = None) -> None:
+        """Import the images of an archive that have these names, or all of them."""
+        from argosy.deploy.images import archive_contents
+
+        platform = archive_contents.platform(archive)
+        line = ["import", *(["--platform", platform] if platform else ["--all-platforms"])]
+        try:
+            if names is None or set(archive_contents.names(archive)) <= set(names):
+                self._run([*line, archive])
+            else:
+                with _selection(archive, names) as stream:
+                    self._run([*line, "-"], stream)
+        except (OSError, ValueError) as error:
+            raise CtrError(str(error)) from None
+
+    def remove(self, names: Collection[str]) -> None:
+        """Remove these names, and the images that have no other tag."""
+        rows = [line.split() for line in self._run(["list"]).splitlines()[1:]]
+        digests = {row[0]: row[2] for row in rows}
+        # The CRI plugin also refers to each image by its ID and repository digest, which would keep it on disk.
+        aliases = {name for name in digests if name.startswith("sha256:") or "@sha256:" in name}
+        tagged = {digest for name, digest in digests.items() if name not in names and name not in aliases}
+        unused = {digests.get(name) for name in names} - tagged
+        self._run(["remove", "--sync", *(name for name in aliases if digests[name] in unused), *names])
+
+    def _run(self, arguments: Sequence[str], stdin: int = subprocess.DEVNULL) -> str:
+        limit_s = time_limits.step_s(TIMEOUT_S)
+        try:
+            done = subprocess.run(
+                ["ctr", "--address", self.socket, "--namespace", "k8s.io", "images", *arguments],
+                stdin=stdin,
+                capture_output=True,
+                text=True,
+                check=False,
+                timeout=limit_s,
+                env=_ENVIRONMENT | dict(os.environ),
+                pass_fds=self.locks,
+            )
+        except subprocess.TimeoutExpired:
+            raise CtrError(f"`ctr images {arguments[0]}` did not finish within {limit_s:g} s") from None
+        if done.returncode != 0:
+            output = (done.stderr or done.stdout).strip()
+            raise (RuntimeUnavailable if done.returncode < 0 or _UNAVAILABLE.search(output) else CtrError)(output)
+        return done.stdout
+
+
+@contextlib.contextmanager
+def _selection(archive: str, names: Collection[str]) -> Iterator[int]:
+    """Yield a pipe that delivers the archive with only these image names. A copy on disk could fill the disk."""
+    from argosy.deploy.images import archive_contents
+
+    def feed() -> None:
+        with contextlib.suppress(BrokenPipeError), open(writer, "wb") as stream:  # ctr reports why it stopped reading
+            archive_contents.write_selection(archive, names, stream)
+
+    reader, writer = os.pipe()
+    with ThreadPoolExecutor(max_workers=1) as pool:
+        feeding = pool.submit(feed)
+        try:
+            yield reader
+        finally:
+            os.close(reader)
+        feeding.result()

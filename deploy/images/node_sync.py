@@ -1,0 +1,98 @@
+"""Brings one node's containerd in line with the catalog of loaded images and the built-in images.
+
+A checkpoint file in the node's directory records which catalog entry each image name was last set to. A node that is
+up to date therefore costs one listing, and an image that a pod has pulled since under the same name is left alone.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Mapping
+from typing import Final
+
+from argosy.deploy.images.catalog import Catalog
+from argosy.deploy.images.ctr import Ctr, CtrError, RuntimeUnavailable
+from argosy.deploy.linux.files import write_private
+from argosy.deploy.spec.layout import Layout
+from argosy.errors import UserError
+
+BUILTIN: Final = "builtin"
+"""The checkpoint's version of a built-in image that was never replaced."""
+UNKNOWN: Final = ""
+"""The checkpoint's version of a name while it is being changed."""
+
+
+class ImportFailed(UserError):
+    """containerd did not accept images from one archive."""
+
+    def __init__(self, node: str, archive: str, names: list[str], reason: str) -> None:
+        super().__init__(f"{node}: cannot import {', '.join(names)} from {archive}: {reason}")
+        self.archive, self.names = archive, names
+
+
+def builtin_archive(layout: Layout) -> str:
+    """Return the path of the archive with the images that come with Argosy."""
+    return f"{layout.images}/builtin.tar"
+
+
+def is_behind(layout: Layout, catalog: Catalog, node: str) -> bool:
+    """Return whether the node has missed a load or a removal, judging by its checkpoint alone."""
+    applied = {name: version for name, version in _read_checkpoint(layout, node).items() if version != BUILTIN}
+    return applied != {name: entry.version for name, entry in catalog.for_node(node).items()}
+
+
+def sync(layout: Layout, catalog: Catalog, node: str, ctr: Ctr) -> list[ImportFailed]:
+    """Import and remove images until the node matches the catalog, and return the imports that failed.
+
+    The caller holds the node's lock. Raises CtrError, OSError.
+    """
+    from argosy.deploy.images import archive_contents
+
+    builtin = builtin_archive(layout)
+    sources = dict.fromkeys(archive_contents.names(builtin), builtin)
+    versions = dict.fromkeys(sources, BUILTIN)
+    for name, entry in catalog.for_node(node).items():
+        versions[name] = entry.version
+        if entry.archive:
+            sources[name] = f"{layout.loaded_images}/{entry.archive}"
+    applied, present = _read_checkpoint(layout, node), ctr.names()
+    stale = {name for name in applied.keys() | versions.keys() if applied.get(name) != versions.get(name)}
+    stale |= sources.keys() - present
+    if not stale:
+        return []
+    _write_checkpoint(layout, node, applied | dict.fromkeys(stale, UNKNOWN))
+    if unwanted := (stale & present) - sources.keys():
+        ctr.remove(unwanted)
+    failures = []
+    # The built-in images come last: a new node reports Ready once it has them.
+    for archive in sorted(
+        {sources[name] for name in stale & sources.keys()}, key=lambda path: (path == builtin, path)
+    ):
+        names = sorted(name for name in stale if sources.get(name) == archive)
+        try:
+            ctr.load(archive, names)
+        except RuntimeUnavailable:
+            raise
+        except CtrError as error:
+            failures.append(ImportFailed(node, archive, names, str(error)))
+            versions |= dict.fromkeys(names, UNKNOWN)
+    _write_checkpoint(layout, node, versions)
+    return failures
+
+
+def _checkpoint_path(layout: Layout, node: str) -> str:
+    return os.path.join(layout.node(node), "images.json")
+
+
+def _read_checkpoint(layout: Layout, node: str) -> dict[str, str]:
+    """Return the version of each image name. Without a readable checkpoint, every image is imported again."""
+    try:
+        with open(_checkpoint_path(layout, node), "rb") as file:
+            return dict(json.load(file))
+    except (FileNotFoundError, ValueError, TypeError):
+        return {}
+
+
+def _write_checkpoint(layout: Layout, node: str, versions: Mapping[str, str]) -> None:
+    write_private(_checkpoint_path(layout, node), json.dumps(versions, indent=1))

@@ -1,0 +1,104 @@
+"""Keeps the images of the supervisor's nodes in line with the catalog, whoever started the nodes.
+
+Each node is synced when it boots or is adopted, and again whenever its checkpoint differs from the catalog, which
+happens when `argosy image load` or `argosy image remove` is killed. The kubelet of a node that has missed a change is
+held back until the sync is done, so that pods do not start from an outdated image.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from typing import Final
+
+from argosy import logs
+from argosy.deploy.images import catalog, node_sync
+from argosy.deploy.lifecycle import image_loading
+from argosy.deploy.nodes import node
+from argosy.deploy.spec.layout import Layout
+
+CHECK_S: Final = 5.0
+MAX_BACKOFF_S: Final = 300.0
+MAX_HOLD_S: Final = 30.0
+"""After this long the kubelet starts even though images are still being imported."""
+
+log = logs.get("deploy.image_sync")
+
+
+class ImageSync:
+    """Runs one task for each running node."""
+
+    def __init__(self, layout: Layout) -> None:
+        self._layout = layout
+        # Imports can take minutes, and must not use up the threads that start processes.
+        self._pool = ThreadPoolExecutor(max_workers=image_loading.MAX_PARALLEL_NODES)
+        self._tasks: dict[str, asyncio.Task[None]] = {}
+        self._held: set[str] = set()
+        """Nodes whose kubelet waits for images."""
+        self._allowed: set[str] = set()
+        """Nodes whose kubelet waits for nothing else."""
+
+    async def before_boot(self, name: str) -> None:
+        """Hold the node's kubelet back if the node has missed a load or a removal."""
+        if await asyncio.to_thread(self._is_behind, name):
+            self._held.add(name)
+            node.keep_back(self._layout, name)
+
+    def let_go(self, name: str) -> None:
+        """Let the node's kubelet start as soon as the node has its images. Raises OSError."""
+        self._allowed.add(name)
+        if name not in self._held:
+            node.let_go(self._layout, name)
+
+    def start(self, name: str) -> None:
+        """Start syncing a node that has just booted or was adopted."""
+        self.stop(name)
+        self._tasks[name] = asyncio.create_task(self._keep(name), name=f"images of {name}")
+
+    def stop(self, name: str) -> None:
+        """Stop syncing a node that has ended."""
+        if task := self._tasks.pop(name, None):
+            task.cancel()
+
+    def close(self) -> None:
+        """Stop syncing all nodes."""
+        for name in list(self._tasks):
+            self.stop(name)
+
+    async def _keep(self, name: str) -> None:
+        loop, stopped = asyncio.get_running_loop(), threading.Event()
+        timer = loop.call_later(MAX_HOLD_S, self._release, name)
+        backoff_s, is_due = CHECK_S, True
+        try:
+            while True:
+                try:
+                    if is_due or await loop.run_in_executor(self._pool, self._is_behind, name):
+                        await loop.run_in_executor(
+                            self._pool, image_loading.converge, self._layout, [name], stopped.is_set
+                        )
+                    backoff_s, is_due = CHECK_S, False
+                except Exception as error:
+                    backoff_s, is_due = min(backoff_s * 2, MAX_BACKOFF_S), True
+                    log.error("cannot sync a node's images", node=name, error=error, retry_s=backoff_s)
+                self._release(name)
+                await asyncio.sleep(backoff_s)
+        finally:
+            timer.cancel()
+            stopped.set()
+
+    def _release(self, name: str) -> None:
+        if name not in self._held:
+            return
+        try:
+            if name in self._allowed:
+                node.let_go(self._layout, name)
+            self._held.discard(name)
+        except OSError as error:
+            log.error("cannot let a node's kubelet start", node=name, error=error)
+
+    def _is_behind(self, name: str) -> bool:
+        with contextlib.suppress(catalog.CatalogError, OSError):
+            return node_sync.is_behind(self._layout, catalog.read(self._layout.loaded_images), name)
+        return True  # the sync reports the error

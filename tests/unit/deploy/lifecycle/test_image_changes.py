@@ -1,0 +1,209 @@
+"""Nodes converge on the loaded images in load order. Each node here is a real containerd without a kubelet."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import subprocess
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from argosy.deploy.images import archives, builtin, catalog, oci
+from argosy.deploy.lifecycle import image_changes, image_loading
+from argosy.deploy.lifecycle.launch import LaunchError
+from argosy.deploy.linux import netns
+from argosy.deploy.linux.polling import wait_until
+from argosy.deploy.spec import cluster
+from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
+from argosy.deploy.spec.layout import Layout
+from argosy.deploy.supervisor import image_sync
+from tests.image_archives import docker_archive
+
+pytestmark = pytest.mark.root
+
+APP, OTHER, SHELL = "docker.io/library/app:dev", "docker.io/library/other:1", builtin.SHELL_NAMES[0]
+CONTAINERD = """version = 2
+root = "{0}/data"
+state = "{0}/state"
+disabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"]
+[grpc]
+address = "{0}/sock"
+"""
+
+
+def image(content: str, *names: str) -> oci.Image:
+    return oci.Image(names, [oci.Layer(files={"version": (content.encode(), 0o644)}).tar()], {"Cmd": [content]})
+
+
+class Nodes:
+    """Two nodes, which run only after `boot`."""
+
+    def __init__(self, layout: Layout, directory: Path, stack: contextlib.ExitStack) -> None:
+        self.layout, self._directory, self._stack = layout, directory, stack
+        self.running: dict[str, int] = {}
+        self._started: set[int] = set()
+
+    def socket(self, number: int) -> str:
+        return f"{self.layout.run}/{number}/sock"
+
+    def boot(self, number: int, *, converge: bool = True) -> None:
+        if number not in self._started:
+            self._started.add(number)
+            os.makedirs(self.layout.node(f"node-{number}"))
+            settings = self._directory / f"{number}.toml"
+            settings.write_text(CONTAINERD.format(os.path.dirname(self.socket(number))))
+            os.makedirs(os.path.dirname(self.socket(number)))
+            os.symlink(self._directory / f"data-{number}", f"{self.layout.run}/{number}/data")
+            (self._directory / f"data-{number}").mkdir()
+            process = subprocess.Popen(["containerd", "--config", settings], stderr=subprocess.DEVNULL)
+            self._stack.callback(process.wait)
+            self._stack.callback(process.kill)
+        self.running[f"node-{number}"] = number
+        if converge:
+            image_loading.converge(self.layout, [f"node-{number}"])
+
+    def archive(self, data: bytes) -> str:
+        path = self._directory / "image.tar"
+        path.write_bytes(data)
+        return str(path)
+
+    def load(self, *images: oci.Image, nodes: Sequence[str] = ()) -> None:
+        image_changes.load(self.layout, self.archive(oci.archive(images)), nodes, print)
+
+    def content(self, number: int) -> dict[str, str]:
+        """Return what each image of a node was built from, leaving out unchanged built-in images."""
+        ctr = ["ctr", "--address", self.socket(number), "--namespace", "k8s.io"]
+        found = {}
+        for name, _, digest, *_ in map(str.split, netns.tool([*ctr, "images", "list"]).splitlines()[1:]):
+            manifest = Path(
+                self._directory, f"data-{number}/io.containerd.content.v1.content/blobs/sha256", digest[7:]
+            )
+            found[name] = next(
+                word for word in ("builtin", "v1", "v2") if oci.digest(image(word).layers[0]) in manifest.read_text()
+            )
+        return {name: word for name, word in found.items() if word != "builtin"}
+
+    def archives(self) -> int:
+        return len(list(Path(self.layout.images).rglob("*.tar"))) - 1
+
+
+@pytest.fixture
+def nodes(layout: Layout, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Nodes]:
+    both = tuple(NodeConfig(f"node-{number}", number, 1, 1 << 30) for number in (1, 2))
+    cluster.save(replace(ClusterConfig(layout.name), nodes=both), layout)
+    with contextlib.ExitStack() as stack:
+        found = Nodes(layout, tmp_path, stack)
+        monkeypatch.setattr(builtin, "images", lambda: [image("builtin", builtin.PAUSE_IMAGE, SHELL)])
+        monkeypatch.setattr(image_loading, "running_pids", lambda _: found.running)
+        monkeypatch.setattr(image_loading, "runtime_socket", found.socket)
+        yield found
+
+
+def test_the_last_load_wins_and_replaced_archives_are_dropped(nodes: Nodes) -> None:
+    nodes.boot(1)
+    for version in ("v1", "v2", "v1"):
+        nodes.load(image(version, APP))
+        assert (nodes.content(1), nodes.archives()) == ({APP: version}, 1)
+    nodes.boot(2)
+    assert nodes.content(2) == {APP: "v1"}
+
+
+@pytest.mark.parametrize("form", ["oci", "docker"])
+def test_an_archive_is_kept_until_its_last_tag_is_gone(nodes: Nodes, form: str) -> None:
+    both = image("v1", APP, OTHER, "docker.io/library/third:1")
+    data = (
+        oci.archive([both]) if form == "oci" else docker_archive(replace(both, names=["app:dev", OTHER, "third:1"]))
+    )
+    image_changes.load(nodes.layout, nodes.archive(data), (), print)
+    nodes.load(image("v2", APP))
+    image_changes.remove(nodes.layout, ["third:1"])
+    nodes.boot(1)
+    assert (nodes.content(1), nodes.archives()) == ({APP: "v2", OTHER: "v1"}, 2)
+    for _ in range(2):
+        image_changes.remove(nodes.layout, ["other:1"])
+    assert (nodes.content(1), nodes.archives()) == ({APP: "v2"}, 1)
+    with pytest.raises(LaunchError, match=r"there is no image docker\.io/library/never:latest"):
+        image_changes.remove(nodes.layout, ["app:dev", "never"])
+    assert nodes.content(1) == {APP: "v2"}
+
+
+def test_a_stopped_node_catches_up_and_a_builtin_image_can_be_replaced(nodes: Nodes) -> None:
+    nodes.boot(1)
+    nodes.load(image("v1", APP, OTHER))
+    nodes.running.clear()
+    nodes.load(image("v2", APP, SHELL))
+    image_changes.remove(nodes.layout, [OTHER])
+    for _ in range(2):
+        nodes.boot(1)
+        assert nodes.content(1) == {APP: "v2", SHELL: "v2"}
+    with pytest.raises(LaunchError, match="comes with Argosy"):
+        image_changes.remove(nodes.layout, [builtin.PAUSE_IMAGE])
+    image_changes.remove(nodes.layout, ["busybox"])
+    assert nodes.content(1) == {APP: "v2"}
+    assert SHELL in image_loading.Ctr(nodes.socket(1)).names()
+
+
+def test_an_image_for_one_node_follows_load_order_too(nodes: Nodes) -> None:
+    nodes.load(image("v1", APP))
+    nodes.load(image("v2", APP, OTHER), nodes=["node-1"])
+    nodes.boot(1)
+    nodes.boot(2)
+    assert (nodes.content(1), nodes.content(2)) == ({APP: "v2", OTHER: "v2"}, {APP: "v1"})
+    nodes.load(image("v1", APP))
+    image_changes.remove(nodes.layout, [APP], ["node-2"])
+    assert (nodes.content(1), nodes.content(2)) == ({APP: "v1", OTHER: "v2"}, {})
+    image_loading.forget_node(nodes.layout, "node-1")
+    assert (set(catalog.read(nodes.layout.loaded_images).for_node("node-1")), nodes.archives()) == ({APP}, 1)
+
+
+def test_an_archive_that_containerd_rejects_changes_nothing(nodes: Nodes) -> None:
+    nodes.boot(1)
+    nodes.load(image("v1", APP))
+    damaged = nodes.archive(oci.archive([image("broken", APP, OTHER)]).replace(b"broken\0", b"kaputt\0"))
+    with pytest.raises(LaunchError, match=f"node-1: cannot import .* from {damaged}"):
+        image_changes.load(nodes.layout, damaged, (), print)
+    assert (nodes.content(1), nodes.archives()) == ({APP: "v1"}, 1)
+
+
+def test_archives_without_a_catalog_are_ordered_by_modification_time(nodes: Nodes) -> None:
+    directory = nodes.layout.loaded_images
+    paths = {word: archives.keep(nodes.archive(oci.archive([image(word, APP)])), directory) for word in ("v1", "v2")}
+    last, first = sorted(paths, key=paths.__getitem__)
+    os.utime(paths[first], (1000, 1000))
+    archives.keep(nodes.archive(b"left by an interrupted load"), directory)
+    nodes.boot(1)
+    assert (nodes.content(1), nodes.archives()) == ({APP: last}, 1)
+
+
+def test_the_supervisor_undoes_an_interrupted_load_before_the_kubelet_starts(
+    nodes: Nodes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    nodes.boot(1)
+    nodes.load(image("v1", APP))
+    write = catalog.write
+
+    def interrupt(directory: str, found: catalog.Catalog) -> None:
+        if OTHER in found.images:
+            raise KeyboardInterrupt
+        write(directory, found)
+
+    with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
+        patch.setattr(catalog, "write", interrupt)
+        nodes.load(image("v2", APP, OTHER))
+    assert nodes.content(1) == {APP: "v2", OTHER: "v2"}
+
+    async def boot() -> None:
+        go_ahead = Path(nodes.layout.go_ahead_file("node-1"))
+        with contextlib.closing(image_sync.ImageSync(nodes.layout)) as sync:
+            await sync.before_boot("node-1")
+            sync.let_go("node-1")
+            assert not go_ahead.exists()
+            sync.start("node-1")
+            assert await asyncio.to_thread(wait_until, go_ahead.exists, 20)
+
+    asyncio.run(boot())
+    assert nodes.content(1) == {APP: "v1"}
