@@ -1,5 +1,5 @@
-"""What must be there before a cluster, a control plane or a node can start; said with how to get it, before anything
-is changed."""
+"""Refuses a start that cannot work, before anything is changed: by the host checks in `checks`, and by those that
+need the cluster's configuration."""
 
 from __future__ import annotations
 
@@ -8,9 +8,13 @@ import socket
 from collections.abc import Collection
 from typing import Final
 
-from argosy import extra
 from argosy.deploy.linux import netns
-from argosy.deploy.machine import packages
+from argosy.deploy.machine.checks import all as checks
+from argosy.deploy.machine.checks import disk
+from argosy.deploy.machine.checks.disk import LEAST_FREE_BYTES as LEAST_FREE_BYTES
+from argosy.deploy.machine.checks.disk import file_system as file_system
+from argosy.deploy.machine.checks.ports import port_is_free as port_is_free
+from argosy.deploy.machine.checks.result import Plan, Result, Status
 from argosy.deploy.network import machine_network, pod_bridge, segments
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import AGENT_PORT
@@ -20,8 +24,6 @@ from argosy.ip_families import IPV6
 from argosy.places import POD_BRIDGE, STATE_ROOT
 
 PORTS_TRIED: Final = 100
-LEAST_FREE_BYTES: Final = 256 << 20
-"""A cluster of three nodes writes 50 MiB at first; with less than this its nodes are under disk pressure soon."""
 _ROOT: Final = (
     "a cluster needs root (namespaces, mounts, control groups): run it with sudo, or have the API only: "
     "`argosy up --api-only`"
@@ -34,7 +36,7 @@ class NotReady(UserError):
 
 def check(*, uplink: bool) -> None:
     """For nodes, with or without a control plane. Raises NotReady."""
-    _check(packages.missing(uplink=uplink))
+    _check(Plan(uplink=uplink, is_start=True))
     try:
         pod_bridge.check()
     except netns.CommandError as error:
@@ -52,7 +54,7 @@ def check_tunnel(config: ClusterConfig) -> None:
 
 def check_server() -> None:
     """For a control plane without nodes. Raises NotReady."""
-    _check([] if packages.is_there("ip") else ["ip"])
+    _check(Plan(nodes=False, is_start=True))
 
 
 def check_families(config: ClusterConfig) -> None:
@@ -67,42 +69,21 @@ def check_root() -> None:
         raise NotReady(_ROOT)
 
 
-def _check(missing: list[str]) -> None:
-    problems = []
-    if os.geteuid() != 0:
-        problems.append(_ROOT)
-    if missing:
-        problems.append(f"this machine lacks {', '.join(missing)}: `argosy setup` installs that")
-    if lacking := extra.advice():
-        problems.append(lacking)
-    if not os.path.isdir("/sys/fs/cgroup") or not os.listdir("/sys/fs/cgroup"):
-        problems.append("no control groups are mounted on /sys/fs/cgroup")
-    problems += _lack_of_room(STATE_ROOT)
+def examine() -> list[tuple[str, Result]]:
+    """Return the results of every host check, each with the name of its check."""
+    return list(checks.run(Plan(uplink=has_default_route())))
+
+
+def _check(plan: Plan) -> None:
+    """Print the warnings. Raises NotReady with the problems."""
+    problems = [] if os.geteuid() == 0 else [_ROOT]
+    for _, result in checks.run(plan):
+        if result.status is Status.PROBLEM:
+            problems.append(str(result))
+        elif result.status is Status.WARNING:
+            print(f"Note: {result}.")
     if problems:
         raise NotReady("\n".join(problems))
-
-
-def _lack_of_room(folder: str) -> list[str]:
-    while not os.path.isdir(folder):
-        folder = os.path.dirname(folder)
-    found = os.statvfs(folder)
-    free_bytes = found.f_bavail * found.f_frsize
-    if free_bytes >= LEAST_FREE_BYTES:
-        return []
-    return [
-        f"{folder} has {free_bytes >> 20} MiB free, and a cluster needs {LEAST_FREE_BYTES >> 20}: make room there"
-    ]
-
-
-def port_is_free(port: int, host: str = "127.0.0.1", kind: socket.SocketKind = socket.SOCK_STREAM) -> bool:
-    with netns.socket_for(host, kind) as sock:
-        if kind is socket.SOCK_STREAM:
-            sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        try:
-            sock.bind((host, port))
-        except OSError:
-            return False
-    return True
 
 
 def check_server_ports(config: ClusterConfig) -> None:
@@ -157,22 +138,7 @@ def choose_port(asked: int, default: int, excluded: Collection[int] = ()) -> int
 def check_file_system(config: ClusterConfig) -> None:
     """Nodes without a disk of their own keep pods' file systems where an overlay can be. Raises NotReady."""
     if any(not node.disk_bytes for node in config.nodes) and file_system(STATE_ROOT) == "overlay":
-        raise NotReady(
-            f"{STATE_ROOT} is on an overlay, as in a container, where pods cannot have their own: "
-            f"mount a volume there, or `mount -t tmpfs tmpfs {STATE_ROOT}`"
-        )
-
-
-def file_system(folder: str, mounts: str = "/proc/self/mountinfo") -> str:
-    """The kind of the one that `folder` is on, or would be."""
-    kind, deepest = "", 0
-    with open(mounts, encoding="utf-8") as file:
-        for line in file:
-            left, _, right = line.partition(" - ")
-            point = left.split()[4].rstrip("/")
-            if f"{folder}/".startswith(f"{point}/") and len(point) >= deepest:
-                kind, deepest = right.split()[0], len(point)
-    return kind
+        raise NotReady(str(disk.OVERLAY))
 
 
 def has_default_route() -> bool:

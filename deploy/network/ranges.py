@@ -47,7 +47,7 @@ def choose(config: ClusterConfig) -> str:
     ipv6 = IPV6 in config.families
     own = map(ipaddress.ip_network, (*config.pod_ranges, *config.service_ranges))
     others = map(ipaddress.ip_network, of_others(config.name).values())
-    taken = [*_networks(ipv6), *others, *map(ipaddress.ip_network, named), *own]
+    taken = [*networks(ipv6), *others, *map(ipaddress.ip_network, named), *own]
     for candidate in CANDIDATES:
         if not any(wanted.overlaps(network) for wanted in _of_lan(candidate, ipv6) for network in taken):
             return candidate
@@ -56,7 +56,7 @@ def choose(config: ClusterConfig) -> str:
 
 def check(lan: str, *, ipv6: bool = False) -> None:
     """Raises TakenError when a network of this machine overlaps the range, CommandError."""
-    for network, device in _networks(ipv6).items():
+    for network, device in networks(ipv6).items():
         for wanted in _of_lan(lan, ipv6):
             if network.overlaps(wanted):
                 raise TakenError(f"{wanted} is in use on this machine: it has a route for {network} by {device}")
@@ -66,7 +66,7 @@ def _of_lan(lan: str, ipv6: bool) -> list[Network]:
     return [ipaddress.ip_network(text) for text in ((lan, lan_ipv6(lan)) if ipv6 else (lan,))]
 
 
-def _networks(ipv6: bool) -> dict[Network, str]:
+def networks(ipv6: bool) -> dict[Network, str]:
     """Where this machine's routes lead, those to its own addresses among them, and by which device."""
     found = {}
     for family, least_bits in (("-4", LEAST_BITS), ("-6", LEAST_BITS_IPV6))[: 1 + ipv6]:

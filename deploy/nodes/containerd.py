@@ -1,15 +1,13 @@
 """containerd's configuration on a node. Pure text; `argosy.deploy.nodes.node` writes it into the node.
 
 What it sets and why: no raise of oom_score_adj and no RLIMITs (machines without CAP_SYS_RESOURCE), crun where it
-runs, the sandbox image that is loaded at start, a streaming server on a free port of loopback (a node may share the
+works, the sandbox image that is loaded at start, a streaming server on a free port of loopback (a node may share the
 machine's network), registries by `certs.d`; plugins that are not used are left out (memory, start-up).
 """
 
 from __future__ import annotations
 
 import os
-import re
-import subprocess
 import tomllib
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
@@ -18,7 +16,8 @@ from urllib.parse import urlsplit
 from argosy.deploy.config import loopback_registries, registry_hosts, registry_passwords, toml
 from argosy.deploy.config.registry_hosts import CERTS
 from argosy.deploy.images.builtin import PAUSE_IMAGE
-from argosy.deploy.linux import programs
+from argosy.deploy.linux import programs, versions
+from argosy.deploy.nodes import oci_runtime
 from argosy.deploy.spec.cluster import ClusterConfig, Mount
 from argosy.deploy.spec.layout import Layout, lan_ipv6
 from argosy.ip_families import IPV6
@@ -45,13 +44,8 @@ _UNUSED = (
 
 
 def runtime() -> str:
-    """`crun` where it is installed and starts, else `runc`."""
-    path = programs.find("crun")
-    if path is not None:
-        done = subprocess.run([path, "--version"], capture_output=True, check=False)
-        if done.returncode == 0:
-            return "crun"
-    return "runc"
+    """Return the OCI runtime that works with the installed containerd, which is chosen again at each boot."""
+    return oci_runtime.installed().choice() or "runc"
 
 
 def user_namespaces_handler(config: ClusterConfig) -> str:
@@ -67,16 +61,15 @@ def program() -> str:
 
 def search_path() -> str:
     """PATH in a node. containerd takes the first shim and runc on it, which must not be those of an older one."""
-    folder = os.path.dirname(program())
-    is_usual = os.path.realpath(folder) in programs.SYSTEM.split(":")
-    return programs.SYSTEM if is_usual else f"{folder}:{programs.SYSTEM}"
+    found = [program(), *filter(None, [programs.find("runc")])]
+    usual = programs.SYSTEM.split(":")
+    others = [folder for folder in map(os.path.dirname, found) if os.path.realpath(folder) not in usual]
+    return ":".join([*dict.fromkeys(others), *usual])
 
 
 def release() -> tuple[int, ...]:
-    """(1, 6); empty where it does not say. Raises OSError."""
-    said = subprocess.run([program(), "--version"], capture_output=True, text=True, check=False).stdout
-    found = re.search(r" v?(\d+)\.(\d+)", said)
-    return tuple(map(int, found.groups())) if found else ()
+    """Return containerd's major and minor version, such as (1, 6); empty if it is unknown."""
+    return (versions.of(program()) or ())[:2]
 
 
 def cni_bin_folder() -> str:

@@ -30,13 +30,17 @@ def setup(
     those that the packages bring do not start, neither now nor at boot."""
     from argosy import extra
     from argosy.deploy.machine import installation, kubectl, packages
+    from argosy.deploy.machine.checks import runtime
 
     extra.check()
     distribution = packages.distribution()
     lacking = packages.missing(optional=True, tests=tests)
+    if "runc" not in lacking and "crun" not in lacking and runtime.lacks_runc():
+        lacking.append("runc")
     names = packages.names(lacking, distribution.family)
     copied = _kubectl_to_copy()
     if not names and copied is None:
+        _check_host()
         print("Nothing is missing.")
         return
     if names:
@@ -57,7 +61,18 @@ def setup(
         installation.install(names)
     if copied is not None:
         kubectl.install(copied)
+    _check_host()
     print(f"Everything is there; `{own_name()} up` starts a cluster.")
+
+
+def _check_host() -> None:
+    """Print what installing packages does not fix. It fails nothing, as an image may be built for another host."""
+    from argosy.cli.machines import doctor
+    from argosy.deploy.machine import preflight
+    from argosy.deploy.machine.checks.result import Status
+
+    left = [(name, result) for name, result in preflight.examine() if name != "kubectl"]
+    doctor.show([(name, result) for name, result in left if result.status in (Status.PROBLEM, Status.WARNING)])
 
 
 def _kubectl_to_copy() -> Kubectl | None:

@@ -1,0 +1,46 @@
+"""`argosy doctor`: checks whether this host can run clusters, and prints a fix for each problem."""
+
+from __future__ import annotations
+
+import json
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import asdict
+from typing import TYPE_CHECKING
+
+import typer
+
+from argosy.cli.options import OutputOption, check_output
+
+if TYPE_CHECKING:
+    from argosy.deploy.machine.checks.result import Result
+
+
+def register(app: typer.Typer) -> None:
+    app.command("doctor")(doctor)
+
+
+def doctor(output: OutputOption = "text") -> None:
+    """Check this host and print a fix for each problem. It changes nothing, and exits with 1 on a problem."""
+    from argosy.deploy.machine import preflight
+    from argosy.deploy.machine.checks.result import Status
+
+    as_json, found = check_output(output), preflight.examine()
+    counts = Counter(result.status for _, result in found)
+    if as_json:
+        checks = [{"check": name, **asdict(result)} for name, result in found]
+        print(json.dumps({"ok": not counts[Status.PROBLEM], "checks": checks}, indent=1))
+    else:
+        show(found)
+        problems, warnings, skipped = (counts[item] for item in (Status.PROBLEM, Status.WARNING, Status.NOT_CHECKED))
+        print(f"Problems: {problems}. Warnings: {warnings}. Not checked: {skipped}.")
+    if counts[Status.PROBLEM]:
+        raise typer.Exit(1)
+
+
+def show(found: Sequence[tuple[str, Result]]) -> None:
+    """Print each result on a line, with its fix below it."""
+    for name, result in found:
+        print(f"{result.status:<12} {name:<10} {result.message}")
+        if result.fix:
+            print(f"{'':<23} Fix: {result.fix}".replace("\n", f"\n{'':<29}"))

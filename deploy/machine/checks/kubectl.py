@@ -1,0 +1,19 @@
+"""Checks the kubectl on the PATH."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from argosy.deploy.machine import kubectl
+from argosy.deploy.machine.checks.result import Plan, Result, Status
+
+
+def check(_plan: Plan) -> Iterator[Result]:
+    """Report a kubectl that is missing or too old for the documented commands."""
+    found = kubectl.on_path()
+    if found is not None and found.is_new_enough:
+        yield Result(Status.OK, f"{found.path} is 1.{found.minor}")
+    else:
+        state = f"{found.path} is 1.{found.minor}" if found is not None else "there is none"
+        message = f"kubectl 1.{kubectl.LEAST_MINOR} or newer is needed, and {state}"
+        yield Result(Status.WARNING, message, "run `sudo argosy setup`")

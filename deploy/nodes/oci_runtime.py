@@ -1,0 +1,50 @@
+"""Chooses the OCI runtime that works with the installed containerd. crun is preferred, as it starts pods faster.
+
+crun before 1.14.3 rejects a bundle whose `ociVersion` does not contain "1.0" ("unknown version specified", in its
+src/libcrun/container.c). containerd writes the version of the runtime-spec module that it was built with: 1.0.2 in
+1.6, 1.1.0 in upstream's 1.7, and 1.2.0 or newer from 2.0 on. Distributions build 1.7 with their own, newer module, so
+that pair is only a last resort. runc does not check the field.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final
+
+from argosy.deploy.linux import programs, versions
+from argosy.deploy.linux.versions import Version
+
+CRUN_FOR_ANY_SPEC: Final = (1, 14, 3)
+CONTAINERD_MAY_CLASH: Final = (1, 7)
+CONTAINERD_CLASHES: Final = (2, 0)
+
+
+@dataclass(frozen=True)
+class Installed:
+    """The versions on this machine; None stands for a program that is missing or does not run."""
+
+    containerd: Version | None
+    crun: Version | None
+    runc: Version | None
+
+    def __str__(self) -> str:
+        found = {"containerd": self.containerd, "crun": self.crun, "runc": self.runc}
+        return ", ".join(f"no {name}" if at is None else f"{name} {versions.text(at)}" for name, at in found.items())
+
+    def choice(self) -> str | None:
+        """Return the runtime to use, or None if neither can start a pod."""
+        if self._crun_suits(CONTAINERD_MAY_CLASH):
+            return "crun"
+        if self.runc is not None:
+            return "runc"
+        return "crun" if self._crun_suits(CONTAINERD_CLASHES) else None
+
+    def _crun_suits(self, clash_from: Version) -> bool:
+        if self.crun is None:
+            return False
+        return self.crun >= CRUN_FOR_ANY_SPEC or (self.containerd or ()) < clash_from
+
+
+def installed() -> Installed:
+    """Return the versions of the programs that a node started now would run."""
+    return Installed(*(versions.of(programs.find(name)) for name in ("containerd", "crun", "runc")))
