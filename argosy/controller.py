@@ -24,7 +24,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from typing import ClassVar, Generic, NamedTuple, TypeVar
 
-from argosy import logs
+from argosy import background, logs
 from argosy.client import Client, Resource
 from argosy.events import EventRecorder
 from argosy.host import Host
@@ -149,9 +149,9 @@ class Controller(Generic[C]):
     async def run(self) -> None:
         for informer in self._informers.values():
             await informer.wait_synced()
-        loop = asyncio.get_running_loop()
-        tasks = [loop.create_task(run_workers(self.queue, self.reconcile, count=self.workers, name=self.name))]
-        tasks += [loop.create_task(_forever(each)) for each in self.loops()]
+        workers = run_workers(self.queue, self.reconcile, count=self.workers, name=self.name)
+        tasks = [background.spawn(workers, self.name)]
+        tasks += [background.spawn(_forever(each), self.name) for each in self.loops()]
         try:
             await asyncio.gather(*tasks)
         finally:
@@ -190,6 +190,7 @@ async def _forever(loop: Loop) -> None:
     raise RuntimeError("a controller's loop ended by itself")
 
 
+@background.owner
 async def run_controllers(
     context: Context[C],
     kinds: Sequence[type[Controller[C]]],
@@ -204,7 +205,7 @@ async def run_controllers(
     started(controllers)
     loop = asyncio.get_running_loop()
     tasks = [loop.create_task(_keep(each), name=each.name) for each in controllers]
-    tasks += [loop.create_task(recorder.run()) for recorder in context.recorders]
+    tasks += [background.spawn(recorder.run(), "events") for recorder in context.recorders]
     context.informers.start()
     try:
         await asyncio.gather(*tasks)

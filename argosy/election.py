@@ -14,7 +14,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Final
 
-from argosy import logs
+from argosy import background, logs
 from argosy.client import Client
 from argosy.host import Host
 from argosy.objects import meta
@@ -82,7 +82,7 @@ class LeaderElector:
             self.is_leader = True
             log.info("became leader", lease=self._config.name, identity=self._config.identity)
             leading = asyncio.ensure_future(lead())
-            renewing = asyncio.get_running_loop().create_task(self._renew_until_lost())
+            renewing = background.spawn(self._renew_until_lost(), "lease renewal")
             lost = False
             try:
                 await _first(leading, renewing)

@@ -18,7 +18,7 @@ from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Final, Protocol
 
-from argosy import logs
+from argosy import background, logs
 from argosy.client import Client, Event, EventType, ObjectList, Resource
 from argosy.host import Host
 from argosy.objects import meta
@@ -518,4 +518,4 @@ class InformerFactory:
 
     def _start(self, key: tuple[str, ...]) -> None:
         name = f"informer {key[2]}"
-        self._tasks[key] = asyncio.get_running_loop().create_task(self._informers[key].run(), name=name)
+        self._tasks[key] = background.essential(self._informers[key].run(), name)

@@ -16,7 +16,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from typing import Final
 
-from argosy import logs
+from argosy import background, logs
 from argosy.daemon.exposition import Lines, family, head, histogram
 from argosy.host import Clock
 from argosy.objects.errors import ApiError
@@ -200,10 +200,7 @@ def families(queues: Mapping[str, WorkQueue]) -> Iterator[Lines]:
 async def run_workers(queue: WorkQueue, reconcile: Reconcile, *, count: int, name: str) -> None:
     """Work the queue with `count` workers until cancelled. A failing key is tried again, unless its namespace is
     terminating; no failure ends a worker."""
-    tasks = [
-        asyncio.get_running_loop().create_task(_work(queue, reconcile, name), name=f"{name} worker {number}")
-        for number in range(count)
-    ]
+    tasks = [background.spawn(_work(queue, reconcile, name), f"{name} worker {number}") for number in range(count)]
     try:
         await asyncio.gather(*tasks)
     finally:

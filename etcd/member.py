@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Callable, Coroutine
 from contextlib import ExitStack
 
-from argosy import logs
+from argosy import background, logs
 from argosy.daemon.flags import missing
 from argosy.etcd import errors, service
 from argosy.etcd.assembly import Callbacks, Given, assemble
@@ -121,6 +121,7 @@ class Member:
 
     # Life
 
+    @background.owner
     async def run(self) -> None:
         """Until `stop` or cancellation. Raises DiskLost, Removed, WalCorrupt, SnapshotCorrupt, WalFailed, OSError."""
         loop = asyncio.get_running_loop()
@@ -314,7 +315,7 @@ class Member:
             self.raft.compact()
 
     def _spawn(self, work: object) -> asyncio.Task[None]:
-        task: asyncio.Task[None] = asyncio.get_running_loop().create_task(work)  # type: ignore[arg-type]
+        task: asyncio.Task[None] = background.spawn(work, "member job")  # type: ignore[arg-type]
         self._background[task] = None
         task.add_done_callback(lambda done: self._background.pop(done, None))
         return task

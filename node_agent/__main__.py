@@ -16,7 +16,7 @@ from dataclasses import replace
 import aiohttp.web  # noqa: F401  # by the server, at once: what is loaded here is shared (deploy/supervisor/zygote.py)
 import uvloop
 
-from argosy import logs
+from argosy import background, logs
 from argosy.client import Client
 from argosy.daemon.api_calls import ApiCalls
 from argosy.daemon.flags import parse
@@ -160,7 +160,7 @@ async def main(config: Config) -> None:
 async def _run(agent: NodeAgent, jobs: Sequence[Coroutine[object, object, None]]) -> None:
     """Until a signal ends the agent, or a job fails."""
     loop = asyncio.get_running_loop()
-    tasks = [loop.create_task(job) for job in jobs]
+    tasks = [background.spawn(job, "kubelet") for job in jobs]
     whole = asyncio.gather(*tasks)
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, whole.cancel)
@@ -171,7 +171,7 @@ async def _run(agent: NodeAgent, jobs: Sequence[Coroutine[object, object, None]]
         finally:
             whole.cancel()
 
-    loop.add_signal_handler(signal.SIGPWR, lambda: tasks.append(loop.create_task(stop_node())))
+    loop.add_signal_handler(signal.SIGPWR, lambda: tasks.append(background.spawn(stop_node(), "node shutdown")))
     try:
         await whole
     except asyncio.CancelledError:

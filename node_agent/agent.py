@@ -10,7 +10,7 @@ import asyncio
 import functools
 from collections.abc import Coroutine, Mapping, Sequence
 
-from argosy import instance_metadata, logs
+from argosy import background, instance_metadata, logs
 from argosy.client import Client
 from argosy.events import EventRecorder
 from argosy.host import Host
@@ -100,6 +100,7 @@ class NodeAgent:
         self._network_error = ""
         self._new_range = asyncio.Event()
 
+    @background.owner
     async def run(self) -> None:
         """Until cancelled."""
         jobs: list[tuple[str, Coroutine[object, object, None]]] = [
@@ -126,8 +127,7 @@ class NodeAgent:
             jobs.append(("device drivers", self._dra.drivers.run()))
         if self.config.cloud:
             jobs.append(("spot notices", self._run_interruption()))
-        loop = asyncio.get_running_loop()
-        tasks = [loop.create_task(job, name=name) for name, job in jobs]
+        tasks = [background.spawn(job, name) for name, job in jobs]
         self._pod_informer.add_handler(added=self.objects.hold, updated=lambda _old, new: self.objects.hold(new))
         self._node_informer.add_handler(
             added=self._node_changed, updated=lambda _old, new: self._node_changed(new), deleted=self._node_changed
@@ -284,11 +284,10 @@ class NodeAgent:
             except (RuntimeFailure, OSError) as error:
                 log.warning("the runtime is not ready yet", error=error)
                 await asyncio.sleep(RETRY_S / 4)
-        loop = asyncio.get_running_loop()
-        beside = [loop.create_task(self.relister.run(), name="relist")]
+        beside = [background.essential(self.relister.run(), "relist")]
         if self.machine.manifests is not None:
             static = StaticPods(self.context, self.pods, self._pod_informer, self.registration)
-            beside.append(loop.create_task(static.run(self.machine.manifests), name="static pods"))
+            beside.append(background.essential(static.run(self.machine.manifests), "static pods"))
         try:
             await self.pods.run(self.relister, after=self._service_informer.wait_synced)
         finally:

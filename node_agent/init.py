@@ -18,7 +18,7 @@ from dataclasses import dataclass, field, fields
 from typing import Any
 
 from argosy.host import Clock, RealClock
-from argosy.log_rotation import rotate
+from argosy.log_rotation import open_output, rotate
 from argosy.places import NODE_STATUS_FILE
 
 BACKOFF_FIRST_S = 0.1
@@ -91,7 +91,10 @@ class Init:
             waiting = self._start_due(now)
             if now >= housekeeping_s:
                 for service in self.services:
-                    rotate(service.log)
+                    try:
+                        rotate(service.log)
+                    except OSError as error:
+                        _say(f"cannot rotate {service.log}: {error}")
                 housekeeping_s = now + HOUSEKEEPING_S
             wake_s = min([housekeeping_s, *(item.due_s for item in self.services if not item.pid)])
             timeout_s = max(0.0, wake_s - now)
@@ -115,16 +118,22 @@ class Init:
             if held or (service.after and not os.path.exists(service.after)):
                 waiting = True
                 continue
-            service.pid = self._spawn(service)
             service.started_s = now
+            try:
+                service.pid = self._spawn(service)
+            except OSError as error:
+                self._ended(service, f"a failed start ({error})")
             self._report()
         return waiting
 
     def _spawn(self, service: Service) -> int:
-        os.makedirs(os.path.dirname(service.log), exist_ok=True)
-        flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND
-        if self.forks and not service.restarts and "-m" in service.arguments:
-            return self._fork(service, flags)
+        """Start a service and return its pid. Raises OSError."""
+        with open_output(service.log, 0o640) as output:
+            if self.forks and not service.restarts and "-m" in service.arguments:
+                return self._fork(service, output.fileno())
+            return self._execute(service, output.fileno())
+
+    def _execute(self, service: Service, log: int) -> int:
         spawn = functools.partial(
             os.posix_spawn,
             service.arguments[0],
@@ -132,7 +141,7 @@ class Init:
             {**self.environment, **service.environment},
             file_actions=[
                 (os.POSIX_SPAWN_OPEN, 0, "/dev/null", os.O_RDONLY, 0),
-                (os.POSIX_SPAWN_OPEN, 1, service.log, flags, 0o640),
+                (os.POSIX_SPAWN_DUP2, log, 1),
                 (os.POSIX_SPAWN_DUP2, 1, 2),
             ],
             setsigmask=[],
@@ -142,17 +151,16 @@ class Init:
         except NotImplementedError:  # a Python built for old systems, such as conda's
             return spawn(setpgroup=0)
 
-    def _fork(self, service: Service, flags: int) -> int:
+    def _fork(self, service: Service, log: int) -> int:
         pid = os.fork()
         if pid != 0:
             return pid
         try:
             os.setsid()
-            null, log = os.open("/dev/null", os.O_RDONLY), os.open(service.log, flags, 0o640)
+            null = os.open("/dev/null", os.O_RDONLY)
             for number, fd in enumerate((null, log, log)):
                 os.dup2(fd, number)
             os.close(null)
-            os.close(log)
             signal.pthread_sigmask(signal.SIG_SETMASK, [])
             os.environ.clear()
             os.environ.update(self.environment)
@@ -171,21 +179,22 @@ class Init:
                 break
             for service in self.services:
                 if service.pid == pid:
-                    self._ended(service, os.waitstatus_to_exitcode(status))
+                    code = os.waitstatus_to_exitcode(status)
+                    self._ended(service, f"signal {-code}" if code < 0 else f"code {code}")
                     changed = True
         if changed:
             self._report()
 
-    def _ended(self, service: Service, code: int) -> None:
+    def _ended(self, service: Service, how: str) -> None:
         now = self.clock.monotonic()
         service.pid = 0
-        service.exit = f"signal {-code}" if code < 0 else f"code {code}"
+        service.exit = how
         service.restarts += 1
         if now - service.started_s >= STEADY_S:
             service.backoff_s = BACKOFF_FIRST_S
         service.due_s = now + service.backoff_s
         service.backoff_s = min(service.backoff_s * 2, BACKOFF_LAST_S)
-        print(f"{service.name} ended with {service.exit}; next start in {service.due_s - now:.1f} s", flush=True)
+        _say(f"{service.name} ended with {service.exit}; next start in {service.due_s - now:.1f} s")
 
     def _report(self) -> None:
         with contextlib.suppress(OSError):
@@ -223,6 +232,12 @@ class Init:
                 if service.pid:
                     with contextlib.suppress(ProcessLookupError):
                         os.kill(service.pid, signal.SIGKILL)
+
+
+def _say(line: str) -> None:
+    """Write a line to the node's log. A full disk loses the line, and must not end PID 1."""
+    with contextlib.suppress(OSError):
+        os.write(1, f"{line}\n".encode(errors="replace"))
 
 
 def load(path: str) -> Init:

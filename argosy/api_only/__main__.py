@@ -15,7 +15,7 @@ from collections.abc import Coroutine
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from argosy import logs
+from argosy import background, logs
 from argosy.daemon import flags, loading, process_memory
 from argosy.daemon.flags import option
 from argosy.deploy.lifecycle.api_only import READY
@@ -65,12 +65,12 @@ async def _serve(layout: Layout, control_plane: ControlPlane, renewing: Coroutin
         loop.add_signal_handler(number, control_plane.stop)
     server = await control_requests.serve(layout, control_plane.stop, control_plane.save_store)
     jobs = (
-        process_memory.tend(),
+        background.restarting(process_memory.tend, "memory upkeep"),
         process_memory.spare_cache(control_plane.ready),
         _say_ready(control_plane),
         renewing,
     )
-    tending = [loop.create_task(job) for job in jobs]
+    tending = [background.spawn(job, "upkeep") for job in jobs]
     try:
         await control_plane.run()
     finally:

@@ -21,7 +21,7 @@ from typer.core import TyperGroup
 from argosy import places
 from argosy.cli import ctrl_c
 from argosy.cli.options import own_name, version_line
-from argosy.errors import UserError
+from argosy.errors import UserError, message_of
 
 COMMANDS: Final = {
     "up": "clusters",
@@ -170,7 +170,7 @@ def describe(error: Exception) -> str:
     """An error of the operating system by its file, not by its number."""
     if isinstance(error, OSError) and error.strerror:
         return f"{error.filename}: {error.strerror}" if error.filename else error.strerror
-    return str(error)
+    return message_of(error)
 
 
 def _sudo_line() -> str:

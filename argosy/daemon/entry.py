@@ -8,6 +8,7 @@ import signal
 from collections.abc import Coroutine
 from typing import Protocol
 
+from argosy import background
 from argosy.client import Client
 from argosy.daemon.api_calls import ApiCalls
 from argosy.wire.http2.network import Http2Network
@@ -45,6 +46,7 @@ async def together(*parts: Runs) -> None:
             group.create_task(part.run())
 
 
+@background.owner
 async def until_signalled(work: Coroutine[object, object, None]) -> None:
     """Run it until it ends or raises, or is cancelled by SIGTERM or SIGINT."""
     running = asyncio.ensure_future(work)

@@ -38,7 +38,8 @@ def leave(code: str | int | None) -> NoReturn:
 
     As for the children of `multiprocessing`, files that are still open are not flushed."""
     if not isinstance(code, int | None):
-        print(code, file=sys.stderr)
+        with contextlib.suppress(OSError):
+            print(code, file=sys.stderr)
         code = 1
     threading._shutdown()  # type: ignore[attr-defined]
     atexit._run_exitfuncs()

@@ -19,6 +19,7 @@ from typing import Any, Final
 
 import orjson
 
+from argosy import background
 from argosy.client import Client, Resource
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
@@ -134,7 +135,7 @@ class Pods(Resource):
                     name, command, namespace=namespace, container=container, stdin=stdin is not None
                 ) as process,
             ):
-                feeding = asyncio.create_task(_feed(process, stdin or b""))
+                feeding = background.spawn(_feed(process, stdin or b""), "exec stdin")
                 try:
                     async for channel, data in process:
                         output[channel].append(data)

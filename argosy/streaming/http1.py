@@ -14,6 +14,7 @@ from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from argosy.errors import message_of
 from argosy.streaming.pipe import CHUNK_BYTES, StreamPipe
 
 CONNECT_TIMEOUT_S: Final = 10.0
@@ -275,9 +276,9 @@ async def exchange(
         if isinstance(error, asyncio.IncompleteReadError | asyncio.LimitOverrunError | ValueError):
             raise HttpFailure("the answer is not HTTP") from None
         if isinstance(error, ConnectionError):
-            raise NoAnswer(str(error)) from None
+            raise NoAnswer(message_of(error)) from None
         if isinstance(error, OSError) and not isinstance(error, HttpFailure):
-            raise HttpFailure(str(error)) from None
+            raise HttpFailure(message_of(error)) from None
         raise
     return Response(status, answered, connection, keep, bodyless=bodyless, sending=sending)
 

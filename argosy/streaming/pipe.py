@@ -9,6 +9,8 @@ import asyncio
 import contextlib
 from typing import Final, Protocol
 
+from argosy import background
+
 CHUNK_BYTES: Final = 64 << 10
 
 
@@ -90,7 +92,7 @@ async def relay(one: Pipe, two: Pipe) -> None:
                 await target.write(data)
             await target.end()
 
-    tasks = [asyncio.ensure_future(forward(one, two)), asyncio.ensure_future(forward(two, one))]
+    tasks = [background.spawn(forward(one, two), "stream relay"), background.spawn(forward(two, one), "stream relay")]
     try:
         await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
     finally:

@@ -15,6 +15,8 @@ import contextlib
 from collections import deque
 from typing import Final
 
+from argosy import background
+from argosy.errors import message_of
 from argosy.streaming import spdy
 from argosy.streaming.pipe import Pipe
 
@@ -275,7 +277,7 @@ class Session:
             try:
                 await self._pipe.write(self._codec.encode(frame))
             except OSError as error:
-                raise Closed(str(error)) from None
+                raise Closed(message_of(error)) from None
 
     def forget(self, stream: Stream) -> None:
         self._streams.pop(stream.number, None)
@@ -292,7 +294,7 @@ class Session:
             with contextlib.suppress(Closed):
                 await stream.reset()
 
-        task = asyncio.ensure_future(body())
+        task = background.spawn(body(), "stream reset")
         self._resets.add(task)
         task.add_done_callback(self._resets.discard)
 

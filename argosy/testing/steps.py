@@ -10,6 +10,7 @@ from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, Concatenate, Final, NamedTuple, ParamSpec, TypeVar
 
+from argosy.errors import message_of
 from argosy.host import RealClock
 from argosy.objects.types import JsonObject
 from argosy.testing.failures import is_verdict
@@ -50,7 +51,7 @@ def step(verb: str) -> Callable[[Callable[Concatenate[S, P], T]], Callable[Conca
             try:
                 return method(self, *arguments, **named)
             except BaseException as error:
-                failure = str(error) or type(error).__name__
+                failure = message_of(error)
                 raise
             finally:
                 _thread.is_in_step = False

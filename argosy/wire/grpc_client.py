@@ -17,6 +17,7 @@ os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "false")
 import grpc
 import grpc.aio
 
+from argosy import background
 from argosy.wire.loopback import is_loopback
 from argosy.wire.renewed_tls import stamps
 from argosy.wire.rpc import MAX_MESSAGE_BYTES, Channel, Code, Metadata, RpcError, Tls, requests_failed
@@ -59,7 +60,7 @@ class _Sender:
     def __init__(self, call: Any, requests: AsyncIterator[bytes]) -> None:
         self.failure: RpcError | None = None
         """Why the requests ended the call."""
-        self._task = asyncio.get_running_loop().create_task(self._send(call, requests))
+        self._task = background.spawn(self._send(call, requests), "request stream")
 
     def stop(self) -> None:
         self._task.cancel()

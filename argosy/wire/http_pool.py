@@ -12,6 +12,8 @@ import contextlib
 import ssl
 from typing import Final
 
+from argosy import background
+from argosy.errors import message_of
 from argosy.streaming import http1
 from argosy.streaming.http1 import (
     HEAD_TIMEOUT_S,
@@ -80,7 +82,7 @@ class PooledHttp:
         except DialFailure as error:
             raise DialError(f"{request.url}: {error}") from None
         except (OSError, ValueError) as error:
-            raise HttpError(f"{request.url}: {error}") from None
+            raise HttpError(f"{request.url}: {message_of(error)}") from None
 
     async def _send(
         self,
@@ -169,7 +171,7 @@ class PooledHttp:
             if not kept:
                 del self._idle[target]
             return
-        idle = _Idle(connection, asyncio.get_running_loop().create_task(self._watch(connection)))
+        idle = _Idle(connection, background.spawn(self._watch(connection), "idle connection"))
         kept.append(idle)
         self._count += 1
         idle.watch.add_done_callback(lambda _task: self._forget(target, idle))

@@ -16,7 +16,8 @@ from collections import deque
 from collections.abc import AsyncIterator, Callable
 from functools import cached_property
 
-from argosy import logs
+from argosy import background, logs
+from argosy.errors import message_of
 from argosy.host import Rng
 from argosy.wire.inbox import Feed, Inbox, resolve
 from argosy.wire.rpc import MAX_MESSAGE_BYTES, Call, Channel, Code, Metadata, Methods, RpcError, Tls, requests_failed
@@ -258,7 +259,7 @@ class MemoryChannel:
         feeder: asyncio.Task[None] | None = None
         try:
             if not isinstance(requests, bytes):
-                feeder = asyncio.get_running_loop().create_task(_feed(exchange, requests))
+                feeder = background.spawn(_feed(exchange, requests), "request stream")
             while (message := await exchange.responses.pop()) is not None:
                 yield message
         finally:
@@ -487,7 +488,7 @@ class Exchange:
         left = None if deadline is None else max(0.0, deadline - loop.time())
         certificate = tls.certificate if tls is not None else b""
         call = Call(method, metadata, f"memory:{self.client_host}", certificate, left)
-        self.task = loop.create_task(self._handle(server, call))
+        self.task = background.spawn(self._handle(server, call), "request handler")
 
     async def _handle(self, server: MemoryServer, call: Call) -> None:
         try:
@@ -507,7 +508,7 @@ class Exchange:
             raise
         except Exception as error:
             log.exception("a handler failed", method=call.method)
-            self.finish(RpcError(Code.UNKNOWN, f"Unexpected {type(error)}: {error}"))
+            self.finish(RpcError(Code.UNKNOWN, f"Unexpected {type(error)}: {message_of(error)}"))
 
     async def _handle_stream(self, server: MemoryServer, call: Call) -> None:
         responses = server.methods.stream[call.method](self._read_requests(), call)

@@ -15,6 +15,7 @@ from urllib.parse import urlencode
 
 import orjson
 
+from argosy.errors import message_of
 from argosy.wire.http import HttpClient, HttpError, Request, Response, Sink
 
 MAX_ANSWER_BYTES: Final = 16 << 20
@@ -133,7 +134,7 @@ class Prometheus:
             )
         except (HttpError, OSError) as error:
             # The same words each time: the query has the time in it, and events and statuses count by what they say.
-            raise PrometheusError(str(error).replace(path, path.partition("?")[0])) from None
+            raise PrometheusError(message_of(error).replace(path, path.partition("?")[0])) from None
 
 
 def _data(status: int, body: bytes) -> object:

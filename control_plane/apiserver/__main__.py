@@ -8,7 +8,7 @@ from collections.abc import Callable, Coroutine
 
 import uvloop
 
-from argosy import logs
+from argosy import background, logs
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.edges.rest import start as _edge  # noqa: F401  # as above
 from argosy.control_plane.apiserver.server import ApiServer
@@ -27,10 +27,10 @@ async def _serve(config: Config, trusted: User | None = None, beside: Beside | N
     loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, server.stop)
-    jobs = [process_memory.tend(), process_memory.spare_cache(server.ready)]
+    jobs = [background.restarting(process_memory.tend, "memory upkeep"), process_memory.spare_cache(server.ready)]
     if beside is not None:
         jobs.append(_once_ready(server, beside))
-    tending = [loop.create_task(job) for job in jobs]
+    tending = [background.spawn(job, "upkeep") for job in jobs]
     try:
         await server.run()
     finally:

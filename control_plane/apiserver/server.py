@@ -11,8 +11,8 @@ import contextlib
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
+from argosy import background, logs
 from argosy import kinds as argosy_kinds
-from argosy import logs
 from argosy.control_plane.apiserver import assembly
 from argosy.control_plane.apiserver.background import own_writes
 from argosy.control_plane.apiserver.background.aggregation.manager import AggregationManager
@@ -94,39 +94,38 @@ class ApiServer:
     def stop(self) -> None:
         self._stopping.set()
 
+    @background.owner
     async def run(self) -> None:
         encryption = self.parts.encryption
         await encryption.start()
         tasks = [
-            asyncio.create_task(self.parts.feeder.run(), name="feeder"),
-            asyncio.create_task(self.parts.members.run(), name="store-members"),
+            background.spawn(self.parts.feeder.run(), "feeder"),
+            background.spawn(self.parts.members.run(), "store-members"),
         ]
         if self.config.encryption_provider_config:
-            tasks.append(asyncio.create_task(encryption.run(self.parts.feeder.mend), name="encryption"))
+            tasks.append(background.spawn(encryption.run(self.parts.feeder.mend), "encryption"))
         try:
             await self._until_stopped(self.parts.feeder.ready.wait(), tasks)
             if self._stopping.is_set():
                 return
-            tasks.append(asyncio.create_task(self.parts.custom.run(), name="custom-resources"))
+            tasks.append(background.spawn(self.parts.custom.run(), "custom-resources"))
             await self._until_stopped(self._bootstrap(), tasks)
             await self._until_stopped(self.parts.custom.followed(), tasks)
             await self._offer_recording()
             await self._listen()
             if self.config.compaction_interval_s > 0:
                 client = self.parts.store.client
-                tasks.append(asyncio.create_task(compactor.run(client, self.config.compaction_interval_s)))
+                tasks.append(background.spawn(compactor.run(client, self.config.compaction_interval_s), "compactor"))
             if kubernetes_service.has_endpoints(self.config):
                 self._keeper = kubernetes_service.EndpointReconciler(self.parts, self.config, self._host)
-                tasks.append(asyncio.create_task(self._keeper.run(), name="kubernetes-service"))
+                tasks.append(background.spawn(self._keeper.run(), "kubernetes-service"))
             if self.parts.resources.storage_resource("apiregistration.k8s.io", "apiservices") is not None:
                 manager = AggregationManager(self.parts.aggregation, self.pipeline, self.config, self._host.clock)
-                tasks.append(asyncio.create_task(manager.run(), name="aggregation"))
+                tasks.append(background.spawn(manager.run(), "aggregation"))
             if self.parts.resources.storage_resource(GROUP, POLICIES) is not None:
-                tasks.append(asyncio.create_task(PolicyStatus(self.pipeline).run(), name="policy-status"))
+                tasks.append(background.spawn(PolicyStatus(self.pipeline).run(), "policy-status"))
             if self.parts.resources.storage_resource(flow_defaults.GROUP, FLOW_SCHEMAS) is not None:
-                tasks.append(
-                    asyncio.create_task(FlowStatus(self.pipeline, self._host.clock).run(), name="flow-status")
-                )
+                tasks.append(background.spawn(FlowStatus(self.pipeline, self._host.clock).run(), "flow-status"))
             self.parts.healthy = True
             self.ready.set()
             log.info("serving", rest=self.rest_addresses, grpc=self.grpc_addresses)

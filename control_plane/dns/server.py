@@ -12,7 +12,7 @@ from collections.abc import Callable, Coroutine
 from dataclasses import replace
 from typing import Any, Final, cast
 
-from argosy import logs
+from argosy import background, logs
 from argosy.client import Client
 from argosy.control_plane.dns import records, wire
 from argosy.control_plane.dns.config import Config
@@ -113,7 +113,7 @@ class Dns:
                 task.cancel()
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
-        task = asyncio.ensure_future(work)
+        task = background.spawn(work, "DNS query")
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 

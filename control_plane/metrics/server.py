@@ -7,7 +7,7 @@ import ssl
 from typing import Final
 from urllib.parse import SplitResult, urlsplit
 
-from argosy import logs
+from argosy import background, logs
 from argosy.client import Client
 from argosy.control_plane.metrics.adapter.custom_metrics import Adapter
 from argosy.control_plane.metrics.adapter.prometheus_access import access
@@ -74,8 +74,9 @@ class MetricsServer:
     async def run(self) -> None:
         """Until cancelled."""
         self._informers.start()
-        loop = asyncio.get_running_loop()
-        tasks = [loop.create_task(each) for each in (self._scrape(), self._relist(), self._events.run())]
+        tasks = [
+            background.spawn(each, "metrics server") for each in (self._scrape(), self._relist(), self._events.run())
+        ]
         try:
             await asyncio.gather(*tasks)
         finally:

@@ -11,7 +11,7 @@ import weakref
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
-from argosy import logs
+from argosy import background, logs
 from argosy.client import Client
 from argosy.control_plane.scheduler.framework.device_inventory import DeviceInventory
 from argosy.control_plane.scheduler.framework.plugins.dynamic_resources import Plan
@@ -149,7 +149,7 @@ class DeviceWriter:
 
     def release(self, info: PodInfo, claim: JsonObject, ended: Callable[[], None], *, delete: bool) -> None:
         """In the background. The claim keeps its devices if others use it."""
-        task = asyncio.get_running_loop().create_task(self._release(info, claim, delete), name=f"release {info.key}")
+        task = background.spawn(self._release(info, claim, delete), f"release {info.key}")
         self._releases[task] = None
 
         def done(_task: asyncio.Task[None]) -> None:

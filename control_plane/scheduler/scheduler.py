@@ -15,7 +15,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import Final
 
-from argosy import logs
+from argosy import background, logs
 from argosy.client import Client
 from argosy.control_plane.scheduler import nominations, preemption
 from argosy.control_plane.scheduler.config import Config
@@ -253,13 +253,14 @@ class Scheduler:
 
     # The loop
 
+    @background.owner
     async def run(self) -> None:
         """Raises ValueError for periods that make no sense."""
-        config, loop = self._config, asyncio.get_running_loop()
+        config = self._config
         if not self._settings.delay_cache:
             self._factory.start()
-        tasks = [loop.create_task(recorder.run(), name="events") for recorder in self._recorders.values()]
-        tasks.append(loop.create_task(self._devices.run(), name="devices"))
+        tasks = [background.essential(recorder.run(), "events") for recorder in self._recorders.values()]
+        tasks.append(background.essential(self._devices.run(), "devices"))
         try:
             if config.leader_elect:
                 lease = LeaseConfig(
@@ -282,7 +283,7 @@ class Scheduler:
         self._factory.start()
         await self._factory.wait_synced()
         log.info("scheduling", nodes=len(self.snapshot), waiting=len(self.queue))
-        writing = asyncio.get_running_loop().create_task(self._writer.run(), name="writer")
+        writing = background.essential(self._writer.run(), "writer")
         try:
             await self._loop()
         finally:
@@ -329,7 +330,7 @@ class Scheduler:
         lane = queued.lane
         self.queue.close_lane(lane)
         self.queue.begin(queued)
-        task = asyncio.get_running_loop().create_task(self._consult(queued), name=f"extenders {queued.info.key}")
+        task = background.spawn(self._consult(queued), f"extenders {queued.info.key}")
         self._consultations[task] = None
 
         def ended(_task: asyncio.Task[None]) -> None:

@@ -12,7 +12,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 
-from argosy import logs
+from argosy import background, logs
 from argosy.client import Client, PatchType
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.preemption import PREEMPTED
@@ -94,7 +94,7 @@ class Writer:
             self._slots.release()
             has_slot = False
         uid = work.info.uid
-        task = asyncio.get_running_loop().create_task(self._bind(work, has_slot), name=f"bind {work.info.key}")
+        task = background.spawn(self._bind(work, has_slot), f"bind {work.info.key}")
         self._tasks[uid] = task
 
         def ended(_task: asyncio.Task[None]) -> None:

@@ -17,6 +17,7 @@ import tarfile
 from collections.abc import Callable
 from typing import IO, Any, Final
 
+from argosy.errors import message_of
 from argosy.places import DEFAULT_NAME, which
 
 PART_BYTES: Final = 1 << 20
@@ -80,7 +81,7 @@ def _unpack(source: str, given: IO[bytes], file: IO[bytes]) -> None:
     try:
         shutil.copyfileobj(whole if reader is None else reader(whole), file, PART_BYTES)  # type: ignore[arg-type]
     except (EOFError, lzma.LZMAError, gzip.BadGzipFile, OSError) as error:
-        raise ValueError(f"{source}: cannot be unpacked: {error}") from None
+        raise ValueError(f"{source}: cannot be unpacked: {message_of(error)}") from None
 
 
 class _Whole:

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 from argosy import logs
 from argosy.deploy.linux import time_limits
 from argosy.deploy.spec.layout import Layout
-from argosy.errors import UserError
+from argosy.errors import UserError, message_of
 from argosy.places import which
 
 if TYPE_CHECKING:
@@ -102,4 +102,4 @@ async def _handle(line: bytes, handlers: dict[str, Handler]) -> Answer:
         return {"ok": True, **await handler(request)}
     except Exception as error:
         log.exception("request failed", op=request["op"])
-        return {"ok": False, "error": f"{request['op']}: {error}"}
+        return {"ok": False, "error": f"{request['op']}: {message_of(error)}"}

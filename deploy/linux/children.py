@@ -18,6 +18,7 @@ from typing import Final
 from argosy import syscalls
 from argosy.deploy.linux.polling import wait_until
 from argosy.errors import UserError
+from argosy.log_rotation import open_output
 from argosy.places import SAFE
 
 _PR_SET_CHILD_SUBREAPER: Final = 36
@@ -158,8 +159,7 @@ def spawn(
     if namespace:
         line = ["nsenter", f"--net={namespace}", "--", *line]
     try:
-        os.makedirs(os.path.dirname(log), exist_ok=True)
-        with open(log, "ab") as output:
+        with open_output(log) as output:
             popen = subprocess.Popen(
                 line,
                 stdin=subprocess.DEVNULL,

@@ -19,7 +19,7 @@ from dataclasses import dataclass
 
 import uvloop
 
-from argosy import logs
+from argosy import background, logs
 from argosy.daemon.flags import option, parse
 from argosy.deploy.network.relay_datagrams import Datagrams
 from argosy.deploy.network.relay_targets import Addresses, Target, Wired, connect
@@ -125,7 +125,7 @@ class _Accepted(_End):
     def _begin(self) -> None:
         assert self.transport is not None
         self.transport.pause_reading()
-        self._dialling = asyncio.get_running_loop().create_task(self._dial(self.transport))
+        self._dialling = background.spawn(self._dial(self.transport), "relay connection")
 
     async def _dial(self, own: asyncio.Transport) -> None:
         target = self._target
@@ -133,9 +133,7 @@ class _Accepted(_End):
         try:
             outer = await connect(self._addresses, target.host, port, _End)
         except (OSError, TimeoutError) as error:
-            log.warning(
-                "the target cannot be reached", host=target.host, port=port, error=error or type(error).__name__
-            )
+            log.warning("the target cannot be reached", host=target.host, port=port, error=error)
             own.abort()
             return
         assert outer.transport is not None

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from argosy import logs
+from argosy import background, logs
 from argosy.deploy.network.relay_targets import Addresses, Target
 
 IDLE_S: Final = 120.0
@@ -79,7 +79,7 @@ class Datagrams(asyncio.DatagramProtocol):
             if len(self._clients) >= MAX_CLIENTS:
                 self.forget(min(self._clients, key=lambda client: self._clients[client].heard_s))
             outer = self._clients[addr] = _Outer(self, addr)
-            task = asyncio.get_running_loop().create_task(self._open(addr, outer))
+            task = background.spawn(self._open(addr, outer), "relay socket")
             self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)
         outer.send(data)
@@ -111,7 +111,7 @@ class Datagrams(asyncio.DatagramProtocol):
 
     def _forget_idle(self) -> None:
         loop = asyncio.get_running_loop()
+        self._sweep = loop.call_later(IDLE_S / 4, self._forget_idle)
         for client, outer in list(self._clients.items()):
             if loop.time() - outer.heard_s > IDLE_S:
                 self.forget(client)
-        self._sweep = loop.call_later(IDLE_S / 4, self._forget_idle)

@@ -347,7 +347,7 @@ def main(path: str, *, execute: bool = True) -> list[str] | None:
             if execute:
                 os.execve(spec["init"][0], spec["init"], spec["environment"])  # noqa: S606
         except BaseException as error:
-            os.write(writer, f"{spec['hostname']}: {error}".encode()[:4000])
+            os.write(writer, f"{spec['hostname']}: {str(error) or repr(error)}".encode()[:4000])
             os._exit(1)
         os.close(writer)
         os.environ.clear()

@@ -27,9 +27,12 @@ def note(layout: Layout, units: Mapping[str, Unit]) -> None:
         if unit.running is not None
     }
     temporary = layout.children_file + ".new"
-    with open(temporary, "w", encoding="utf-8") as file:
-        json.dump(found, file, indent=1)
-    os.rename(temporary, layout.children_file)
+    try:
+        with open(temporary, "w", encoding="utf-8") as file:
+            json.dump(found, file, indent=1)
+        os.rename(temporary, layout.children_file)
+    except OSError as error:
+        log.warning("cannot save the list of processes; a new supervisor would restart some of them", error=error)
 
 
 def adoptable(layout: Layout) -> dict[str, Running]:

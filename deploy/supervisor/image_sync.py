@@ -9,11 +9,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final
 
-from argosy import logs
+from argosy import background, logs
 from argosy.deploy.images import catalog, node_sync
 from argosy.deploy.lifecycle import image_loading
 from argosy.deploy.nodes import node
@@ -55,7 +56,7 @@ class ImageSync:
     def start(self, name: str) -> None:
         """Start syncing a node that has just booted or was adopted."""
         self.stop(name)
-        self._tasks[name] = asyncio.create_task(self._keep(name), name=f"images of {name}")
+        self._tasks[name] = background.keep_running(functools.partial(self._keep, name), f"images of {name}")
 
     def stop(self, name: str) -> None:
         """Stop syncing a node that has ended."""

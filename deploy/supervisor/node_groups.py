@@ -14,7 +14,7 @@ from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
-from argosy import logs
+from argosy import background, logs
 from argosy.deploy.lifecycle import image_loading
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, NodeConfig, NodeGroupConfig
 from argosy.deploy.spec.layout import MAX_MEMBERS, Layout
@@ -165,7 +165,7 @@ class LocalNodeGroups:
             await config_change.amend(self._layout, edit)
 
     def _spawn(self, work: Any) -> None:
-        task = asyncio.get_running_loop().create_task(work)
+        task = background.spawn(work, "node group change")
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 

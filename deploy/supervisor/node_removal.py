@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
 import os
 import shutil
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from argosy import logs
+from argosy import background, logs
 from argosy.deploy.linux import cgroups, netns
 from argosy.deploy.nodes import disks, loop_devices
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
@@ -41,7 +42,7 @@ class NodeRemovals:
         """Bring about the end of every node that leaves; those that are seen to already are passed over."""
         for item in config.nodes:
             if item.leaving and item.name not in self._tasks:
-                task = asyncio.get_running_loop().create_task(self._depart(item.name))
+                task = background.keep_running(functools.partial(self._depart, item.name), f"removal of {item.name}")
                 self._tasks[item.name] = task
                 task.add_done_callback(lambda _, name=item.name: self._tasks.pop(name, None))  # type: ignore[misc]
 

@@ -10,6 +10,7 @@ from typing import Final
 
 import msgspec
 
+from argosy import background
 from argosy.deploy.linux import cgroups
 from argosy.deploy.nodes.services import host_pids, services
 from argosy.deploy.spec.cluster import ClusterConfig
@@ -86,7 +87,7 @@ class Recorder:
             for item in inject.active(self._layout):
                 self._fault({**recorded.line(item, "begun"), "t": self._machine.clock.now()})
         self.note_units()
-        self._sampling = asyncio.create_task(self._sample())
+        self._sampling = background.keep_running(self._sample, "recording samples")
 
     def _end(self) -> None:
         if self._sampling is not None:

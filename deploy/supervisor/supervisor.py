@@ -21,7 +21,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
-from argosy import logs
+from argosy import background, logs
 from argosy.daemon.flags import option
 from argosy.deploy.config import loopback_registries
 from argosy.deploy.lifecycle import control_socket
@@ -132,7 +132,8 @@ class Supervisor:
                 "ping": self._ping,
             },
         )
-        recording = asyncio.create_task(self._recorder.run())  # to the last: the processes' ends belong to it
+        # It runs to the very end, because the recording includes the processes' exits.
+        recording = background.keep_running(self._recorder.run, "recorder")
         tasks = []
         groups: LocalNodeGroups | None = None
         try:
@@ -145,18 +146,21 @@ class Supervisor:
             groups = await self._serve_groups()
             await self._reconcile(adoptable)
             self._node_removals.attend(self.config)
-            tasks.append(asyncio.create_task(self._housekeeping()))
-            renewing = renewal.keep(self.layout, self.config, real_host().clock, self._spawner.environment)
-            tasks.append(asyncio.create_task(renewing))
+            tasks.append(background.keep_running(self._housekeeping, "housekeeping"))
+            renewing = functools.partial(
+                renewal.keep, self.layout, self.config, real_host().clock, self._spawner.environment
+            )
+            tasks.append(background.keep_running(renewing, "certificate renewal"))
             if self.config.is_on_lan and self.config.uplink:
                 from argosy.deploy.network.cluster_isolation import ClusterIsolation
 
                 isolation = ClusterIsolation(self.layout, self.config.lan, ipv6=IPV6 in self.config.families)
-                tasks.append(asyncio.create_task(isolation.run()))
+                tasks.append(background.keep_running(isolation.run, "cluster isolation"))
             if self.config.has_control_plane:
                 from argosy.deploy.network.routes import Routes
 
-                tasks.append(asyncio.create_task(Routes(self.layout, self.network, self.config).run()))
+                routes = functools.partial(Routes, self.layout, self.network, self.config)
+                tasks.append(background.keep_running(lambda: routes().run(), "routes"))
             await self._stopping.wait()
         finally:
             for task in tasks:
@@ -412,10 +416,12 @@ class Supervisor:
         while True:
             await asyncio.sleep(HOUSEKEEPING_S)
             await self._spawner.end_zygote()
-            for spec in self.specs.values():
-                rotate(self._spawner.output(spec))
-            for item in self.config.nodes:
-                rotate(self.layout.log(item.name))
+            paths = [self._spawner.output(spec) for spec in self.specs.values()]
+            for path in (*paths, *(self.layout.log(item.name) for item in self.config.nodes)):
+                try:
+                    await asyncio.to_thread(rotate, path)
+                except OSError as error:
+                    log.warning("cannot rotate a log", path=path, error=error)
 
     async def _shut_down(self) -> None:
         """Controllers and scheduler first, then the nodes, the store last; then the namespaces and groups."""

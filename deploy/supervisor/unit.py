@@ -14,8 +14,9 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Final
 
-from argosy import logs
+from argosy import background, logs
 from argosy.deploy.linux.children import Running
+from argosy.errors import message_of
 
 BACKOFF_FIRST_S: Final = 0.1
 BACKOFF_LAST_S: Final = 10.0
@@ -77,7 +78,8 @@ class Unit:
 
     def begin(self, adopted: Running | None = None) -> None:
         """Start keeping it; `adopted` already runs."""
-        self._task = asyncio.create_task(self._keep(adopted), name=self.name)
+        self.running = adopted
+        self._task = background.keep_running(self._keep, self.name)
 
     def send(self, number: signal.Signals) -> None:
         """To what runs."""
@@ -92,7 +94,7 @@ class Unit:
             return
         if self.running is not None:
             self._signal(self.running, number)
-        elif self.state is State.WAITING:
+        elif self.state in (State.WAITING, State.STOPPED):
             self._task.cancel()
         _, pending = await asyncio.wait([self._task], timeout=grace_s)
         if pending:
@@ -107,22 +109,21 @@ class Unit:
         if number == signal.SIGKILL:
             self._hooks.killed()
 
-    async def _keep(self, adopted: Running | None) -> None:
+    async def _keep(self) -> None:
+        """Start it whenever it is down. After a failure in here, the next call goes on with what still runs."""
         loop = asyncio.get_running_loop()
         try:
-            while True:
-                while self._hooks.held():
+            while self._wanted or self.running is not None:
+                while self.running is None and self._hooks.held():
                     self.state = State.WAITING
                     await asyncio.sleep(HOLD_POLL_S)
                 self.state = State.STARTING
-                if adopted is None:
+                if self.running is None:
                     try:
                         self.running = await self._hooks.start()
                     except Exception as error:
-                        self.exit = f"not started: {error}"
+                        self.exit = f"not started: {message_of(error)}"
                         log.error("cannot start", process=self.name, error=error)
-                else:
-                    self.running, adopted = adopted, None
                 if self.running is not None:
                     await self._watch(self.running)
                 if not self._wanted:

@@ -24,6 +24,7 @@ from dataclasses import dataclass
 import msgspec
 
 from argosy import logs
+from argosy.errors import message_of
 from argosy.etcd import errors
 from argosy.etcd.errors import StoreError
 from argosy.etcd.state.machine import LAST_WRITE, Kind, Machine, Waiter, unwrap
@@ -67,7 +68,7 @@ def apply(machine: Machine, command: bytes, on_applied: Callable[[int, bytes], N
             answers.append(error)
         except Exception as error:
             log.exception("a command failed", kind=kind)
-            answers.append(StoreError(errors.INTERNAL, f"etcdserver: {error}"))
+            answers.append(StoreError(errors.INTERNAL, f"etcdserver: {message_of(error)}"))
         else:
             if kind > LAST_WRITE:
                 on_applied(*unwrap(kind, request))

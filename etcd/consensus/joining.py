@@ -7,6 +7,7 @@ import hashlib
 from typing import Final
 
 from argosy import logs
+from argosy.errors import message_of
 from argosy.etcd.config import Config
 from argosy.etcd.consensus import messages
 from argosy.etcd.consensus.peers import Peers, TcpPeers, TlsFiles
@@ -69,7 +70,7 @@ async def join(peers: Peers, config: Config) -> MemberIdentity:
             try:
                 found = await peers.find(name, address, question)
             except (OSError, TimeoutError, ValueError) as error:
-                reasons.append(f"{name}: {error or type(error).__name__}")
+                reasons.append(f"{name}: {message_of(error)}")
                 continue
             if not found.error:
                 log.info("joining a cluster", member=found.key, members=len(found.contacts))

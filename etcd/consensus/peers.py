@@ -10,13 +10,15 @@ does not read is closed and dialled anew. `Peers` is the seam: the simulator has
 from __future__ import annotations
 
 import asyncio
+import functools
 import ssl
 from collections.abc import Callable, Mapping
 from typing import Any, Protocol
 
 import msgspec
 
-from argosy import logs
+from argosy import background, logs
+from argosy.errors import message_of
 from argosy.etcd.consensus import messages
 from argosy.etcd.state.members import Contact
 from argosy.wire.renewed_tls import RenewedContext
@@ -317,7 +319,7 @@ class TcpPeers:
         host, _, port = self._listen.rpartition(":")
         context = self.tls.server if self.tls is not None else None
         self._server = await loop.create_server(self._accept, host.strip("[]"), int(port), ssl=context)
-        self._watching = loop.create_task(self._watch())
+        self._watching = background.essential(self._watch(), "peer watchdog")
 
     def identify(self, name: str, cluster_id: int) -> None:
         self.name, self.cluster_id = name, cluster_id
@@ -422,7 +424,7 @@ class TcpPeers:
     def _dial_all(self) -> None:
         for name in self.addresses:
             if name != self.name and name not in self._dials:
-                self._dials[name] = asyncio.get_running_loop().create_task(self._dial(name))
+                self._dials[name] = background.keep_running(functools.partial(self._dial, name), f"dial {name}")
 
     async def _until_missed(self, peer: str) -> None:
         """Return when there is no link, and it is for us to make one."""
@@ -458,7 +460,7 @@ class TcpPeers:
                 if not link.ready and not link.was_refused:
                     text = "it ended the link without a greeting; does it trust our certificate?"
             except (OSError, TimeoutError) as error:
-                text = f"{type(error).__name__}: {error}"
+                text = f"{type(error).__name__}: {message_of(error)}"
             if text and text != last_error:
                 log.info("cannot reach a peer yet", peer=self.shown(peer), error=text)
             last_error = text

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy import logs
+from argosy.errors import message_of
 from argosy.etcd import errors
 from argosy.etcd.config import Config
 from argosy.etcd.consensus import messages
@@ -124,7 +125,9 @@ class Reconfiguration:
             try:
                 await self._listen()
             except OSError as error:
-                raise StoreError(errors.FAILED_PRECONDITION, f"etcdserver: nobody could join: {error}") from None
+                raise StoreError(
+                    errors.FAILED_PRECONDITION, f"etcdserver: nobody could join: {message_of(error)}"
+                ) from None
 
     def _propose(self, change: MemberChange) -> asyncio.Future[int] | None:
         """None while this leader may not: a former change is under way, or it has just been elected."""

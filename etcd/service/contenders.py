@@ -12,6 +12,7 @@ from contextlib import aclosing
 from dataclasses import dataclass
 from typing import Final
 
+from argosy import background
 from argosy.etcd import errors
 from argosy.etcd.service.kv import KvService
 from argosy.etcd.service.lease import LeaseService
@@ -72,7 +73,7 @@ class Contenders:
                         if event.type == pb.Event.DELETE:
                             break
         except (RpcError, asyncio.CancelledError):
-            task = asyncio.get_running_loop().create_task(self._leave(own, call))
+            task = background.spawn(self._leave(own, call), "leave election")
             self._leaving.add(task)
             task.add_done_callback(self._leaving.discard)
             raise

@@ -20,6 +20,7 @@ from typing import Final
 
 from google.protobuf.message import DecodeError
 
+from argosy import background
 from argosy.etcd import errors
 from argosy.etcd.errors import StoreError
 from argosy.etcd.service import require_leader
@@ -93,7 +94,7 @@ class KvFastPath:
 
     def _gather(self, request: pb.RangeRequest, answer: Responder, size: int) -> None:
         if not self._reads:
-            task = asyncio.get_running_loop().create_task(self._read())
+            task = background.spawn(self._read(), "batched reads")
             self._running[task] = None
             task.add_done_callback(self._running.pop)
         self._reads.append((request, answer))

@@ -11,6 +11,7 @@ import contextlib
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable
 from typing import Final, cast
 
+from argosy import background
 from argosy.etcd import errors
 from argosy.etcd.service.store import Store, to_rpc
 from argosy.wire.rpc import Call, Methods, Stream, Unary
@@ -71,6 +72,7 @@ class LeaderGuard:
         finally:
             del self._streams[running]
 
+    @background.essential_callback
     def _check(self) -> None:
         """By a timer, which runs only while a stream asks for it."""
         self._timer = None

@@ -15,7 +15,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
-from argosy import logs
+from argosy import background, logs
 from argosy.host import Clock
 from argosy.node_agent.devices.inventory import Device
 from argosy.node_agent.plugins.plugin import Plugin, PluginError
@@ -128,9 +128,7 @@ class DevicePlugins:
         if plugin.name in self._following:
             self._following[plugin.name].cancel()
         following = self._follow(plugin.name, source, client)
-        self._following[plugin.name] = asyncio.get_running_loop().create_task(
-            following, name=f"devices {plugin.name}"
-        )
+        self._following[plugin.name] = background.essential(following, f"devices {plugin.name}")
         log.info("device plug-in registered", resource=plugin.name, endpoint=plugin.endpoint)
 
     async def deregister(self, plugin: Plugin) -> None:

@@ -12,7 +12,7 @@ import contextlib
 from collections.abc import Callable, Coroutine
 from typing import TYPE_CHECKING, Final
 
-from argosy import logs
+from argosy import background, logs
 from argosy.client import Resource
 from argosy.host import Clock
 from argosy.node_agent.dra.health import DeviceHealth
@@ -159,4 +159,4 @@ class Drivers:
 
 
 def _start(job: Coroutine[object, object, None], driver: str) -> asyncio.Task[None]:
-    return asyncio.get_running_loop().create_task(job, name=f"driver {driver}")
+    return background.essential(job, f"driver {driver}")

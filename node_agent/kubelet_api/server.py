@@ -19,6 +19,7 @@ from argosy import logs
 from argosy.client import Client
 from argosy.daemon.exposition import CONTENT_TYPE
 from argosy.daemon.status_server import readable
+from argosy.errors import message_of
 from argosy.host import Host
 from argosy.node_agent.kubelet_api import host_logs
 from argosy.node_agent.kubelet_api.access import Access
@@ -179,7 +180,7 @@ class KubeletServer:
                 case ["metrics", "probes"]:
                     return _metrics(found.probes())
         except OSError as error:
-            return _text(500, f"what the node uses cannot be read: {error}")
+            return _text(500, f"what the node uses cannot be read: {message_of(error)}")
         return _text(404, "404 page not found")
 
     async def _host_logs(self, request: web.BaseRequest, path: str) -> web.StreamResponse:

@@ -11,6 +11,8 @@ import subprocess
 from collections.abc import Sequence
 from typing import Final
 
+from argosy.errors import message_of
+
 TIMEOUT_S: Final = 180.0
 SHOWN_CHARS: Final = 2000
 
@@ -24,7 +26,7 @@ async def run(arguments: Sequence[str], text: str = "", *, allowed: Sequence[int
     try:
         done = await asyncio.to_thread(_run, arguments, text)
     except OSError as error:
-        raise CommandError(f"{arguments[0]}: {error}") from None
+        raise CommandError(f"{arguments[0]}: {message_of(error)}") from None
     except subprocess.TimeoutExpired:
         raise CommandError(f"{arguments[0]}: still running after {TIMEOUT_S:.0f} s") from None
     if done.returncode not in allowed:

@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 
-from argosy import logs
+from argosy import background, logs
 from argosy.node_agent.node import pressure
 from argosy.node_agent.node.informers import AnyInformer
 from argosy.node_agent.node.registration import Registration
@@ -259,7 +259,7 @@ class PodManager:
     def begin(self, pod: JsonObject, *, has_object: bool = True) -> PodWorker:
         worker = PodWorker(self._context, self, pod, has_object=has_object)
         self._workers[worker.uid] = worker
-        task = asyncio.get_running_loop().create_task(worker.run(), name=f"worker {worker.uid}")
+        task = background.essential(worker.run(), f"worker {worker.uid}")
         self._tasks[worker.uid] = task
         task.add_done_callback(lambda _: self._done(worker))
         return worker

@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 
-from argosy import logs
+from argosy import background, logs
 from argosy.client import Client
 from argosy.node_agent.node.informers import AnyInformer
 from argosy.node_agent.pod_spec.containers import named_containers
@@ -165,7 +165,7 @@ class ReferencedObjects:
             return found
         kind, namespace, name = key
         informer = self._follow(kind, namespace, name)
-        task = asyncio.get_running_loop().create_task(informer.run(), name=f"watch {kind} {namespace}/{name}")
+        task = background.essential(informer.run(), f"watch {kind} {namespace}/{name}")
         watched = self._watched[key] = _Watched(informer, task)
 
         def tell(_obj: JsonObject) -> None:

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from argosy import logs
+from argosy.errors import message_of
 from argosy.node_agent.pod import runtime_support
 from argosy.node_agent.pod.actions import container_hash
 from argosy.node_agent.pod.assignments import AssignmentError
@@ -136,8 +137,8 @@ class Starter:
             config = self._context.assignments.equip(meta.uid(pod), config)
             config = await runtime_support.fitted(self._context, container, config, sandbox)
         except (AssignmentError, ConfigError, ApiError, ClaimError, VolumeError, OSError) as error:
-            self._warn(pod, "Failed", f"Error: {error}", path)
-            raise StartError("CreateContainerConfigError", str(error)) from None
+            self._warn(pod, "Failed", f"Error: {message_of(error)}", path)
+            raise StartError("CreateContainerConfigError", message_of(error)) from None
         container_id = await self._launch(pod, config, sandbox_id, sandbox, path)
         await self._post_start(pod, container, container_id, seen.ips, path)
         return container_id
@@ -179,7 +180,7 @@ class Starter:
             except (rt.RuntimeFailure, OSError) as error:
                 if isinstance(error, rt.RuntimeFailure) and error.reason == rt.UNAVAILABLE:
                     raise
-                message = f'failed to mount image volume "{name}": {error}'
+                message = f'failed to mount image volume "{name}": {message_of(error)}'
                 self._warn(pod, "Failed", f"Error: {message}", field_path(pod, container))
                 raise StartError("CreateContainerError", message) from None
 

@@ -16,7 +16,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 
-from argosy import logs
+from argosy import background, logs
 from argosy.node_agent.pod import shutdown
 from argosy.node_agent.pod.container_stopper import clear
 from argosy.node_agent.pod.local_pod import LocalPod, Stage
@@ -43,9 +43,7 @@ class PodTerminator:
 
     async def stop_all(self, seen: PodState, grace_s: int) -> None:
         """Containers and sandboxes; readiness is told meanwhile. Raises RuntimeFailure."""
-        telling = asyncio.get_running_loop().create_task(
-            self._tell_readiness(seen), name=f"readiness {self._local.uid}"
-        )
+        telling = background.spawn(self._tell_readiness(seen), f"readiness {self._local.uid}")
         try:
             await self._local.stopper.stop_all(self._local.pod, seen, grace_s)
         finally:

@@ -19,7 +19,8 @@ import asyncio
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from argosy import logs
+from argosy import background, logs
+from argosy.errors import message_of
 from argosy.node_agent.pod import shutdown
 from argosy.node_agent.pod.claim_interface import ClaimError
 from argosy.node_agent.pod.context import PodContext
@@ -210,7 +211,7 @@ class PodWorker:
 
     async def run(self) -> None:
         """Until the pod has ended and its object is gone, or cancelled. No failure of a pass ends it."""
-        reporting = asyncio.get_running_loop().create_task(self.reporter.run(), name=f"status {self.uid}")
+        reporting = background.keep_running(self.reporter.run, f"status {self.uid}")
         try:
             while True:
                 self._wake.clear()
@@ -253,7 +254,7 @@ class PodWorker:
             self._complain(str(error))
         except OSError as error:
             log.warning("node operation failed", pod=meta.key(self.pod), error=error)
-            self._complain(f"error preparing pod: {error}")
+            self._complain(f"error preparing pod: {message_of(error)}")
         except Exception:
             log.exception("pod pass failed", pod=meta.key(self.pod))
         else:

@@ -40,6 +40,10 @@ METRIC: Final = 184
 """Marks those of IPv6, which have no labels."""
 RENEWALS: Final = 4
 """In the time of one lease."""
+FIRST_TIMEOUT_S: Final = 1.0
+FIRST_RETRY_S: Final = 0.1
+MAX_DOUBLINGS: Final = 8
+"""Both double after each failed attempt, up to the lease's duration and the renewal period."""
 
 Run = Callable[[Sequence[str], str], Awaitable[str]]
 
@@ -161,17 +165,25 @@ class LoadBalancerAnnouncer:
     async def run(self) -> None:
         await self._services.wait_synced()
         await self._nodes.wait_synced()
+        period_s, failures, took_s = self._lease_s / RENEWALS, 0, 0.0
         try:
             while True:
+                wait_s = min(FIRST_RETRY_S * 2 ** (failures - 1), period_s) if failures else period_s
                 with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(self._lease_s / RENEWALS if self._is_needed() else None):
+                    async with asyncio.timeout(wait_s if failures or self._is_needed() else None):
                         await self._wake.wait()
                 self._wake.clear()
+                # A short first attempt gets past one hanging API server in time; longer ones suit a slow machine.
+                timeout_s = min(max(FIRST_TIMEOUT_S, 2 * took_s) * 2**failures, self._lease_s)
+                started_s = self._host.clock.monotonic()
                 try:
-                    async with asyncio.timeout(1.0):
+                    async with asyncio.timeout(timeout_s):
                         await self._step()
-                except (ApiError, TimeoutError, command.CommandError) as error:
-                    log.warning("load balancer addresses could not be renewed", error=error)
+                except (ApiError, OSError, command.CommandError) as error:
+                    failures = min(failures + 1, MAX_DOUBLINGS)
+                    log.warning("cannot renew load balancer addresses, retrying", error=error, timeout_s=timeout_s)
+                else:
+                    failures, took_s = 0, self._host.clock.monotonic() - started_s
         finally:
             with contextlib.suppress(command.CommandError):
                 await self._addresses.drop(sorted(self._held))

@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 
-from argosy import logs
+from argosy import background, logs
 from argosy.host import Host
 from argosy.node_agent.runtime.agent_metrics import AgentMetrics
 from argosy.node_agent.runtime.interface import UNSUPPORTED, Container, Runtime, RuntimeFailure, Sandbox, State
@@ -76,7 +76,7 @@ class Relister:
 
     async def run(self) -> None:
         """Until cancelled."""
-        listening = asyncio.get_running_loop().create_task(self._listen(), name="runtime events")
+        listening = background.keep_running(self._listen, "runtime events")
         try:
             while True:
                 await self.relist()

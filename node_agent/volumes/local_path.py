@@ -17,8 +17,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final, Protocol
 
-from argosy import logs
+from argosy import background, logs
 from argosy.client import Client
+from argosy.errors import message_of
 from argosy.events import EventRecorder
 from argosy.host import Host
 from argosy.informer import Informer
@@ -199,7 +200,7 @@ class LocalPath:
             self._contents = Contents(
                 meta.name(node), self._copier, self._original, self._host, self._client, self._events
             )
-            self._serving = asyncio.get_running_loop().create_task(self._serve(self._contents))
+            self._serving = background.essential(self._serve(self._contents), "local snapshots")
         elif not is_wanted:
             self._node_gone(node)
 
@@ -221,7 +222,7 @@ class LocalPath:
             run_workers(self._queue, self._reconcile, count=1, name="local-path"),
             run_workers(self._copies, self._reconcile, count=1, name="local copies"),
         )
-        tasks = [asyncio.get_running_loop().create_task(job) for job in jobs]
+        tasks = [background.spawn(job, "local volumes") for job in jobs]
         try:
             await asyncio.gather(*tasks)
         finally:
@@ -278,7 +279,7 @@ class LocalPath:
             self._fail(claim, error.message)
             raise
         except OSError as error:
-            self._fail(claim, str(error))
+            self._fail(claim, message_of(error))
             raise
         log.info("volume made", claim=meta.key(claim), path=path)
         self._tell(claim, "Normal", "ProvisioningSucceeded", f"Successfully provisioned volume {meta.name(volume)}")
@@ -334,7 +335,9 @@ class LocalPath:
         try:
             await self._aside(lambda: self._folder.remove(path))
         except OSError as error:
-            self._events.event(_referable(volume, "PersistentVolume"), "Warning", "VolumeFailedDelete", str(error))
+            self._events.event(
+                _referable(volume, "PersistentVolume"), "Warning", "VolumeFailedDelete", message_of(error)
+            )
             raise
         log.info("volume removed", volume=name, path=path)
         try:

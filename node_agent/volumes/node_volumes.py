@@ -13,6 +13,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from argosy import logs
+from argosy.errors import message_of
 from argosy.host import Clock
 from argosy.node_agent.machine.machine import NodeLinks, ObjectSource
 from argosy.node_agent.pod.machine_interfaces import Space, VolumeError, VolumePlace, Warn
@@ -154,7 +155,7 @@ class NodeVolumes:
             quiet = error.code in (403, 503)
             raise VolumeError(setting.name, error.message, quiet=quiet) from None
         except (OSError, ValueError) as error:
-            raise VolumeError(setting.name, str(error)) from None
+            raise VolumeError(setting.name, message_of(error)) from None
         finally:
             spent_s = self._clock.monotonic() - begun_s
             if self._of_driver(meta.uid(setting.pod), setting.name) is None:
@@ -198,7 +199,7 @@ class NodeVolumes:
                 try:
                     await ask(path, ANSWER_S, os.statvfs, path)  # which no cache answers
                 except OSError as error:
-                    message = f"failed to prepare subPath for volumeMount: {error}"
+                    message = f"failed to prepare subPath for volumeMount: {message_of(error)}"
                     raise VolumeError(str(entry["name"]), message) from None
 
     def mounts(self, pod: JsonObject, container: JsonObject, env: Mapping[str, str]) -> list[Mount]:

@@ -15,6 +15,8 @@ import ssl
 from collections.abc import AsyncIterator
 from typing import Any, Final
 
+from argosy import background
+from argosy.errors import message_of
 from argosy.wire.http2.client_connection import ClientCall, ClientConnection, Pings
 from argosy.wire.http2.connection import Connection
 from argosy.wire.http2.connection_owner import ConnectionOwner
@@ -85,7 +87,7 @@ class Caller(ConnectionOwner):
             call.ask(head, requests)
         else:
             call.open(head)
-            sender = connection.loop.create_task(_send(call, requests))
+            sender = background.spawn(_send(call, requests), "request stream")
         try:
             while (message := await call.next()) is not None:
                 yield message
@@ -156,7 +158,7 @@ class Caller(ConnectionOwner):
         if self._attempt is None:
             if self._failure and loop.time() < self._pause_ends_s:
                 raise RpcError(Code.UNAVAILABLE, self._failure)
-            self._attempt = loop.create_task(self._connect())
+            self._attempt = background.spawn(self._connect(), "connect")
         await asyncio.wait((self._attempt,))
         if self._failure and not self.stopping:
             raise RpcError(Code.UNAVAILABLE, self._failure)
@@ -170,7 +172,7 @@ class Caller(ConnectionOwner):
             if self._checking is None:
                 self.watch_over()
         except (OSError, TimeoutError) as error:
-            self._failure = f"failed to connect to {self._address}: {error or 'no answer in time'}"
+            self._failure = f"failed to connect to {self._address}: {message_of(error)}"
             self._pause_ends_s = loop.time() + self._pause_s
             self._pause_s = min(2 * self._pause_s, MAX_PAUSE_S)
         finally:

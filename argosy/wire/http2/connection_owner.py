@@ -40,9 +40,10 @@ class ConnectionOwner(ABC):
 
     def watch_over(self) -> None:
         """Look after clients that fell silent, from now on until `end`."""
+        # The next check is set first, so that it also follows one that fails.
+        self._checking = asyncio.get_running_loop().call_later(CHECK_S, self.watch_over)
         for connection in list(self.connections):
             connection.check_alive()
-        self._checking = asyncio.get_running_loop().call_later(CHECK_S, self.watch_over)
 
     async def end(self, grace_s: float) -> None:
         """Refuse new streams, let running ones end for `grace_s`, then cancel them."""

@@ -10,6 +10,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
 from argosy import logs, syscalls
+from argosy.errors import message_of
 from argosy.wire import floating
 from argosy.wire.http2.connection import Connection
 from argosy.wire.http2.connection_owner import ConnectionOwner
@@ -83,7 +84,7 @@ class Http2Server(ConnectionOwner):
                 self._server = server
                 self._address = f"{host}:{server.sockets[0].getsockname()[1]}"
         except OSError as error:
-            raise OSError(f"cannot listen on {address}: {error}") from None
+            raise OSError(f"cannot listen on {address}: {message_of(error)}") from None
         self.watch_over()
 
     async def stop(self, grace_s: float) -> None:

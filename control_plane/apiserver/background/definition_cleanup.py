@@ -6,9 +6,10 @@ Upstream: apiextensions-apiserver `pkg/controller/finalizer/crd_finalizer.go`.
 from __future__ import annotations
 
 import asyncio
+import functools
 from typing import Final
 
-from argosy import logs
+from argosy import background, logs
 from argosy.control_plane.apiserver.background.definition_status import StatusWriter
 from argosy.control_plane.apiserver.background.own_writes import ITSELF
 from argosy.control_plane.apiserver.pipeline.pipeline import Pipeline
@@ -40,7 +41,9 @@ class DefinitionCleanup:
         """`served` is None for a definition that never was."""
         task = self._tasks.get(name)
         if task is None or task.done():
-            self._tasks[name] = asyncio.create_task(self._run(name, served), name=f"crd-cleanup-{name}")
+            self._tasks[name] = background.keep_running(
+                functools.partial(self._run, name, served), f"crd-cleanup-{name}"
+            )
 
     def forget(self, name: str) -> None:
         task = self._tasks.pop(name, None)

@@ -21,6 +21,7 @@ from argosy.control_plane.autoscaler.nodes.provider import (
     InstanceState,
     ProviderError,
 )
+from argosy.errors import message_of
 from argosy.host import Clock
 from argosy.objects.types import JsonObject
 
@@ -178,7 +179,7 @@ class CloudProvider:
                 instances += self._placeholders(found, _missing(found, instances))
                 template = self._template(found)
             except Exception as error:
-                told = ProviderError(str(error)) if type(error) is ValueError else self._explain(error)
+                told = ProviderError(message_of(error)) if type(error) is ValueError else self._explain(error)
                 if told.busy:
                     raise told from None
                 problem = told.message

@@ -28,6 +28,7 @@ from argosy.control_plane.autoscaler.horizontal.status import Status, current_me
 from argosy.control_plane.autoscaler.status_writer import TRIES, write_status
 from argosy.control_plane.autoscaler.target_ref import UnknownKind, resource_of
 from argosy.controller import LABEL_INDEX, Context, Controller, by_labels
+from argosy.errors import message_of
 from argosy.kinds.autoscaling.horizontal_pod_autoscaler import SOURCES
 from argosy.objects import meta, quantity, selectors
 from argosy.objects.errors import ApiError
@@ -210,8 +211,8 @@ class HorizontalPodAutoscalerController(Controller[Config]):
                 async with asyncio.timeout(METRIC_TIMEOUT_S):
                     proposal, name = await self._propose(autoscaler, metric["type"], metric[field], target, allowed)
             except (CalculationError, TimeoutError) as error:
-                error = error if str(error) else CalculationError(f"no answer within {METRIC_TIMEOUT_S:g} s")
-                failures.append((f"FailedGet{metric['type']}Metric", str(error)))
+                error = error if error.args else CalculationError(f"no answer within {METRIC_TIMEOUT_S:g} s")
+                failures.append((f"FailedGet{metric['type']}Metric", message_of(error)))
                 self.events.event(autoscaler, "Warning", failures[-1][0], failures[-1][1])
                 continue
             seen.append(current_metric(metric, field, proposal))

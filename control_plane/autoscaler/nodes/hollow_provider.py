@@ -13,6 +13,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Protocol
 
+from argosy import background
 from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, Group, Instance, InstanceState, ProviderError
 from argosy.objects.types import JsonObject
 
@@ -89,7 +90,7 @@ class HollowProvider:
                     instance, error_class=error, error_code=error.value, error_message="there is nothing left"
                 )
             elif not self.faults.never_comes:
-                self._tasks[name] = asyncio.get_running_loop().create_task(self._come(group, name))
+                self._tasks[name] = background.spawn(self._come(group, name), f"hollow node {name}")
             self._instances[group][name] = instance
 
     async def delete_nodes(self, group: str, names: Sequence[str]) -> None:

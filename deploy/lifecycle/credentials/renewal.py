@@ -46,7 +46,7 @@ def _renew_apart(layout: Layout, environment: Mapping[str, str]) -> bool:
         done = subprocess.run(
             line, capture_output=True, text=True, env=environment, cwd="/", timeout=MOST_S, check=False
         )
-    except subprocess.TimeoutExpired as error:
+    except (subprocess.TimeoutExpired, OSError) as error:
         log.error("certificates are not renewed", reason=error)
         return False
     if said := (done.stdout + done.stderr).strip():

@@ -19,6 +19,7 @@ from argosy.deploy.lifecycle.credentials import kubeconfig
 from argosy.deploy.lifecycle.credentials.kubeconfig import KubeconfigError
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.spec.layout import Layout
+from argosy.errors import message_of
 
 MOST_KEPT: Final = 16
 """Of those who have a cluster's context, the last."""
@@ -122,7 +123,7 @@ def _as(user: pwd.struct_passwd, work: Callable[[], object]) -> None:
             work()
             code = 0
         except Exception as error:
-            os.write(writer, str(error).encode()[:4096])
+            os.write(writer, message_of(error).encode()[:4096])
         finally:
             os._exit(code)
     os.close(writer)

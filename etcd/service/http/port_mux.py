@@ -10,6 +10,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Final
 
+from argosy import background
 from argosy.wire.http2.server import Http2Server
 from argosy.wire.rpc import Methods
 
@@ -93,7 +94,7 @@ class PortMux(asyncio.Protocol):
                 self._hand_over(transport, self._grpc)
         elif b"\r\n\r\n" in self._data:
             transport.pause_reading()
-            self._answering = asyncio.get_running_loop().create_task(self._respond(transport))
+            self._answering = background.spawn(self._respond(transport), "HTTP response")
         elif len(self._data) > MAX_HEAD_BYTES:
             transport.close()
 

@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from typing import IO, Final
 
 from argosy import logs, syscalls
+from argosy.errors import message_of
 from argosy.node_agent.pod.images.provider_config import Provider
 from argosy.node_agent.runtime.interface import Auth
 from argosy.objects import durations
@@ -59,7 +60,7 @@ async def ask(
     except TimeoutError:
         raise ProviderError(f"it did not end within {TIMEOUT_S:g} s") from None
     except (OSError, ValueError) as error:
-        raise ProviderError(f"it cannot be run: {error}") from None
+        raise ProviderError(f"it cannot be run: {message_of(error)}") from None
 
 
 async def _run(provider: Provider, request: bytes) -> bytes:

@@ -8,11 +8,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
 import math
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 
-from argosy import logs
+from argosy import background, logs
 from argosy.events import EventRecorder
 from argosy.host import Host
 from argosy.node_agent.pod.actions import ContainerHealth
@@ -132,8 +133,9 @@ class ProbeManager:
         for kind in KINDS:
             probe = container.get(f"{kind}Probe")
             if probe and not (kind == "startup" and item.started):
-                item.tasks[kind] = asyncio.get_running_loop().create_task(
-                    self._run(kind, probe, subject, item, status.started_at), name=f"{kind} probe {status.id[:12]}"
+                item.tasks[kind] = background.keep_running(
+                    functools.partial(self._run, kind, probe, subject, item, status.started_at),
+                    f"{kind} probe {status.id[:12]}",
                 )
         return item
 

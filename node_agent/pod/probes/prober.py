@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from argosy import logs
+from argosy.errors import message_of
 from argosy.node_agent.pod.probes.exec_probe import probe_exec
 from argosy.node_agent.pod.probes.grpc_probe import probe_grpc
 from argosy.node_agent.pod.probes.http_probe import probe_http
@@ -34,5 +35,5 @@ class NodeProber:
                 return await probe_grpc(self._network, probe["grpc"], subject, timeout_s)
         except Exception as error:
             log.exception("probe failed in an unexpected way", container=subject.container_id[:12])
-            return Result(Outcome.UNKNOWN, str(error))
+            return Result(Outcome.UNKNOWN, message_of(error))
         return Result(Outcome.UNKNOWN, "missing probe handler")

@@ -11,6 +11,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
 from argosy import logs
+from argosy.errors import message_of
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.resize import allocation
 from argosy.node_agent.pod_spec.resources import PodLimits, container_resources, pod_limits
@@ -200,7 +201,7 @@ class Resizer:
             limits = self._context.assignments.pod_limits(self._uid, self._granted_limits(pod))
             self._context.cgroups.make(self._uid, qos_class(granted), limits)
         except (RuntimeFailure, MemoryInUse, OSError) as error:
-            self._failed(pod, str(error))
+            self._failed(pod, message_of(error))
             return RETRY_S
         if self.progress is not None:
             generation, self.progress = self.progress.generation, None

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 
+from argosy import background
 from argosy.client import Resource
 from argosy.host import Host
 from argosy.node_agent.pod.status.reporter import Reporter
@@ -44,7 +45,9 @@ class MirrorReporter(Reporter):
     async def run(self) -> None:
         while True:
             self._replaced_mirror.clear()
-            writing = [asyncio.create_task(self._mirror.run())] if self._mirror is not None else []
+            writing = (
+                [background.keep_running(self._mirror.run, "mirror pod status")] if self._mirror is not None else []
+            )
             try:
                 await self._replaced_mirror.wait()
             finally:

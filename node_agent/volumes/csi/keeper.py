@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy import logs
+from argosy.errors import message_of
 from argosy.node_agent.machine.machine import NodeLinks
 from argosy.node_agent.pod.machine_interfaces import VolumeError
 from argosy.node_agent.runtime.agent_metrics import AgentMetrics
@@ -271,4 +272,4 @@ def _step(name: str, place: Place, reason: str = "") -> Iterator[None]:
         if not isinstance(error, CsiError | OSError):
             log.exception("a step with a volume failed", volume=place.name, step=name)
         reason = reason or ("FailedMapVolume" if place.is_block else "FailedMount")
-        raise VolumeError(place.name, str(error), step=STEPS[name][place.is_block], reason=reason) from None
+        raise VolumeError(place.name, message_of(error), step=STEPS[name][place.is_block], reason=reason) from None

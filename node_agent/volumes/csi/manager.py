@@ -12,7 +12,7 @@ import os
 from collections.abc import Coroutine
 from typing import Any, Final
 
-from argosy import logs
+from argosy import background, logs
 from argosy.node_agent.machine.machine import NodeLinks
 from argosy.node_agent.pod.machine_interfaces import VolumePlace, Warn
 from argosy.node_agent.runtime.agent_metrics import AgentMetrics
@@ -162,12 +162,12 @@ class CsiManager:
             self._keeping[name] = self._start(self._run_keeper(name), f"volume {name}")
 
     async def _run_keeper(self, name: str) -> None:
-        await self._keepers[name].run()
+        await background.restarting(self._keepers[name].run, f"volume {name}")
         del self._keepers[name], self._keeping[name]
         self._in_use.changed()
 
     def _start(self, work: Coroutine[Any, Any, None], name: str) -> asyncio.Task[None]:
-        task = asyncio.get_running_loop().create_task(work, name=name)
+        task = background.spawn(work, name)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task

@@ -12,6 +12,7 @@ from typing import Final
 
 from argosy import logs
 from argosy.client import Client
+from argosy.errors import message_of
 from argosy.events import EventRecorder
 from argosy.host import Host
 from argosy.informer import Informer
@@ -71,7 +72,7 @@ class Contents:
         try:
             await (self._remove(content) if is_released else self._provide(content))
         except OSError as error:
-            why = error.strerror if error.strerror and not error.filename else str(error)
+            why = error.strerror if error.strerror and not error.filename else message_of(error)
             if is_released:
                 await self._fail(content, "SnapshotDeleteError", f"Failed to delete snapshot: {why}")
             else:

@@ -1,8 +1,10 @@
 """Logs that grow too large, while somebody writes them."""
 
+import shutil
 from pathlib import Path
 
 from argosy import log_rotation
+from tests.unit.small_disk import fill, small_disk
 
 
 def test_a_large_log_is_rotated_under_its_writer(tmp_path: Path) -> None:
@@ -20,3 +22,14 @@ def test_a_large_log_is_rotated_under_its_writer(tmp_path: Path) -> None:
         path.write_bytes(b"c" * (log_rotation.MAX_LOG_BYTES + 1))
         log_rotation.rotate(str(path))
     assert len(list(tmp_path.iterdir())) == 1 + log_rotation.KEPT_LOGS
+
+
+def test_rotation_frees_space_on_a_full_disk_and_keeps_the_newest_lines(tmp_path: Path) -> None:
+    with small_disk(tmp_path, size_mib=12) as disk:
+        path = disk / "x.log"
+        path.write_bytes(b"a" * log_rotation.MAX_LOG_BYTES + b"newest")
+        fill(disk)
+        log_rotation.rotate(str(path))
+        assert path.stat().st_size == 0
+        assert (disk / "x.log.1").read_bytes().endswith(b"aaanewest")
+        assert shutil.disk_usage(disk).free >= log_rotation.MAX_LOG_BYTES - log_rotation.TAIL_BYTES

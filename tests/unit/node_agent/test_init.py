@@ -15,6 +15,7 @@ import pytest
 from argosy.host import RealClock
 from argosy.node_agent import init
 from argosy.places import PACKAGES
+from tests.unit.small_disk import small_disk
 
 RUN = (
     "import sys; from argosy.node_agent import init; n = init.load(sys.argv[1]); n.status_file = {status!r}; n.run()"
@@ -42,11 +43,12 @@ class Node:
         items = [{"log": str(folder / f"{item['name']}.log"), **item} for item in services]
         file.write_text(json.dumps({"services": items, "environment": {"PATH": os.environ["PATH"]}}))
         code = RUN.format(status=str(self.status))
-        self.process = subprocess.Popen(
-            [sys.executable, "-c", code, str(file)],
-            env={"PATH": os.environ["PATH"], "PYTHONPATH": PACKAGES},
-            stdout=subprocess.DEVNULL,
-        )
+        with open("/dev/full", "wb") as full_log:  # PID 1 must live although its own log cannot be written.
+            self.process = subprocess.Popen(
+                [sys.executable, "-c", code, str(file)],
+                env={"PATH": os.environ["PATH"], "PYTHONPATH": PACKAGES},
+                stdout=full_log,
+            )
 
     def pid(self, name: str) -> int:
         try:
@@ -72,6 +74,20 @@ def start(tmp_path: Path) -> Iterator[Callable[[list[dict]], Node]]:
                     os.kill(service["pid"], signal.SIGKILL)
             node.process.kill()
         node.process.wait()
+
+
+def test_a_service_starts_although_the_disk_has_no_room_for_its_log(start, tmp_path: Path) -> None:
+    with small_disk(tmp_path / "disk", inodes=1) as disk:
+        node = start([{"name": "a", "arguments": FOREVER, "log": str(disk / "a.log")}])
+        eventually(lambda: node.pid("a") > 0)
+
+
+def test_a_failed_start_is_retried_and_spares_the_other_services(start, tmp_path: Path) -> None:
+    program = tmp_path / "sleep"
+    node = start([{"name": "a", "arguments": [str(program), "1000"]}, {"name": "b", "arguments": FOREVER}])
+    eventually(lambda: node.pid("b") > 0)
+    program.symlink_to("/bin/sleep")
+    eventually(lambda: node.pid("a") > 0)
 
 
 def test_what_dies_is_started_again(start) -> None:

@@ -85,7 +85,7 @@ class Writer:
             size_bytes += len(batch[-1])
         try:
             self._target.write(b"".join(batch))
-        except OSError as error:
+        except Exception as error:  # Whatever failed, the thread must go on.
             self._counters.failed("log", len(batch))
             if not self._failing:
                 log.error("the audit log cannot be written, events are lost", error=error)

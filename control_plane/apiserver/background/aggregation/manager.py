@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from argosy import logs, work_queue
+from argosy import background, logs, work_queue
 from argosy.control_plane.apiserver.background import own_writes
 from argosy.control_plane.apiserver.background.aggregation import progress, registration
 from argosy.control_plane.apiserver.background.aggregation.api_services import (
@@ -100,13 +100,17 @@ class AggregationManager:
         self._resources = pipeline.context.resources
 
     async def run(self) -> None:
-        loop = asyncio.get_running_loop()
         tasks = [
-            loop.create_task(self._register()),
-            loop.create_task(self._watch(self._served.cache)),
-            loop.create_task(self._watch(self._resources.require("", "services").cache)),
-            loop.create_task(self._watch(self._resources.require("discovery.k8s.io", "endpointslices").cache)),
-            loop.create_task(run_workers(self._queue, self.reconcile, count=WORKERS, name="apiservices")),
+            background.spawn(self._register(), "APIService registration"),
+            background.spawn(self._watch(self._served.cache), "APIService watch"),
+            background.spawn(self._watch(self._resources.require("", "services").cache), "Service watch"),
+            background.spawn(
+                self._watch(self._resources.require("discovery.k8s.io", "endpointslices").cache),
+                "EndpointSlice watch",
+            ),
+            background.spawn(
+                run_workers(self._queue, self.reconcile, count=WORKERS, name="apiservices"), "APIService workers"
+            ),
         ]
         self._parts.progress.complete(*progress.CONTROLLERS)
         try:

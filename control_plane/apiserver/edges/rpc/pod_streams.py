@@ -12,6 +12,7 @@ from typing import Any, Final
 
 import orjson
 
+from argosy import background
 from argosy.control_plane.apiserver.access.audit.record import Record
 from argosy.control_plane.apiserver.access.auth.attributes import Action
 from argosy.control_plane.apiserver.edges.streaming import connect_admission, pods
@@ -68,7 +69,7 @@ class GrpcStreams:
         except errors.ApiError:
             await _read_on(requests)
             raise
-        incoming = asyncio.create_task(_forward(requests, running))
+        incoming = background.spawn(_forward(requests, running), "exec input")
         try:
             async with contextlib.aclosing(running.output()) as output:
                 async for channel, data in output:

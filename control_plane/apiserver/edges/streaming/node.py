@@ -13,6 +13,7 @@ from typing import Final
 
 import orjson
 
+from argosy import background
 from argosy.control_plane.apiserver.edges.streaming import pods
 from argosy.control_plane.apiserver.edges.streaming.dial import Dialer
 from argosy.objects import errors as status
@@ -132,7 +133,7 @@ class Command:
             await queue.put((end, b""))
 
         pumps = [
-            asyncio.ensure_future(pump(channel, self.streams[channel]))
+            background.spawn(pump(channel, self.streams[channel]), "exec output")
             for channel in (STDOUT, STDERR)
             if channel in self.streams
         ]
@@ -179,7 +180,7 @@ async def open_exec(
 async def start(pipe: Pipe, options: ExecOptions, protocol: str) -> Command:
     """Open the streams of a command on an upgraded connection. Raises ApiError."""
     session = Session(pipe, client=True)
-    task = asyncio.ensure_future(_quiet(session))
+    task = background.spawn(_quiet(session), "exec session")
     streams: dict[int, Stream] = {}
     try:
         for channel in options.channels():

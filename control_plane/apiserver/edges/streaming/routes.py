@@ -21,6 +21,7 @@ from typing import Final
 import orjson
 from aiohttp import WSMsgType, web
 
+from argosy import background
 from argosy.control_plane.apiserver.edges.streaming import node as nodes
 from argosy.control_plane.apiserver.edges.streaming import pods
 from argosy.control_plane.apiserver.edges.streaming.audited import identifying_headers, starts
@@ -96,8 +97,8 @@ async def _log_messages(
     answer = None if node is None else await nodes.ask(dialer, node, pod, path, "log")
     try:
         socket = await _accept(request, protocol)
-        gone = asyncio.ensure_future(_drain(socket))
-        sending = asyncio.ensure_future(_send_log(socket, answer, base64_coded="base64" in protocol))
+        gone = background.spawn(_drain(socket), "log client")
+        sending = background.spawn(_send_log(socket, answer, base64_coded="base64" in protocol), "log stream")
         try:
             await asyncio.wait((gone, sending), return_when=asyncio.FIRST_COMPLETED)
         finally:

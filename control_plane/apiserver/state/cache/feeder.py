@@ -27,7 +27,7 @@ from collections import OrderedDict
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final, Protocol
 
-from argosy import logs
+from argosy import background, logs
 from argosy.control_plane.apiserver.state.cache.entry import Entry
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
 from argosy.control_plane.apiserver.state.cache.watch_keepalive import WatchKeepalive
@@ -208,6 +208,7 @@ class Feeder:
             return False
         return True
 
+    @background.essential_callback
     def _ask_progress_later(self) -> None:
         """The awaited revision may be no registry key's: then only a progress answer tells."""
         if not self._progress_asked:
@@ -228,7 +229,7 @@ class Feeder:
         if self._requests is not None and self._dependable:
             self._requests.put(PROGRESS)
         elif not self._dependable:
-            asyncio.get_running_loop().create_task(self._probe())
+            background.spawn(self._probe(), "progress probe")
         asyncio.get_running_loop().call_later(PROGRESS_EVERY_S, self._ask_progress)
 
     async def _probe(self) -> None:

@@ -10,6 +10,8 @@ import asyncio
 from collections.abc import Callable
 from typing import Final
 
+from argosy import background
+
 QUIET_S: Final = 2.0
 ANSWER_S: Final = 1.0
 QUESTIONS: Final = 2
@@ -39,6 +41,7 @@ class WatchKeepalive:
     def stop(self) -> None:
         self._timer.cancel()
 
+    @background.essential_callback
     def _check(self) -> None:
         wait_s = ANSWER_S
         if self._busy:

@@ -9,7 +9,7 @@ from typing import Final
 
 from google.protobuf.message import DecodeError
 
-from argosy import logs
+from argosy import background, logs
 from argosy.control_plane.autoscaler.event_driven.triggers.external import ExternalTrigger
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import Reach, TriggerFailure
 from argosy.service_lookup import NoEndpoint
@@ -34,7 +34,7 @@ class Listener:
         self._has_work = False
         self._taken_s = -math.inf
         self._retry_s = FIRST_RETRY_S
-        self._task = asyncio.get_running_loop().create_task(self._listen())
+        self._task = background.keep_running(self._listen, "scaler stream")
 
     def take(self) -> bool:
         """Whether work was pushed since the last time."""

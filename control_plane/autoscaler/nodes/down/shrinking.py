@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from argosy import logs
+from argosy import background, logs
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes import status
 from argosy.control_plane.autoscaler.nodes.down import scale_down
@@ -139,7 +139,7 @@ class Shrinking:
             )
             for item in batch
         ]
-        task = asyncio.create_task(remove(removals, self._provider), name=f"remove {batch[0].name}")
+        task = background.spawn(remove(removals, self._provider), f"remove {batch[0].name}")
         for item in batch:
             self._going[item.name], self._removals[item.name] = item, task
 

@@ -139,6 +139,20 @@ def on_lan(body: Any, *nodes: str, pool: tuple[str, ...] = POOL, switched_on: bo
     run(main)
 
 
+@scene(on_lan, "node-1")
+async def test_a_slow_node_gets_more_time(world: World, lan: Lan, *, caplog: pytest.LogCaptureFixture) -> None:
+    kernel = lan.kernels["node-1"]
+
+    async def slowly() -> set[str]:
+        return await asyncio.sleep(1.5, kernel.now_held())
+
+    kernel.assigned_addresses = slowly  # type: ignore[method-assign]
+    world.api.put("services", service())
+    await world.settle(20.0)
+    assert lan.holders("10.77.200.1") == ["node-1"]
+    assert 'error="timed out"' in caplog.text
+
+
 @scene(on_lan)
 async def test_a_service_gets_an_address_and_one_node(world: World, lan: Lan) -> None:
     world.api.put("services", service())

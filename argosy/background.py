@@ -1,0 +1,155 @@
+"""Starts background tasks so that none of them can fail unnoticed.
+
+asyncio reports a task's exception only when the task is garbage collected, which never happens while a list holds it.
+So every task that nobody awaits starts here, in one of three ways:
+
+- `spawn`, for a job that others can do without: its failure is logged.
+- `keep_running`, for a loop that can simply start over: its failure is logged, and it restarts after a backoff.
+- `essential`, for a task that its component cannot work without: its failure is logged and ends the enclosing
+  `@owner` function. That ends the process, which the supervisor then restarts with a clean state.
+
+Nothing here uses randomness or the wall clock, so the simulator stays deterministic.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import functools
+from collections.abc import Awaitable, Callable, Coroutine
+from dataclasses import dataclass
+from typing import Any, Final, ParamSpec, TypeVar
+
+from argosy import logs
+from argosy.errors import message_of
+
+FIRST_BACKOFF_S: Final = 1.0
+MAX_BACKOFF_S: Final = 30.0
+STEADY_S: Final = 60.0
+"""A loop that ran this long before it failed restarts with the shortest backoff."""
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+log = logs.get("background")
+
+
+class EssentialTaskFailed(RuntimeError):
+    """A component stopped because a task that it cannot work without failed. The cause is that task's exception."""
+
+
+@dataclass
+class _Owner:
+    task: asyncio.Task[Any] | None
+    """The task that runs the `@owner` function; None once that function has ended."""
+    parent: _Owner | None
+    failure: EssentialTaskFailed | None = None
+
+
+_owner: contextvars.ContextVar[_Owner | None] = contextvars.ContextVar("owner", default=None)
+
+
+def spawn(work: Coroutine[Any, Any, T], name: str) -> asyncio.Task[T]:
+    """Start a task and log its failure. The caller keeps it, to cancel or await it."""
+    task = asyncio.get_running_loop().create_task(work, name=name)
+    task.add_done_callback(_log_failure)
+    return task
+
+
+def essential(work: Coroutine[Any, Any, T], name: str) -> asyncio.Task[T]:
+    """Start a task whose failure is logged and ends its `@owner`. It may return or be cancelled without harm."""
+    task = spawn(work, name)
+    task.add_done_callback(_end_owner_on_failure)
+    return task
+
+
+def keep_running(loop: Callable[[], Awaitable[object]], name: str) -> asyncio.Task[None]:
+    """Start a task that runs `loop()` until it returns, and restarts it after each failure."""
+    return spawn(restarting(loop, name), name)
+
+
+async def restarting(loop: Callable[[], Awaitable[object]], name: str) -> None:
+    """Run `loop()` until it returns. Log each failure and start over after a bounded backoff."""
+    now, backoff_s = asyncio.get_running_loop().time, FIRST_BACKOFF_S
+    while True:
+        started_s = now()
+        try:
+            await loop()
+        except Exception as error:
+            if (task := asyncio.current_task()) is not None and task.cancelling():
+                raise  # It failed while it cleaned up, and whoever cancelled it is waiting for its end.
+            if now() - started_s >= STEADY_S:
+                backoff_s = FIRST_BACKOFF_S
+            log.failure("background task failed and will restart", error, task=name, backoff_s=backoff_s)
+        else:
+            return
+        await asyncio.sleep(backoff_s)
+        backoff_s = min(2 * backoff_s, MAX_BACKOFF_S)
+
+
+def essential_callback(callback: Callable[P, None]) -> Callable[P, None]:
+    """Make the failure of a timer callback end its `@owner`. Use it where the callback sets its own next timer."""
+
+    @functools.wraps(callback)
+    def call(*args: P.args, **kwargs: P.kwargs) -> None:
+        try:
+            callback(*args, **kwargs)
+        except Exception as error:
+            log.failure("timer failed", error, timer=callback.__qualname__)
+            _end_owner(callback.__qualname__, error)
+
+    return call
+
+
+def owner(run: Callable[P, Coroutine[Any, Any, T]]) -> Callable[P, Coroutine[Any, Any, T]]:
+    """Make a component's main function the owner of all essential tasks that start while it runs.
+
+    When one of them fails, the function is cancelled, so that it cleans up, and then raises EssentialTaskFailed.
+    """
+
+    @functools.wraps(run)
+    async def call(*args: P.args, **kwargs: P.kwargs) -> T:
+        task = asyncio.current_task()
+        assert task is not None
+        own = _Owner(task, _running_owner())
+        _owner.set(own)
+        try:
+            result = await run(*args, **kwargs)
+        except asyncio.CancelledError:
+            if own.failure is None or task.cancelling() > 1:  # Somebody else cancelled it, too.
+                raise
+        finally:
+            own.task = None
+            if own.failure is not None:
+                task.uncancel()
+        if own.failure is not None:
+            raise own.failure
+        return result
+
+    return call
+
+
+def _log_failure(task: asyncio.Task[Any]) -> None:
+    if not task.cancelled() and (error := task.exception()) is not None:
+        log.failure("background task failed", error, task=task.get_name())
+
+
+def _end_owner_on_failure(task: asyncio.Task[Any]) -> None:
+    # A task that was asked to stop is no longer needed, even if its cleanup failed.
+    if not task.cancelled() and not task.cancelling() and (error := task.exception()) is not None:
+        _end_owner(task.get_name(), error)
+
+
+def _running_owner() -> _Owner | None:
+    own = _owner.get()
+    while own is not None and own.task is None:
+        own = own.parent
+    return own
+
+
+def _end_owner(name: str, error: BaseException) -> None:
+    own = _running_owner()
+    if own is not None and own.task is not None and own.failure is None:
+        own.failure = EssentialTaskFailed(f"the essential task {name!r} failed: {message_of(error)}")
+        own.failure.__cause__ = error
+        own.task.cancel()

@@ -1,0 +1,29 @@
+"""A small real file system for tests of what happens when a disk is full."""
+
+import contextlib
+import os
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+
+@contextlib.contextmanager
+def small_disk(path: Path, size_mib: int = 1, inodes: int = 100) -> Iterator[Path]:
+    """Mount a tmpfs at `path`. Its root directory takes one of the inodes."""
+    if os.geteuid() != 0:
+        pytest.skip("needs root to mount a file system")
+    path.mkdir(exist_ok=True)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size_mib}m,nr_inodes={inodes}", "tmpfs", path], check=True)
+    try:
+        yield path
+    finally:
+        subprocess.run(["umount", "--lazy", path], check=True)
+
+
+def fill(disk: Path) -> Path:
+    """Use up all free space with one file, and return that file."""
+    ballast, space = disk / "ballast", os.statvfs(disk)
+    ballast.write_bytes(bytes(space.f_bavail * space.f_frsize))
+    return ballast

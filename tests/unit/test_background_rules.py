@@ -1,0 +1,158 @@
+"""Static rules that keep failures visible: no unsupervised task or thread, and no empty error message."""
+
+import ast
+import functools
+import re
+from collections.abc import Iterator
+
+import pytest
+
+from tests.root import ROOT
+
+PACKAGES = ("argosy", "etcd", "control_plane", "node_agent", "deploy")
+TASKS = {"create_task", "ensure_future", "Task", "run_in_executor", "run_coroutine_threadsafe"}
+THREADS = {"Thread", "Timer"}
+REVIEWED = {
+    "argosy/background.py:spawn": "the mechanism itself",
+    "argosy/api_only/control_plane.py:_begin": "the caller waits for the task and raises its failure",
+    "argosy/cli/ctrl_c.py:as_keyboard_interrupt": "the timer only sends a signal",
+    "argosy/cli/recordings/ui.py:_live": "Python prints the thread's traceback on the user's terminal",
+    "argosy/cli/recordings/ui.py:_open_browser": "Python prints the thread's traceback on the user's terminal",
+    "argosy/sdk/blocking.py:_running": "the thread runs an event loop, whose calls raise in the caller",
+    "argosy/sdk/pods.py:_send": "waiting on a queue or an event cannot fail",
+    "argosy/streaming/http1.py:exchange": "a failed upload closes the connection, which fails the response",
+    "argosy/testing/commands.py:__init__": "pytest reports a thread's exception",
+    "argosy/wire/http2/stream.py:_begin": "its done callback logs the failure",
+    "control_plane/apiserver/access/audit/writer.py:__init__": "the thread logs each failed write and continues",
+    "control_plane/apiserver/edges/rest/http2.py:start": "its done callback logs the failure",
+    "control_plane/apiserver/server.py:_until_stopped": "waiting on an event cannot fail",
+    "deploy/chaos/runner.py:beside": "Python prints the thread's traceback on the user's terminal",
+    "deploy/envtest/spare.py:take_over": "the thread only waits for its client to go",
+    "deploy/linux/netns.py:inside": "the caller joins the thread and raises its failure",
+    "deploy/network/registry_gateway.py:_serve": "_while_wanted raises the task's failure",
+    "etcd/storage/writers.py:__init__": "the thread passes every failure to the event loop",
+    "node_agent/volumes/bounded_io.py:_aside": "the thread passes every failure to the event loop",
+}
+"""Functions that start a task or thread by themselves and do not await it, and how its failure is noticed."""
+OFTEN_EMPTY = {"TimeoutError", "EOFError", "Exception", "BaseException"}
+EMPTY_WHEN_AWAITED = {"OSError", "ConnectionError"}
+"""asyncio raises TimeoutError and ConnectionResetError without a message, and both are OSErrors."""
+
+
+@functools.cache
+def sources() -> dict[str, str]:
+    paths = (path.relative_to(ROOT) for package in PACKAGES for path in (ROOT / package).rglob("*.py"))
+    return {str(path): (ROOT / path).read_text() for path in paths if not {"pb", "examples"} & set(path.parts)}
+
+
+def name_of(node: ast.AST) -> str:
+    return getattr(node, "attr", None) or getattr(node, "id", "")
+
+
+def names_in(node: ast.AST) -> set[str]:
+    return {name_of(each) for each in ast.walk(node)} - {"", "self"}
+
+
+def results_taken(function: ast.AST) -> set[str]:
+    """Return the names whose outcome the function takes, so that their failure is raised."""
+    taken, flows = set(), []
+    for node in ast.walk(function):
+        if isinstance(node, ast.Await) and not isinstance(node.value, ast.Call):
+            taken |= names_in(node.value)
+        elif isinstance(node, ast.Call) and name_of(node.func) in ("gather", "shield") and not node.keywords:
+            taken |= {name for argument in node.args for name in names_in(argument)}
+        elif isinstance(node, ast.Call) and name_of(node.func) == "result":
+            taken |= names_in(node.func)
+        elif isinstance(node, ast.For | ast.comprehension):
+            flows.append((names_in(node.target), names_in(node.iter)))
+        elif isinstance(node, ast.Assign) and "wait" in names_in(node.value):
+            flows.append((names_in(node.targets[0]), names_in(node.value)))
+    for _ in flows:
+        taken |= {name for targets, origins in flows if targets & taken for name in origins}
+    return taken
+
+
+def unsupervised(source: str) -> Iterator[str]:
+    """Yield the functions that start a thread, or a task that they do not await and that no TaskGroup holds."""
+    tree = ast.parse(source)
+    members = [member for node in tree.body for member in (node.body if isinstance(node, ast.ClassDef) else [node])]
+    for function in members:
+        parents = {child: node for node in ast.walk(function) for child in ast.iter_child_nodes(node)}
+        for call in parents:
+            if not isinstance(call, ast.Call) or name_of(call.func) not in TASKS | THREADS:
+                continue
+            if name_of(getattr(call.func, "value", call)) in ("group", "tasks"):
+                continue
+            statement = parents[call]
+            if isinstance(statement, ast.Await) or name_of(statement) == "result":
+                continue
+            while not isinstance(statement, ast.stmt):
+                statement = parents[statement]
+            kept_in = names_in(statement) - names_in(call)
+            if name_of(call.func) in THREADS or not kept_in & results_taken(function):
+                yield getattr(function, "name", "<module>")
+
+
+def possibly_empty_messages(source: str) -> Iterator[int]:
+    """Yield the lines that turn a caught exception into text although it may have no message."""
+    for block in ast.walk(ast.parse(source)):
+        for handler in block.handlers if isinstance(block, ast.Try) else ():
+            if not handler.name or handler.type is None:
+                continue
+            waits = any(isinstance(node, ast.Await) for statement in block.body for node in ast.walk(statement))
+            if not names_in(handler.type) & (OFTEN_EMPTY | EMPTY_WHEN_AWAITED if waits else OFTEN_EMPTY):
+                continue
+            guarded = [each for node in ast.walk(handler) if isinstance(node, ast.BoolOp) for each in node.values]
+            for node in ast.walk(handler):
+                if isinstance(node, ast.FormattedValue) and node.conversion != ord("r"):
+                    shown = node.value.values[0] if isinstance(node.value, ast.BoolOp) else node.value
+                elif isinstance(node, ast.Call) and name_of(node.func) == "str" and node not in guarded:
+                    shown = node.args[0]
+                else:
+                    continue
+                if isinstance(shown, ast.Name) and shown.id == handler.name:
+                    yield node.lineno
+
+
+def test_every_task_and_thread_is_supervised() -> None:
+    starts = re.compile(rf"\b({'|'.join(TASKS | THREADS)})\(")
+    found = {
+        f"{path}:{name}" for path, text in sources().items() if starts.search(text) for name in unsupervised(text)
+    }
+    assert sorted(found - REVIEWED.keys()) == [], "start these with argosy.background or a TaskGroup, or await them"
+    assert sorted(REVIEWED.keys() - found) == [], "these start nothing any more: remove them from REVIEWED"
+
+
+def test_no_error_is_shown_as_an_empty_string() -> None:
+    catches = re.compile(rf"({'|'.join(OFTEN_EMPTY | EMPTY_WHEN_AWAITED)}).* as \w+:")
+    texts = {path: text for path, text in sources().items() if catches.search(text)}
+    found = [f"{path}:{line}" for path, text in texts.items() for line in possibly_empty_messages(text)]
+    assert found == [], "use argosy.errors.message_of(error)"
+
+
+@pytest.mark.parametrize(
+    ("body", "is_supervised"),
+    [
+        ("asyncio.create_task(job())", False),
+        ("self._task = loop.create_task(job())", False),
+        ("task = ensure_future(job()); await asyncio.gather(task, return_exceptions=True)", False),
+        ("task = asyncio.create_task(job()); await asyncio.wait([task])", False),
+        ("loop.run_in_executor(None, job)", False),
+        ("threading.Thread(target=job).start()", False),
+        ("task = asyncio.create_task(job()); await task", True),
+        ("tasks = [loop.create_task(job())]; await asyncio.gather(*tasks)", True),
+        ("group.create_task(job())", True),
+        ("background.spawn(job(), 'job')", True),
+    ],
+)
+def test_the_task_rule_tells_supervised_from_unsupervised(body: str, is_supervised: bool) -> None:
+    assert list(unsupervised(f"async def start(): {body}")) == ([] if is_supervised else ["start"])
+
+
+@pytest.mark.parametrize(
+    ("shown", "may_be_empty"),
+    [("str(error)", True), ("f'{error}'", True), ("f'{error or 1}'", True), ("f'{message_of(error)}'", False)],
+)
+def test_the_message_rule_finds_what_may_be_empty(shown: str, may_be_empty: bool) -> None:
+    source = f"try: job()\nexcept TimeoutError as error: print({shown})"
+    assert list(possibly_empty_messages(source)) == ([2] if may_be_empty else [])
