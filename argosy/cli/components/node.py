@@ -124,11 +124,10 @@ def start(node: NodeArgument, name: NameOption = DEFAULT_NAME, wait: WaitOption 
 
     layout, progress = Layout(name), Progress()
     with launch.changing(layout):
-        before = _boot_id(layout, node) if launch.current(layout).node(node).crashed else ""
         cluster_nodes.start_node(layout, node)
         image_loading.converge(layout, [node])
         with progress.step(f"node {node} is {_awaited(layout)}"):
-            _wait_ready(layout, node, before)
+            _wait_ready(layout, node)
 
 
 def exec_(
@@ -162,20 +161,6 @@ def cp(
     node_commands.copy(Layout(name), inside[1], here=here, there=inside[2], inwards=from_node is None)
 
 
-def _boot_id(layout: Layout, node: str) -> str:
-    """As the API has it; empty where nothing is known."""
-    from argosy.deploy.lifecycle import bring_up
-    from argosy.objects.errors import ApiError
-
-    async def ask(api: Client) -> str:
-        try:
-            return bring_up.boot_id(await api.nodes.get(node))
-        except ApiError:
-            return ""
-
-    return _with_api(layout, ask)
-
-
 def _awaited(layout: Layout) -> str:
     from argosy.cli.startup import other_cni
     from argosy.deploy.lifecycle import launch
@@ -183,12 +168,16 @@ def _awaited(layout: Layout) -> str:
     return other_cni.awaited(launch.current(layout))
 
 
-def _wait_ready(layout: Layout, node: str, before: str = "") -> None:
-    """`before` is the id of a boot that is over."""
-    from argosy.deploy.lifecycle import bring_up, launch
+def _wait_ready(layout: Layout, node: str) -> None:
+    """Wait until the node is Ready in its current boot, and its pods run again."""
+    from argosy.cli.startup import processes
+    from argosy.deploy.lifecycle import launch, node_boots
 
-    over, own_cni = [before] if before else (), launch.current(layout).has_own_cni
-    _with_api(layout, lambda api: bring_up.wait_nodes(api, [node], READY_TIMEOUT_S, over, own_cni=own_cni))
+    async def wait(api: Client) -> None:
+        await node_boots.wait_ready(api, layout, launch.current(layout), [node], READY_TIMEOUT_S)
+        await processes.wait_pods(api, layout, [node])
+
+    _with_api(layout, wait)
 
 
 def _with_api(layout: Layout, ask: Callable[[Client], Coroutine[Any, Any, T]]) -> T:

@@ -18,6 +18,9 @@ from argosy.ip_families import host_port
 from argosy.places import which as which
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from argosy.client import Client
     from argosy.deploy.lifecycle.head_start import HeadStart
     from argosy.deploy.spec.cluster import ClusterConfig, Endpoint
     from argosy.deploy.spec.external_store import Files
@@ -167,7 +170,7 @@ async def _wait_supervised(layout: Layout, config: ClusterConfig, progress: Prog
 
 
 async def _wait_ready(layout: Layout, config: ClusterConfig, progress: Progress, ready_s: float) -> None:
-    from argosy.deploy.lifecycle import addons, bring_up
+    from argosy.deploy.lifecycle import addons, bring_up, node_boots
 
     names = _own_nodes(config)
     api = bring_up.client(layout, config)
@@ -179,9 +182,10 @@ async def _wait_ready(layout: Layout, config: ClusterConfig, progress: Progress,
         if names:
             what = f"{len(names)} nodes are" if len(names) > 1 else f"node {names[0]} is"
             with progress.step(f"{what} {other_cni.awaited(config)}"):
-                await bring_up.wait_nodes(api, names, ready_s, own_cni=config.has_own_cni)
+                await node_boots.wait_ready(api, layout, config, names, ready_s)
             if config.has_control_plane:
                 await bring_up.ensure_labels(api, config)
+            await wait_pods(api, layout, names)
         if config.hollow_nodes:
             with progress.step(f"{config.hollow_nodes} hollow nodes are Ready"):
                 await bring_up.wait_hollow_nodes(api, config.hollow_nodes, max(HOLLOW_TIMEOUT_S, ready_s))
@@ -190,6 +194,15 @@ async def _wait_ready(layout: Layout, config: ClusterConfig, progress: Progress,
                 await addons.await_gateway_class(api, layout)
     finally:
         await api.close()
+
+
+async def wait_pods(api: Client, layout: Layout, names: Sequence[str]) -> None:
+    """Wait until the pods of nodes that have booted run again, and name those that take too long."""
+    from argosy.deploy.lifecycle import node_boots
+
+    if late := await node_boots.wait_pods(api, layout, names):
+        shown = ", ".join(late[:3]) + (" and others" if late[3:] else "")
+        print(f"Note: not running again yet: {shown}. `argosy why -A{which(layout.name)}` shows the reason.")
 
 
 def _own_nodes(config: ClusterConfig) -> list[str]:

@@ -131,8 +131,9 @@ def test_a_stopped_cluster_goes_on_as_it_was(small: Cluster) -> None:
     assert not launch.is_running(Layout(small.name))
     assert "does not run" in small.argosy("stop")
     small.argosy("start")
+    assert small.get("pod", "saver")["status"]["containerStatuses"][0]["restartCount"] == 1
+    small.exec("saver", "true")  # `start` has not returned on the status from before the stop.
     assert small.kubectl("get", "configmap", "kept", "-o", "jsonpath={.data.a}") == "b"
-    small.eventually(lambda: small.get("pod", "saver")["status"]["containerStatuses"][0]["restartCount"] == 1)
     small.wait("pod/saver", "condition=Ready")
     assert small.exec("saver", "cat", "/data/log").split() == ["begun", "saved", "begun"]
     small.kubectl("delete", "pod", "saver", "--grace-period=1")

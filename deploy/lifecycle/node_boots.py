@@ -1,0 +1,126 @@
+"""Waits until the nodes of this machine work in their current boot.
+
+After a restart the API still shows what a node and its pods reported before: Ready and Running. Commands must not
+return on that, so they compare the API with what they can see on the machine itself.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from collections.abc import Collection, Sequence
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from argosy.client import Client
+from argosy.deploy.lifecycle import bring_up, cluster_nodes
+from argosy.deploy.linux import children, netns, time_limits
+from argosy.deploy.network.network import topology_of
+from argosy.deploy.spec.cluster import ClusterConfig
+from argosy.deploy.spec.layout import AGENT_PORT, Layout
+from argosy.host import RealClock
+from argosy.objects import meta, times
+from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
+from argosy.wire.http2.network import Http2Network
+from argosy.wire.rpc import RpcError
+
+PODS_S: Final = 30.0
+"""How long containers get to run again. One that takes longer is the workload's problem and fails no command."""
+POLL_S: Final = 0.1
+_STARTING: Final = ("ContainerCreating", "PodInitializing", "CrashLoopBackOff")
+"""Reasons of a waiting container that do not mean that its start has failed in this boot."""
+
+
+async def wait_ready(
+    api: Client, layout: Layout, config: ClusterConfig, names: Sequence[str], timeout_s: float
+) -> None:
+    """Wait until each node has reported Ready since it last booted, and its kubelet listens. Raises NotUp."""
+    places = topology_of(layout, config).nodes
+
+    async def has_reported(name: str) -> bool | None:
+        if bring_up.boot_id(await api.nodes.get(name)) != _boot_id(layout, name):
+            return None
+        return await asyncio.to_thread(netns.accepts, places[name].namespace, places[name].ip, AGENT_PORT) or None
+
+    # The first wait is a watch, which costs nothing while new nodes boot. The second sees only fresh conditions.
+    await bring_up.wait_nodes(api, names, timeout_s, own_cni=config.has_own_cni)
+    for name in names:
+        await bring_up.until(partial(has_reported, name), f"the kubelet of node {name} does not respond", timeout_s)
+    await bring_up.wait_nodes(api, names, timeout_s, own_cni=config.has_own_cni)
+
+
+async def wait_pods(api: Client, layout: Layout, names: Sequence[str]) -> list[str]:
+    """Wait until containers that ran before these nodes booted run again. Return the pods that are still late."""
+    loop = asyncio.get_running_loop()
+    deadline_s = loop.time() + time_limits.attempt_s(PODS_S)
+    late: list[str] = []
+    for name in names:
+        while (pods := await _restarting_pods(api, layout, name)) and loop.time() < deadline_s:  # noqa: ASYNC110
+            await asyncio.sleep(POLL_S)
+        late += pods
+    return late
+
+
+def is_restarting(pod: JsonObject, booted_s: float, running: Collection[str]) -> bool:
+    """Return whether a container of the pod ran before the boot, and the kubelet has yet to run it again.
+
+    `running` has the IDs of the containers that the runtime runs now.
+    """
+    status = meta.status(pod)
+    if status.get("phase") in ("Succeeded", "Failed") or pod["metadata"].get("deletionTimestamp"):
+        return False
+    policy = meta.spec(pod).get("restartPolicy", "Always")
+    for container in status.get("containerStatuses") or ():
+        state = container.get("state") or {}
+        last = state.get("terminated") or (container.get("lastState") or {}).get("terminated")
+        if "running" in state:
+            if container.get("containerID", "").rpartition("/")[2] not in running:
+                return True
+        elif last and (not last.get("startedAt") or times.parse_rfc3339(last["startedAt"]) <= booted_s):
+            is_done = policy == "Never" or (policy == "OnFailure" and not last.get("exitCode"))
+            reason = (state.get("waiting") or {}).get("reason")
+            if not is_done and (not reason or reason in _STARTING):
+                return True
+    return False
+
+
+async def _restarting_pods(api: Client, layout: Layout, node: str) -> list[str]:
+    """Return the node's pods that are restarting, or a description of all of them if that cannot be checked."""
+    try:
+        pods = (await api.pods.list(namespace="", fields=f"spec.nodeName={node}")).items
+        if not pods:
+            return []
+        pid = cluster_nodes.running_pids(layout).get(node, 0)
+        running = await _running_containers(cluster_nodes.runtime_socket(pid))
+    except (ApiError, RpcError):
+        return [f"the pods of {node}"]
+    booted_s = _started_at(pid)
+    return [f"{meta.namespace(pod)}/{meta.name(pod)}" for pod in pods if is_restarting(pod, booted_s, running)]
+
+
+async def _running_containers(socket_path: str) -> set[str]:
+    """Return the IDs of the containers that a node's containerd runs. Raises RpcError."""
+    from argosy.pb import cri_pb2 as pb
+
+    request = pb.ListContainersRequest(filter=pb.ContainerFilter(state={"state": pb.CONTAINER_RUNNING}))
+    channel = Http2Network().dial(f"unix:{socket_path}")
+    try:
+        method = "/runtime.v1.RuntimeService/ListContainers"
+        response = await channel.unary(method, request.SerializeToString(), timeout_s=PODS_S)
+    finally:
+        await channel.close()
+    return {container.id for container in pb.ListContainersResponse.FromString(response).containers}
+
+
+def _boot_id(layout: Layout, node: str) -> str:
+    """Return the boot ID that the node's kubelet reports now (`argosy.node_agent.machine.facts.boot_id`)."""
+    kernel = Path("/proc/sys/kernel/random/boot_id").read_text(encoding="ascii").strip()
+    return f"{kernel}-{children.start_ticks(cluster_nodes.running_pids(layout).get(node, 0))}"
+
+
+def _started_at(pid: int) -> float:
+    """Return when a process started, in Unix seconds."""
+    uptime_s = float(Path("/proc/uptime").read_text(encoding="ascii").split()[0])
+    return RealClock().now() - uptime_s + children.start_ticks(pid) / os.sysconf("SC_CLK_TCK")
