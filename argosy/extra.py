@@ -8,7 +8,7 @@ import sys
 from typing import Final
 
 MODULES: Final = (
-    *("pysyncobj", "hpack", "aiohttp", "isal", "kubernetes_validate", "jsonpatch", "jwt", "numpy"),
+    *("pysyncobj", "hpack", "aiohttp", "isal", "lightkube", "jsonpatch", "jwt", "numpy"),
     *("prometheus_client", "dnslib", "cel_expr_python", "re2", "redis", "lark", "pymysql", "aiormq"),
 )
 CLOUDS: Final = {

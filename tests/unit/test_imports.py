@@ -15,7 +15,7 @@ import sys
 import pytest
 
 HEAVY = (
-    *("aiohttp", "cryptography", "google", "hpack", "jsonpatch", "kubernetes_validate", "numpy"),
+    *("aiohttp", "cryptography", "google", "hpack", "jsonpatch", "lightkube", "numpy"),
     "yaml",
 )
 LOADS = {

@@ -239,8 +239,8 @@ NodeAllocatableMappedResources
 NodeAllocatableOverheadResources
   1 name string; 2 perPod *Quantity; 3 perContainer *Quantity
 NodeAllocatableResourceClaimStatus
-  1 resourceClaimName string; 2 containers []string; 4 mapping []NodeAllocatableMappedResources;
-  5 overhead []NodeAllocatableOverheadResources
+  1 resourceClaimName string; 2 containers []string; 3 resources map[string]Quantity;
+  4 mapping []NodeAllocatableMappedResources; 5 overhead []NodeAllocatableOverheadResources
 NodeCondition
   1 type string; 2 status string; 3 lastHeartbeatTime Time; 4 lastTransitionTime Time; 5 reason string;
   6 message string

@@ -29,7 +29,7 @@ class CustomCatalog(Catalog):
     def __init__(self, base: Catalog, versions: Sequence[CustomVersion], *, old: bool) -> None:
         """`old`: as OpenAPI v2 has them."""
         self.custom = definitions(versions, old=old)
-        super().__init__({**base.definitions, **self.custom}, base.path)
+        super().__init__({**base.definitions, **self.custom}, base.version)
         self._base = base
 
     def with_descriptions(self, names: Iterable[str] | None = None) -> dict[str, JsonObject]:

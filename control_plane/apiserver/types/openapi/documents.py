@@ -1,7 +1,7 @@
 """The OpenAPI documents that the API server serves, made when first asked for and kept as bytes.
 
 The hash in v3's root decides what clients cache for ever, so it covers everything a document depends on, without
-making the document: the definitions' release and size, the kinds, and this package's own source.
+making the document: the definitions' version, the kinds, and the source code that builds both.
 """
 
 from __future__ import annotations
@@ -12,9 +12,11 @@ from collections.abc import Sequence
 
 import orjson
 
+from argosy.api_types import tables
 from argosy.control_plane.apiserver.types.openapi import field_values, gnostic, non_resource_operations, v2, v3
 from argosy.control_plane.apiserver.types.openapi.operations import group_path, group_versions, operations
 from argosy.control_plane.apiserver.types.openapi.path_operation import PathOperation, definition_of
+from argosy.control_plane.apiserver.types.schema import catalog as catalog_module
 from argosy.control_plane.apiserver.types.schema.catalog import ALWAYS, Catalog
 from argosy.kinds.kind import Kind
 from argosy.objects.types import JsonObject
@@ -102,7 +104,7 @@ class OpenApi:
 
     def _fingerprint(self) -> bytes:
         digest = hashlib.sha256()
-        digest.update(f"{self._release} {os.path.getsize(self._catalog.path)}".encode())
+        digest.update(self._catalog.version.encode())
         for kind in self._kinds:
             versions = [(v.group, v.version) for v in kind.versions]
             digest.update(
@@ -111,9 +113,11 @@ class OpenApi:
                 ).encode()
             )
             digest.update(repr([(s.name, s.group, s.version, s.kind, s.verbs) for s in kind.subresources]).encode())
-        folder = os.path.dirname(__file__)
-        for name in sorted(os.listdir(folder)):
-            if name.endswith(".py"):
-                with open(os.path.join(folder, name), "rb") as file:
-                    digest.update(file.read())
+        # The definitions are built from the schema package's rules and the API's tables, so those count too.
+        for source in (__file__, catalog_module.__file__, tables.__file__):
+            directory = os.path.dirname(source)
+            for name in sorted(os.listdir(directory)):
+                if name.endswith(".py"):
+                    with open(os.path.join(directory, name), "rb") as file:
+                        digest.update(file.read())
         return digest.digest()

@@ -1,0 +1,186 @@
+"""Builds the OpenAPI v2 definitions of the built-in kinds, as upstream's `api/openapi-spec/swagger.json` has them.
+
+`models` supplies the fields, which of them are required, and the descriptions. `argosy.api_types` supplies what a
+Python annotation cannot express: the size of an integer, bytes, and the values of a map. `merge_markers` supplies
+the `x-kubernetes-*` extensions.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from functools import cache
+from typing import Final
+
+from argosy.api_types import messages
+from argosy.api_types.messages import Form, ProtoField
+from argosy.control_plane.apiserver.types.schema import merge_markers
+from argosy.control_plane.apiserver.types.schema.models import ModelField, Models
+from argosy.objects.types import JsonObject
+
+META: Final = "io.k8s.apimachinery.pkg.apis.meta.v1."
+QUANTITY: Final = "io.k8s.apimachinery.pkg.api.resource.Quantity"
+INT_OR_STRING: Final = "io.k8s.apimachinery.pkg.util.intstr.IntOrString"
+GVK: Final = "x-kubernetes-group-version-kind"
+
+_EXTENSIONS: Final = "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1."
+_PREFIXES: Final = {
+    "meta_v1": META,
+    "apiextensions_v1": _EXTENSIONS,
+    "apiregistration_v1": "io.k8s.kube-aggregator.pkg.apis.apiregistration.v1.",
+    "resource": "io.k8s.apimachinery.pkg.api.resource.",
+    "runtime": "io.k8s.apimachinery.pkg.runtime.",
+    "util_intstr": "io.k8s.apimachinery.pkg.util.intstr.",
+    "version": "io.k8s.apimachinery.pkg.version.",
+}
+"""The prefixes of definitions outside `io.k8s.api`, by the module of `models` that has them."""
+_MODULES: Final = {prefix: module for module, prefix in _PREFIXES.items()}
+_API_VERSIONS: Final = [
+    api_version
+    for api_version, table in messages.PACKAGES.items()
+    if table not in ("meta", "apidiscovery") and "beta" not in api_version
+]
+"""The API versions that have definitions."""
+_IN_EVERY_GROUP: Final = ("DeleteOptions", "WatchEvent")
+
+_OBJECT: Final[JsonObject] = {"type": "object"}
+_TIME: Final[JsonObject] = {"format": "date-time", "type": "string"}
+_WITHOUT_FIELDS: Final[dict[str, tuple[JsonObject, str]]] = {
+    QUANTITY: ({"type": "string"}, "Quantity is a fixed-point number such as 500m, 1.5, 64Mi or 1e3."),
+    INT_OR_STRING: (
+        {"type": "string", "format": "int-or-string"},
+        "IntOrString is an integer or a string, such as a port's number or name, or a percentage.",
+    ),
+    META + "Time": (_TIME, "Time is an RFC 3339 timestamp in whole seconds, such as 2026-01-02T15:04:05Z."),
+    META + "MicroTime": (
+        _TIME,
+        "MicroTime is an RFC 3339 timestamp with microseconds, such as 2026-01-02T15:04:05.000000Z.",
+    ),
+    META + "Patch": (_OBJECT, "Patch is the body of a PATCH request. Its Content-Type selects the kind of patch."),
+    META + "FieldsV1": (
+        _OBJECT,
+        "FieldsV1 is the set of fields that a manager owns, written as a tree. The key 'f:NAME' is a field or a map "
+        "key, 'k:KEYS' a list item with these key fields, 'v:VALUE' a list item with this JSON value, 'i:INDEX' a "
+        "list item at this position, and '.' the enclosing field itself. An empty object marks an owned field.",
+    ),
+    _PREFIXES["runtime"] + "RawExtension": (
+        _OBJECT,
+        "RawExtension is an embedded JSON object of any shape. It is stored as it was sent.",
+    ),
+    _EXTENSIONS + "CustomResourceSubresourceStatus": (
+        _OBJECT,
+        "CustomResourceSubresourceStatus is an empty object that enables the /status subresource. Writes to /status "
+        "then change only `.status`, and writes to the custom resource itself leave `.status` unchanged.",
+    ),
+    _EXTENSIONS + "JSON": ({}, "JSON is any JSON value: a boolean, number, string, array, object or null."),
+    _EXTENSIONS + "JSONSchemaPropsOrArray": ({}, "JSONSchemaPropsOrArray is a schema or an array of schemas."),
+    _EXTENSIONS + "JSONSchemaPropsOrBool": ({}, "JSONSchemaPropsOrBool is a schema or a boolean (default true)."),
+    _EXTENSIONS + "JSONSchemaPropsOrStringArray": (
+        {},
+        "JSONSchemaPropsOrStringArray is a schema or an array of strings.",
+    ),
+}
+"""The schemas and descriptions of the types that are not structs. `models` does not describe these."""
+
+_STRING: Final[JsonObject] = {"type": "string"}
+_BY_ANNOTATION: Final[dict[str, JsonObject]] = {
+    "str": _STRING,
+    "bool": {"type": "boolean"},
+    "float": {"format": "double", "type": "number"},
+}
+_BY_FORM: Final[dict[Form, JsonObject]] = {
+    Form.STRING: _STRING,
+    Form.BYTES: {"format": "byte", "type": "string"},
+    Form.INT32: {"format": "int32", "type": "integer"},
+    Form.INT64: {"format": "int64", "type": "integer"},
+    Form.STRINGS: {"items": _STRING, "type": "array"},
+    Form.QUANTITY: {"$ref": "#/definitions/" + QUANTITY},
+    Form.TIME: {"$ref": f"#/definitions/{META}Time"},
+}
+
+
+class Definitions:
+    """Builds definitions by name. They share their parts and must not be changed."""
+
+    def __init__(self, *, descriptions: bool) -> None:
+        self._descriptions = descriptions
+        self.models = Models(descriptions=descriptions)
+
+    def name_of(self, group: str, version: str, kind: str) -> str | None:
+        """Return the name of a kind's definition, or None if upstream has no such kind."""
+        api_version = f"{group}/{version}".lstrip("/")
+        if api_version not in _API_VERSIONS:
+            return None
+        module = _module_of(api_version)
+        return _prefix(module) + kind if kind in self.models.names(module) else None
+
+    def all_names(self) -> list[str]:
+        """Return the name of every struct in the API versions that are served."""
+        modules = ["meta_v1", *map(_module_of, _API_VERSIONS)]
+        return [_prefix(module) + name for module in modules for name in self.models.names(module)]
+
+    def build(self, name: str) -> JsonObject:
+        """Return a definition. Raise KeyError if there is none of that name."""
+        if name in _WITHOUT_FIELDS:
+            return self._described(*_WITHOUT_FIELDS[name])
+        package, _, short = name.rpartition(".")
+        module = _MODULES.get(f"{package}.") or package.removeprefix("io.k8s.api.").replace(".", "_")
+        model = self.models.get(module, short)
+        table = module if module in messages.PACKAGES.values() else module.removesuffix("_v1")
+        owner, typed = f"{table}.{short}", _table_fields(table, short)
+        properties = {}
+        for field in sorted(model.fields):
+            schema = _value(module, field, typed.get(field.name))
+            if field.is_list:
+                schema = {"items": schema, "type": "array"}
+            is_items = field.name == "items" and bool(model.api_version)  # Upstream marks no list kind's items.
+            if markers := merge_markers.of_field(owner, field.name, is_list=field.is_list and not is_items):
+                schema = schema | markers
+            properties[field.name] = self._described(schema, field.description)
+        definition: JsonObject = {"properties": properties}
+        if required := [field.name for field in model.fields if field.is_required]:
+            # Upstream lists them in the order of the Go struct, which the order of the field numbers approximates.
+            definition["required"] = list(dict.fromkeys([*(name for name in typed if name in required), *required]))
+        definition["type"] = "object"
+        if model.api_version or short in _IN_EVERY_GROUP:
+            definition[GVK] = _group_version_kinds([model.api_version] if model.api_version else _API_VERSIONS, short)
+        return self._described(definition | merge_markers.TYPES.get(owner, {}), model.description)
+
+    def _described(self, schema: JsonObject, description: str) -> JsonObject:
+        return {"description": description, **schema} if self._descriptions and description else schema
+
+
+def _module_of(api_version: str) -> str:
+    table = messages.PACKAGES[api_version]
+    return table if "_" in table else f"{table}_v1"
+
+
+def _prefix(module: str) -> str:
+    return _PREFIXES.get(module) or f"io.k8s.api.{module.replace('_', '.')}."
+
+
+def _table_fields(table: str, name: str) -> dict[str, ProtoField]:
+    """Return a type's fields in `argosy.api_types`; none for list kinds and other types that have no message."""
+    message = messages.package(table).get(name) if table in messages.PACKAGES.values() else None
+    return {field.name: field for field in messages.json_fields(message)} if message else {}
+
+
+def _value(module: str, field: ModelField, typed: ProtoField | None) -> JsonObject:
+    """Return the schema of a field's value, or of its items if it is a list."""
+    if field.type in ("int", "dict"):
+        assert typed is not None, f"argosy.api_types lacks the field {field.name} in {module}"
+        schema = _BY_FORM.get(typed.form) or _reference(module, typed.message.rpartition(".")[2])
+        return {"additionalProperties": schema, "type": "object"} if typed.is_map else schema
+    if typed is not None and typed.form is Form.BYTES:
+        return _BY_FORM[Form.BYTES]
+    return _BY_ANNOTATION.get(field.type) or _reference(module, field.type)
+
+
+@cache
+def _reference(module: str, annotation: str) -> JsonObject:
+    other, _, name = annotation.rpartition(".")
+    return {"$ref": f"#/definitions/{_prefix(other or module)}{name}"}
+
+
+def _group_version_kinds(api_versions: Iterable[str], kind: str) -> list[JsonObject]:
+    parts = (api_version.rpartition("/") for api_version in api_versions)
+    return [{"group": group, "kind": kind, "version": version} for group, _, version in parts]

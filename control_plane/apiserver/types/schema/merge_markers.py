@@ -1,0 +1,163 @@
+"""How server-side apply and strategic merge patches treat each field of the built-in kinds.
+
+Upstream declares this with markers in its Go types (`+listType`, `+listMapKey`, `+mapType`, `+structType`, `+union`,
+`patchStrategy`, `patchMergeKey`), and OpenAPI shows them as `x-kubernetes-*` extensions. A list is atomic unless it
+is named here. Types are named `table.Type`, as in `argosy.api_types`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from argosy.objects.types import JsonObject
+
+_LIST_TYPE: Final = "x-kubernetes-list-type"
+_MAP_TYPE: Final = "x-kubernetes-map-type"
+_STRATEGY: Final = "x-kubernetes-patch-strategy"
+_MERGE_KEY: Final = "x-kubernetes-patch-merge-key"
+
+_ATOMIC_LIST: Final[JsonObject] = {_LIST_TYPE: "atomic"}
+_SET: Final[JsonObject] = {_LIST_TYPE: "set"}
+
+
+def _keyed(*keys: str) -> JsonObject:
+    """Return the markers of a list that server-side apply merges by these keys and a patch replaces."""
+    return {"x-kubernetes-list-map-keys": list(keys), _LIST_TYPE: "map"}
+
+
+def _patched(key: str, strategy: str = "merge") -> JsonObject:
+    return {_MERGE_KEY: key, _STRATEGY: strategy}
+
+
+def _merged(*keys: str) -> JsonObject:
+    """Return the markers of a list that both merge. A strategic merge patch uses only the first key."""
+    return _keyed(*keys) | _patched(keys[0])
+
+
+def _of_containers(fields: str) -> str:
+    return " ".join(f"{owner}.{name}" for owner in ("Container", "EphemeralContainer") for name in fields.split())
+
+
+_CONDITIONS: Final = _merged("type")
+"""The markers of every list named `conditions` that has no row below."""
+
+_FIELD_ROWS: Final[dict[str, tuple[tuple[str, JsonObject], ...]]] = {
+    "meta": (
+        ("ObjectMeta.finalizers", _SET | {_STRATEGY: "merge"}),
+        ("ObjectMeta.ownerReferences", _merged("uid")),
+        ("APIResource.verbs", {}),
+    ),
+    "core": (
+        (_of_containers("env"), _merged("name")),
+        (_of_containers("ports"), _merged("containerPort", "protocol")),
+        (_of_containers("volumeDevices"), _merged("devicePath")),
+        (_of_containers("volumeMounts"), _merged("mountPath")),
+        ("ContainerRestartRuleOnExitCodes.values NodeAllocatableResourceClaimStatus.containers", _SET),
+        ("ContainerStatus.allocatedResourcesStatus", _merged("name")),
+        ("ContainerStatus.volumeMounts", _merged("mountPath")),
+        ("NodeSpec.podCIDRs", _SET | {_STRATEGY: "merge"}),
+        ("NodeStatus.addresses", _merged("type")),
+        ("PersistentVolumeClaimStatus.allocatedResourceStatuses", {_MAP_TYPE: "granular"}),
+        ("PersistentVolumeSpec.claimRef", {_MAP_TYPE: "granular"}),
+        ("PodSpec.containers PodSpec.initContainers PodSpec.ephemeralContainers", _merged("name")),
+        ("PodSpec.imagePullSecrets PodSpec.schedulingGates ServiceAccount.secrets", _merged("name")),
+        (
+            "PodSpec.volumes PodSpec.resourceClaims PodStatus.resourceClaimStatuses",
+            _keyed("name") | _patched("name", "merge,retainKeys"),
+        ),
+        ("PodSpec.hostAliases PodStatus.podIPs", _merged("ip")),
+        ("PodSpec.nodeSelector ReplicationControllerSpec.selector ServiceSpec.selector", {_MAP_TYPE: "atomic"}),
+        ("PodSpec.topologySpreadConstraints", _merged("topologyKey", "whenUnsatisfiable")),
+        ("PodStatus.hostIPs", _ATOMIC_LIST | _patched("ip")),
+        ("ResourceRequirements.claims", _keyed("name")),
+        ("ResourceStatus.resources", _keyed("resourceID")),
+        ("ServiceSpec.ports", _merged("port", "protocol")),
+    ),
+    "admissionregistration": (
+        ("MutatingWebhookConfiguration.webhooks ValidatingWebhookConfiguration.webhooks", _merged("name")),
+        ("MutatingWebhook.matchConditions ValidatingWebhook.matchConditions", _merged("name")),
+        ("MutatingAdmissionPolicySpec.matchConditions", _merged("name")),
+        ("ValidatingAdmissionPolicySpec.matchConditions ValidatingAdmissionPolicySpec.variables", _merged("name")),
+        ("ValidatingAdmissionPolicyBindingSpec.validationActions", _SET),
+        ("ValidatingAdmissionPolicyStatus.conditions", _keyed("type")),
+    ),
+    "apiextensions": (
+        ("CustomResourceDefinitionStatus.conditions", _keyed("type")),
+        ("JSONSchemaProps.x-kubernetes-validations", _merged("rule")),
+    ),
+    "apiregistration": (("APIServiceSpec.caBundle", _ATOMIC_LIST),),
+    "apps": (("DeploymentSpec.strategy", {_STRATEGY: "retainKeys"}),),
+    "batch": (
+        ("JobStatus.conditions", _ATOMIC_LIST | _patched("type")),
+        ("PodFailurePolicyOnExitCodesRequirement.values", _SET),
+        ("UncountedTerminatedPods.succeeded UncountedTerminatedPods.failed", _SET),
+    ),
+    "certificates": (("CertificateSigningRequestStatus.conditions", _keyed("type")),),
+    "discovery": (("Endpoint.addresses", _SET),),
+    "flowcontrol": (
+        ("NonResourcePolicyRule.verbs NonResourcePolicyRule.nonResourceURLs", _SET),
+        ("ResourcePolicyRule.verbs ResourcePolicyRule.apiGroups", _SET),
+        ("ResourcePolicyRule.resources ResourcePolicyRule.namespaces", _SET),
+    ),
+    "node": (("Scheduling.nodeSelector", {_MAP_TYPE: "atomic"}),),
+    "policy": (("PodDisruptionBudgetSpec.selector", {_STRATEGY: "replace"}),),
+    "resource": (
+        ("AllocatedDeviceStatus.conditions", _keyed("type")),
+        ("ResourceClaimStatus.devices", _keyed("driver", "device", "pool", "shareID")),
+        ("ResourceClaimStatus.reservedFor", _merged("uid")),
+    ),
+    "storage": (("CSIDriverSpec.volumeLifecycleModes", _SET), ("CSINodeSpec.drivers", _merged("name"))),
+}
+
+
+def _union(discriminator: str, *members: str) -> JsonObject:
+    """Return the markers of a struct in which only one of `members` may be set."""
+    union: JsonObject = {"discriminator": discriminator} if discriminator else {}
+    union["fields-to-discriminateBy"] = {name: name[0].upper() + name[1:] for name in members}
+    return {"x-kubernetes-unions": [union]}
+
+
+_ATOMIC: Final[JsonObject] = {_MAP_TYPE: "atomic"}
+_TYPE_ROWS: Final[dict[str, tuple[tuple[str, JsonObject], ...]]] = {
+    "meta": (("LabelSelector OwnerReference", _ATOMIC),),
+    "core": (
+        ("ObjectReference LocalObjectReference TypedLocalObjectReference SecretReference", _ATOMIC),
+        ("ConfigMapKeySelector SecretKeySelector FileKeySelector ObjectFieldSelector ResourceFieldSelector", _ATOMIC),
+        ("NodeSelector NodeSelectorTerm ScopeSelector TopologySelectorTerm EndpointAddress EndpointPort", _ATOMIC),
+        ("AppArmorProfile SeccompProfile", _union("type", "localhostProfile")),
+        ("PodSchedulingGroup", _union("", "podGroupName")),
+    ),
+    "admissionregistration": (("MatchResources NamedRuleWithOperations ParamKind ParamRef Variable", _ATOMIC),),
+    "autoscaling_v1": (("CrossVersionObjectReference", _ATOMIC),),
+    "discovery": (("EndpointPort", _ATOMIC),),
+    "flowcontrol": (
+        ("LimitResponse", _union("type", "queuing")),
+        ("PriorityLevelConfigurationSpec", _union("type", "exempt", "limited")),
+        ("Subject", _union("kind", "group", "serviceAccount", "user")),
+    ),
+    "networking": (("ServiceBackendPort", _ATOMIC),),
+    "rbac": (("RoleRef Subject", _ATOMIC),),
+}
+
+
+def _flatten(tables: dict[str, tuple[tuple[str, JsonObject], ...]]) -> Iterator[tuple[str, JsonObject]]:
+    for table, rows in tables.items():
+        for names, markers in rows:
+            yield from ((f"{table}.{name}", markers) for name in names.split())
+
+
+FIELDS: Final = dict(_flatten(_FIELD_ROWS))
+"""Markers by `table.Type.field`."""
+TYPES: Final = dict(_flatten(_TYPE_ROWS))
+"""Markers by `table.Type`."""
+
+
+def of_field(owner: str, name: str, *, is_list: bool) -> JsonObject:
+    """Return the OpenAPI extensions of a field of the type `owner`. The result is shared and must not be changed."""
+    markers = FIELDS.get(f"{owner}.{name}")
+    if markers is not None:
+        return markers
+    if not is_list:
+        return {}
+    return _CONDITIONS if name == "conditions" else _ATOMIC_LIST
