@@ -12,7 +12,7 @@ import signal
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.deploy.linux import time_limits
+from argosy.deploy.linux import cpu_weights, time_limits
 from argosy.deploy.linux.polling import wait_until
 
 ROOT: Final = "/sys/fs/cgroup"
@@ -90,6 +90,7 @@ def make(group: str, *, cpus: float, memory_bytes: int) -> list[str]:
                 _copy_cpuset(parent, folder)
         folders.append(folder)
         _limit(item, folder, cpus, memory_bytes)
+    _weigh(group)
     return folders
 
 
@@ -176,7 +177,16 @@ def remove(group: str) -> bool:
         for item in hierarchies():
             with contextlib.suppress(OSError):
                 os.rmdir(f"{item.path}/{parent}")
+    _weigh(group)
     return clean
+
+
+def _weigh(group: str) -> None:
+    """Update the CPU weights above a group that was made or removed."""
+    top, _, below = group.partition("/")
+    for item in usable(hierarchies()) if below else ():
+        if item.version == 2 or "cpu" in item.options.split(","):
+            cpu_weights.update(f"{item.path}/{top}", item.version)
 
 
 def _remove_tree(group: str) -> bool:
