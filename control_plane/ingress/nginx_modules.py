@@ -1,4 +1,4 @@
-"""Which modules the machine's nginx has. Distributions build some in, and put others into packages of their own."""
+"""Finds the version and modules of the machine's nginx. Distributions package some modules separately."""
 
 from __future__ import annotations
 
@@ -10,12 +10,23 @@ from typing import Final
 ASK_S: Final = 30.0
 
 
+def _build() -> str:
+    """Return what `nginx -V` prints; empty if there is no nginx."""
+    try:
+        return subprocess.run(["nginx", "-V"], capture_output=True, text=True, timeout=ASK_S, check=False).stderr
+    except (OSError, subprocess.TimeoutExpired):
+        return ""
+
+
+def version() -> tuple[int, ...]:
+    """Return nginx's version, such as (1, 18, 0); empty if it is unknown."""
+    found = re.search(r"version: \w+/(\d+)\.(\d+)\.(\d+)", _build())
+    return tuple(map(int, found.groups())) if found else ()
+
+
 def stream() -> str | None:
     """The file to load for TLS, TCP and UDP; empty: it is built in. None: there is no such module, or no nginx."""
-    try:
-        built = subprocess.run(["nginx", "-V"], capture_output=True, text=True, timeout=ASK_S, check=False).stderr
-    except (OSError, subprocess.TimeoutExpired):
-        return None
+    built = _build()
     if "--with-stream" in built.split():
         return ""
     folder = re.search(r"--modules-path=(\S+)", built)

@@ -21,7 +21,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from argosy import logs
-from argosy.control_plane.ingress import nginx_modules
+from argosy.control_plane.ingress import nginx_modules, nginx_versions
 from argosy.control_plane.ingress.secret_files import AUTHORITY, READ_BY_WORKERS, SecretFile
 
 log = logs.get("ingress.nginx_process")
@@ -53,6 +53,7 @@ class Nginx:
         self.folder = folder
         self._process: subprocess.Popen[bytes] | None = None
         self._applied = ""
+        self._version: nginx_versions.Version = ()
         self._tls = f"{folder}/tls"
         self._passwords = f"{folder}/passwords"
 
@@ -102,9 +103,12 @@ class Nginx:
         return await asyncio.to_thread(self._refusal, text)
 
     def _refusal(self, text: str) -> str:
+        self._version = self._version or nginx_modules.version()
+        if why := nginx_versions.too_old(self._version):
+            raise NginxError(why)
         os.makedirs(self.folder, mode=0o755, exist_ok=True)
         with open(self._fresh_file, "w", encoding="utf-8") as file:
-            file.write(text)
+            file.write(nginx_versions.adapt(text, self._version))
         try:
             done = subprocess.run(
                 ["nginx", "-t", "-q", "-p", ".", "-c", os.path.basename(self._fresh_file)],

@@ -16,6 +16,7 @@ from functools import partial
 from typing import Final
 
 from argosy.client import Client
+from argosy.control_plane.ingress import nginx_modules, nginx_versions
 from argosy.deploy.images import local_registry
 from argosy.deploy.lifecycle import bring_up, control_socket, gateway_api, launch, registry_hosting
 from argosy.deploy.lifecycle.host_access import published_ports
@@ -50,6 +51,8 @@ def check(addon: Addon, config: ClusterConfig) -> None:
         raise AddonError(f"{there} is one of several machines, where you run your own")
     if addon.program and shutil.which(addon.program) is None:
         raise AddonError(f"add-on {addon.name}: {addon.program} is not installed; `argosy setup` installs it")
+    if addon.program == "nginx" and (why := nginx_versions.too_old(nginx_modules.version())):
+        raise AddonError(f"add-on {addon.name}: {why}; install a newer nginx")
 
 
 def add(layout: Layout, wanted: Sequence[Addon]) -> ClusterConfig:

@@ -16,6 +16,7 @@ from argosy.deploy.machine.checks import (
     kernel,
     kubectl,
     namespaces,
+    nginx,
     ports,
     programs,
     runtime,
@@ -47,6 +48,7 @@ ALL: Final = (
     Check("ports", ports.check, is_for_nodes=False),
     Check("inotify", inotify.check),
     Check("apparmor", apparmor.check),
+    Check("nginx", nginx.check),
     Check("kubectl", kubectl.check, is_for_nodes=False),
 )
 

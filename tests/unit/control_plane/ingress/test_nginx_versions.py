@@ -1,0 +1,47 @@
+"""An nginx from 1.18 on gets a configuration that it understands, and an older one is refused."""
+
+from __future__ import annotations
+
+import asyncio
+import ssl
+from pathlib import Path
+
+import pytest
+
+from argosy.control_plane.ingress import nginx_modules, nginx_versions
+from argosy.control_plane.ingress.gateway.nginx import streams
+from argosy.control_plane.ingress.nginx_process import Nginx, NginxError
+from tests.unit.control_plane.ingress.edge import Edge, certificate
+from tests.unit.control_plane.ingress.objects import ingress, path
+
+
+def test_half_close_is_left_out_only_where_we_wrote_it() -> None:
+    ours = streams._server(["10.0.0.1:80", "[::1]:80"], "pods", "proxy_half_close on;")
+    theirs = '    add_header X-Note "proxy_half_close on; ssl_reject_handshake on;";'
+    text = f"{ours}\n{theirs}"
+    assert nginx_versions.adapt(text, (1, 21, 4)) == nginx_versions.adapt(text, ()) == text
+    assert nginx_versions.adapt(text, (1, 18, 0)) == f"{ours.replace(' proxy_half_close on;', '')}\n{theirs}"
+
+
+def test_without_ssl_reject_handshake_a_host_still_gets_no_other_hosts_certificate(
+    edge: Edge, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(nginx_modules, "version", lambda: (1, 18, 0))
+    wildcard = certificate("*.w.test")
+    edge.secrets(wildcard=wildcard)
+    edge.serve(
+        ingress("a", ("*.w.test", [path("/")]), tls=[{"hosts": ["*.w.test"], "secretName": "wildcard"}]),
+        ingress("b", ("plain.w.test", [path("/")])),
+    )
+    assert "ssl_reject_handshake" not in Path(edge.nginx.config_file).read_text()
+    assert edge.ask_tls("a.w.test", wildcard).who == "web"
+    for host in ("plain.w.test", "nobody.test"):
+        with pytest.raises(ssl.SSLError, match="alert internal error"):
+            edge.ask_tls(host, wildcard)
+
+
+def test_an_older_nginx_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    assert nginx_modules.version() >= nginx_versions.OLDEST
+    monkeypatch.setattr(nginx_modules, "version", lambda: (1, 14, 2))
+    with pytest.raises(NginxError, match=r"nginx 1\.14\.2 is too old .* 1\.18\.0 or newer"):
+        asyncio.run(Nginx(str(tmp_path)).apply(""))
