@@ -47,6 +47,7 @@ COMMANDS: Final = {
     "backup": "clusters",
     "restore": "clusters",
     "setup": "machines",
+    "doctor": "machines",
     "examples": "machines",
     "envtest-assets": "machines",
     "chaos": "faults",

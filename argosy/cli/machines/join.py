@@ -21,6 +21,8 @@ if TYPE_CHECKING:
     from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
     from argosy.deploy.spec.layout import Layout
 
+_NODE_IP_HELP = "This machine's address for the others; one a family. [default: of its route to the server]"
+
 
 def register(app: typer.Typer) -> None:
     app.command("join")(join)
@@ -33,12 +35,7 @@ def join(
         str, typer.Option("--name", envvar=NAME_VARIABLE, help="What this machine calls the cluster.")
     ] = DEFAULT_NAME,
     node_name: Annotated[str, typer.Option(help="The node's name. [default: the host name]")] = "",
-    node_ip: Annotated[
-        str,
-        typer.Option(
-            help="This machine's address for the others; one a family. [default: of its route to the server]"
-        ),
-    ] = "",
+    node_ip: Annotated[str, typer.Option(help=_NODE_IP_HELP)] = "",
     node_cpus: Annotated[float, typer.Option(help="CPUs of the node; 0: the machine's.")] = 0.0,
     node_memory: Annotated[str, typer.Option(help="Memory of the node, such as 4Gi; empty: the machine's.")] = "",
     node_label: node_options.Labels = None,
