@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from typing import Final
 
-from argosy.deploy.linux.files import write_private
+from argosy import atomic_file
 from argosy.errors import UserError
 
 FILE: Final = "catalog.json"
@@ -123,7 +123,7 @@ def needs_migration(directory: str) -> bool:
 def write(directory: str, catalog: Catalog) -> None:
     """Replace the catalog, then delete every file that it does not refer to. Raises OSError."""
     os.makedirs(directory, mode=0o700, exist_ok=True)
-    write_private(f"{directory}/{FILE}", json.dumps(asdict(catalog), indent=1))
+    atomic_file.write(f"{directory}/{FILE}", json.dumps(asdict(catalog), indent=1).encode(), 0o600)
     drop_unused(directory, catalog)
 
 

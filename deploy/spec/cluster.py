@@ -14,6 +14,7 @@ from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any, Final
 
+from argosy.deploy.spec import restore_marker
 from argosy.deploy.spec.layout import (
     CLUSTER_CIDR,
     CLUSTER_DOMAIN,
@@ -360,6 +361,12 @@ def save(config: ClusterConfig, layout: Layout) -> None:
 def load(layout: Layout) -> ClusterConfig | None:
     """What `save` wrote; None when there is none. Raises ConfigError when it cannot be read."""
     try:
+        if (marker := restore_marker.abandoned(layout)) and not marker.has_all_files:
+            name = which(layout.name)
+            raise ConfigError(
+                f"the restore of cluster {layout.name!r} was interrupted; run `argosy restore {marker.file}{name}` "
+                f"again to finish it, or `argosy down{name}` to remove the cluster"
+            )
         with open(layout.config_file, "rb") as file:
             return parse(file.read())
     except FileNotFoundError:

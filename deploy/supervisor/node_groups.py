@@ -9,13 +9,11 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
-import threading
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 from argosy import background, logs
-from argosy.deploy.lifecycle import image_loading
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, NodeConfig, NodeGroupConfig
 from argosy.deploy.spec.layout import MAX_MEMBERS, Layout
 from argosy.deploy.supervisor import config_change
@@ -52,7 +50,6 @@ class LocalNodeGroups:
         self._host = real_host()
         self._server: Server | None = None
         self._tasks: set[asyncio.Task[None]] = set()
-        self._closing = threading.Event()
 
     async def serve(self) -> None:
         """Listen. Raises OSError."""
@@ -62,7 +59,6 @@ class LocalNodeGroups:
         self._server = await GrpcNetwork().serve(f"unix:{path}", methods(self))
 
     async def close(self) -> None:
-        self._closing.set()
         if self._server is not None:
             await self._server.stop(0.0)
         for task in list(self._tasks):
@@ -102,7 +98,7 @@ class LocalNodeGroups:
         new: list[str] = []
         await self._change(grow)
         log.info("nodes are started", group=group, nodes=",".join(new))
-        self._spawn(self._start(new))
+        self._spawn(self._take_effect())
 
     async def delete_nodes(self, group: str, names: Sequence[str]) -> None:
         def shrunk(config: ClusterConfig) -> ClusterConfig:
@@ -175,15 +171,6 @@ class LocalNodeGroups:
         except Exception as error:
             # The supervisor goes on with what it could not do when it next looks.
             log.error("a changed configuration is not in force", error=error)
-
-    async def _start(self, names: Sequence[str]) -> None:
-        try:
-            await self._reload()
-            archives = image_loading.known_archives(self._layout)
-            await asyncio.to_thread(image_loading.load_images, self._layout, archives, names, self._closing.is_set)
-        except Exception as error:
-            # A node that does not come up shows as such; one without images pulls them.
-            log.error("nodes were not made ready", nodes=",".join(names), error=error)
 
 
 @contextlib.contextmanager

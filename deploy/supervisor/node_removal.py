@@ -15,6 +15,7 @@ from collections.abc import Awaitable, Callable
 from typing import Final
 
 from argosy import background, logs
+from argosy.deploy.lifecycle import image_loading
 from argosy.deploy.linux import cgroups, netns
 from argosy.deploy.nodes import disks, loop_devices
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
@@ -83,6 +84,7 @@ class NodeRemovals:
         self._clear(name)
         loop_devices.detach(disks.of_node(self._layout, name))
         disks.release(disks.of_node(self._layout, name))
+        image_loading.forget_node(self._layout, name)
         with contextlib.suppress(FileNotFoundError):
             shutil.rmtree(self._layout.node(name))
         for path in (self._layout.controls_file(name), self._layout.hold_file(name)):

@@ -13,3 +13,5 @@ RECORDINGS = tuple(sorted(Path(__file__).parent.glob("recording-*.tar.xz")))
 """A cluster's folder `recording`, and what `argosy record save` made of it: a pod `web` says hello and is deleted."""
 PLANES = tuple(sorted(Path(__file__).parent.glob("planes-*.tar.xz")))
 """Of a cluster with several control planes."""
+BACKUPS = tuple(sorted(Path(__file__).parent.glob("backup-*.tar.xz")))
+"""Compressed files of `argosy backup`, one for each of its formats."""

@@ -20,13 +20,14 @@ def restore(
     name: NameOption = DEFAULT_NAME,
     wait: WaitOption = "",
 ) -> None:
-    """Start a new cluster with all that a backup has."""
+    """Start a new cluster from a backup. If it is interrupted, run it again."""
     import asyncio
 
     from argosy.cli.cluster_config.up_options import Options
     from argosy.cli.clusters.up import up
-    from argosy.deploy.lifecycle import launch
+    from argosy.deploy.lifecycle import image_loading, launch
     from argosy.deploy.lifecycle.backup import restore
+    from argosy.deploy.spec import restore_marker
     from argosy.deploy.spec.layout import Layout
     from argosy.host import RealClock
     from argosy.places import which
@@ -38,11 +39,17 @@ def restore(
         print(f"Published ports, which may be others than before: -p {' -p '.join(map(str, ports))}.")
     begun = RealClock().now()
     try:
-        up(Options(name))
-        config = launch.current(layout)
-        if config.nodes:
-            with Progress().step("every node has spoken"):
-                asyncio.run(restore.await_agents(layout, config, begun))
+        with restore_marker.running(layout):
+            up(Options(name))
+            config = launch.current(layout)
+            if config.nodes:
+                with Progress().step("every node has spoken"):
+                    asyncio.run(restore.await_agents(layout, config, begun))
+                # `up` only warns about a loaded image that a node lacks.
+                image_loading.converge(
+                    layout, [node.name for node in config.nodes if node.is_wanted and not node.group]
+                )
+            restore.finish(layout)
     except KeyboardInterrupt:
         print(
             f"\nAll files of cluster {name!r} are there: `{own_name()} start{which(name)}` starts it.",

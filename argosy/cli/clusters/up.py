@@ -55,7 +55,7 @@ def _up(options: Options, begun: HeadStart | None) -> None:
     from argosy.cli.startup import manifests, other_cni, processes
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.machine import preflight
-    from argosy.deploy.spec import cluster, external_store
+    from argosy.deploy.spec import cluster, external_store, restore_marker
     from argosy.deploy.spec.layout import Layout
 
     wanted = _wanted(options)
@@ -64,6 +64,7 @@ def _up(options: Options, begun: HeadStart | None) -> None:
     registries, objects = _registries(options, wanted), manifests.read(options.manifests or ())
     layout, progress = Layout(options.name), Progress()
     known = cluster.load(layout)
+    restore_marker.dismiss(layout)
     if options.api_only or (known is not None and known.api_only):
         _up_api_only(layout, options, wanted, known, objects)
         return

@@ -6,10 +6,12 @@ Certificates are not among them, but for those of the authorities: all others ar
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import Final
 
+from argosy.deploy.images import catalog
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 
@@ -24,8 +26,13 @@ _MOST_BYTES: Final = 16 << 20
 """Of such a file: configuration is smaller."""
 NODES: Final = "nodes/"
 _VOLUMES: Final = "var/lib/local-path"
-_DISKS: Final = ("var/lib/kubelet", _VOLUMES, "manifests")
-"""Of a node: what pods and volumes keep there, and its static pods. Images come again."""
+_STATIC_PODS: Final = "manifests"
+_NOT_SAVED: Final = re.compile(
+    r"nodes/[^/]+/var/(lib/containerd|lib/cni|log/pods|log/containers|\.root/((disks|covers)/[^/]+/|etc/)?work)"
+)
+"""What belongs to a node's running containers and mounts, and overlayfs' scratch directories."""
+_IN_NODES: Final = ("agent", "proxy")
+"""Processes whose flags name paths inside a node, which does not see the state directory."""
 
 
 def files(layout: Layout, config: ClusterConfig, *, with_images: bool = True) -> Iterator[tuple[str, str]]:
@@ -33,8 +40,11 @@ def files(layout: Layout, config: ClusterConfig, *, with_images: bool = True) ->
     names = [f"pki/{name}" for name in (*KEYS, *TOKEN_KEYS)] + list(_SETTINGS)
     if with_images and os.path.isdir(layout.loaded_images):
         folder = os.path.relpath(layout.loaded_images, layout.state)
-        names += [f"{folder}/{name}" for name in sorted(os.listdir(layout.loaded_images))]
-    for folder, _, inside in os.walk(layout.registry):
+        names += [
+            f"{folder}/{name}" for name in (catalog.FILE, *sorted(catalog.read(layout.loaded_images).archives()))
+        ]
+    for folder, folders, inside in os.walk(layout.registry):
+        folders.sort(reverse=True)  # `repositories` before `blobs`: a tag that is pushed meanwhile has all its layers
         if "/_uploads" not in folder:  # of pushes that are under way
             names += [os.path.relpath(f"{folder}/{name}", layout.state) for name in sorted(inside)]
     for name in names:
@@ -47,8 +57,18 @@ def files(layout: Layout, config: ClusterConfig, *, with_images: bool = True) ->
 
 
 def node_disks(layout: Layout, config: ClusterConfig) -> Iterator[tuple[str, str]]:
-    """As `files`, of folders with all that is in them."""
-    return _of_nodes(layout, config, _DISKS)
+    """Yield the name and path of each node's disk, which holds its volumes and whatever pods wrote to host paths."""
+    return _of_nodes(layout, config, ("var",))
+
+
+def is_left_out(name: str) -> bool:
+    """Return whether this part of a node's disk is created again when the node boots."""
+    return _NOT_SAVED.fullmatch(name) is not None
+
+
+def static_pods(layout: Layout, config: ClusterConfig) -> Iterator[tuple[str, str]]:
+    """Yield the name and path of each node's directory of static pods."""
+    return _of_nodes(layout, config, (_STATIC_PODS,))
 
 
 def volumes(layout: Layout, config: ClusterConfig) -> Iterator[tuple[str, str]]:
@@ -82,7 +102,10 @@ def moved(config: ClusterConfig, before: Layout, after: Layout) -> ClusterConfig
 
 
 def _with_flags(config: ClusterConfig, change: Callable[[str], str]) -> ClusterConfig:
-    return replace(config, flags={process: list(map(change, flags)) for process, flags in config.flags.items()})
+    changed = {
+        process: list(map(change, flags)) for process, flags in config.flags.items() if process not in _IN_NODES
+    }
+    return replace(config, flags=config.flags | changed)
 
 
 def _named(config: ClusterConfig) -> Iterator[str]:

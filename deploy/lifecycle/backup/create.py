@@ -5,13 +5,15 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import tempfile
 from dataclasses import asdict
 
-from argosy.deploy.lifecycle import control_socket
+from argosy.deploy.lifecycle import control_socket, image_loading
 from argosy.deploy.lifecycle.backup import archive, cluster_files, store_snapshot
 from argosy.deploy.lifecycle.backup.archive import About, BackupError, Writer
 from argosy.deploy.linux import netns
 from argosy.deploy.network.network import topology_of
+from argosy.deploy.nodes import disks
 from argosy.deploy.spec import processes
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
@@ -39,15 +41,21 @@ def take(layout: Layout, config: ClusterConfig, path: str, *, with_disks: bool) 
     about = About(archive.FORMAT, archive.own_release(), config.name, with_disks)
     with archive.create(path, about) as writer:
         writer.add(archive.CONFIGURATION, json.dumps(asdict(config), indent=1).encode())
-        for name, file in cluster_files.files(layout, config):
-            writer.add_file(name, file)
+        with image_loading.locked_catalog(layout):
+            for name, file in cluster_files.files(layout, config):
+                writer.add_file(name, file)
         if config.api_only:
-            _add_from_process(writer, layout, path)
+            _add_from_process(writer, layout)
         else:
             _add_from_members(writer, layout, config)
+        for node in config.nodes:
+            if node.crashed:  # its disk is not mounted if the machine has restarted since
+                disks.ensure(disks.of_node(layout, node.name), node.disk_bytes)
+        for name, folder in cluster_files.static_pods(layout, config):
+            writer.add_tree(name, folder)
         if with_disks:
             for name, folder in cluster_files.node_disks(layout, config):
-                writer.add_tree(name, folder)
+                writer.add_tree(name, folder, cluster_files.is_left_out)
         else:
             for name, folder in cluster_files.volumes(layout, config):
                 writer.add_folder(name, folder)
@@ -71,15 +79,9 @@ def _add_from_members(writer: Writer, layout: Layout, config: ClusterConfig) -> 
         asyncio.run(add())
 
 
-def _add_from_process(writer: Writer, layout: Layout, path: str) -> None:
-    """By way of a file beside the backup."""
-    saved = os.path.abspath(path) + ".store"
-    try:
-        os.close(os.open(saved, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600))
-    except FileExistsError:
-        raise BackupError(f"{saved} is there already: an earlier backup was broken off; remove it") from None
-    try:
-        control_socket.call(layout, store_snapshot.SAVE_STORE, timeout_s=SAVE_S, path=saved)
-        writer.add_file(archive.STORE, saved)
-    finally:
-        os.unlink(saved)
+def _add_from_process(writer: Writer, layout: Layout) -> None:
+    """Add the store of an API-only cluster, by way of a file that has no name and so cannot be left behind."""
+    with tempfile.TemporaryFile(dir=layout.state) as saved:
+        path = f"/proc/{os.getpid()}/fd/{saved.fileno()}"
+        control_socket.call(layout, store_snapshot.SAVE_STORE, timeout_s=SAVE_S, path=path)
+        writer.add_file(archive.STORE, path)

@@ -8,27 +8,30 @@ anew.
 from __future__ import annotations
 
 import os
+import shutil
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from dataclasses import replace
 from typing import Final
 
+from argosy import atomic_file, open_files
 from argosy.daemon.flags import parse
 from argosy.deploy.images import local_registry
 from argosy.deploy.join import discovery
 from argosy.deploy.lifecycle import bring_up, cleanup, launch
 from argosy.deploy.lifecycle.backup import archive, cluster_files
-from argosy.deploy.lifecycle.backup.archive import BackupError, Reader
+from argosy.deploy.lifecycle.backup.archive import About, BackupError, Reader
 from argosy.deploy.linux import netns
 from argosy.deploy.machine import preflight
 from argosy.deploy.network import machine_network, own_addresses
 from argosy.deploy.network.network import topology_of
 from argosy.deploy.network.virtual_ip import VirtualIp
 from argosy.deploy.nodes import disks
-from argosy.deploy.spec import cluster, processes
-from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, Endpoint
+from argosy.deploy.spec import cluster, processes, restore_marker
+from argosy.deploy.spec.cluster import ClusterConfig, Endpoint
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.port_mapping import PortMapping
+from argosy.deploy.spec.restore_marker import Marker
 from argosy.deploy.spec.topology import LOOPBACK
 from argosy.host import real_host
 from argosy.objects import times
@@ -43,35 +46,44 @@ AGENTS_S: Final = 60.0
 
 @contextmanager
 def opened(path: str, layout: Layout) -> Iterator[Reader]:
-    """A backup for a cluster that is not there yet. Raises BackupError, OSError."""
-    if cleanup.exists(layout):
-        down = f"`argosy down{which(layout.name)}` removes it"
-        raise BackupError(f"cluster {layout.name!r} is there: give another --name, or {down}")
-    reader = Reader(path)
-    try:
+    """Yield a verified backup for a cluster that does not exist, or whose restore was interrupted.
+
+    Raises BackupError, OSError.
+    """
+    marker = restore_marker.read(layout)
+    down = f"`argosy down{which(layout.name)}` removes it"
+    exists = BackupError(f"cluster {layout.name!r} is there: give another --name, or {down}")
+    if marker is None and (os.path.exists(layout.config_file) or launch.is_running(layout)):
+        raise exists
+    with closing(Reader(path)) as reader:
+        if marker is not None and marker.has_all_files and marker.digest != reader.digest:
+            raise exists
         yield reader
-    finally:
-        reader.close()
 
 
 def restore(backup: Reader, layout: Layout) -> ClusterConfig:
-    """Everything that the cluster is started from; nothing of it stays when that fails.
+    """Write every file that the cluster starts from, unless an interrupted restore already has.
 
+    If that fails, nothing stays. The caller starts the cluster and then calls `finish`.
     Raises BackupError, NotReady, ConfigError, BadSnapshotFile, OSError.
     """
+    earlier = restore_marker.read(layout)
+    if earlier is not None and earlier.has_all_files:
+        return cluster.current(layout)
+    saved = _saved_configuration(backup)
+    marker = Marker(os.path.abspath(backup.path), backup.digest)
     try:
-        os.makedirs(layout.state, mode=0o700)
-        apart = (archive.ABOUT, archive.END, archive.STORE)
-        backup.extract(layout.state, lambda name: name not in apart and not name.startswith(cluster_files.NODES))
-        config = _configuration(backup, layout)
-        for node in config.nodes:
-            disks.ensure(disks.of_node(layout, node.name), node.disk_bytes)
-        backup.extract(layout.state, lambda name: name.startswith(cluster_files.NODES))
-        saved = f"{layout.state}/{archive.STORE}"
-        backup.copy(archive.STORE, saved)
-        if config.stores:
-            _begin_stores(layout, config, saved)
-        os.unlink(saved)
+        if earlier is not None:
+            _remove_partial_files(layout)
+        elif cleanup.exists(layout):
+            cleanup.remove(layout)  # the leftovers of a cluster that has no configuration any more
+        os.makedirs(layout.state, mode=0o700, exist_ok=True)
+        with restore_marker.running(layout):
+            restore_marker.write(layout, marker)
+            config = _write_files(backup, layout, saved)
+            for directory in (layout.state, *cleanup.mounts_below((layout.state,))):
+                open_files.sync_file_system(directory)
+            restore_marker.write(layout, replace(marker, has_all_files=True))
         return config
     except BaseException as error:
         cleanup.remove(layout)
@@ -80,18 +92,49 @@ def restore(backup: Reader, layout: Layout) -> ClusterConfig:
         raise
 
 
-def _configuration(backup: Reader, layout: Layout) -> ClusterConfig:
-    """Settled and written down: its ports and its range are its own from then on."""
-    about = backup.about
+def finish(layout: Layout) -> None:
+    """Record that the restored cluster has started. Raises OSError."""
+    atomic_file.remove(restore_marker.path(layout))
+
+
+def _remove_partial_files(layout: Layout) -> None:
+    """Remove what an interrupted restore wrote. The marker stays, so that the cluster still cannot be started."""
+    for mounted in cleanup.mounts_below((layout.state,)):
+        disks.release(mounted)
+    for entry in list(os.scandir(layout.state)):
+        if entry.is_dir(follow_symlinks=False):
+            shutil.rmtree(entry.path)
+        elif entry.path != restore_marker.path(layout):
+            os.unlink(entry.path)
+
+
+def _write_files(backup: Reader, layout: Layout, saved: ClusterConfig) -> ClusterConfig:
+    apart = (archive.ABOUT, archive.END, archive.STORE, archive.CONFIGURATION)
+    backup.extract(layout.state, lambda name: name not in apart and not name.startswith(cluster_files.NODES))
+    config = _configuration(saved, backup.about, layout)
+    for node in config.nodes:
+        disks.ensure(disks.of_node(layout, node.name), node.disk_bytes)
+    backup.extract(layout.state, lambda name: name.startswith(cluster_files.NODES))
+    snapshot = f"{layout.state}/{archive.STORE}"
+    backup.copy(archive.STORE, snapshot)
+    if config.stores:
+        _begin_stores(layout, config, snapshot)
+    os.unlink(snapshot)
+    return config
+
+
+def _saved_configuration(backup: Reader) -> ClusterConfig:
     try:
-        found = cluster.load(layout)
-    except ConfigError:
-        found = None
-    if found is None:
+        return cluster.parse(backup.read(archive.CONFIGURATION))
+    except (ValueError, TypeError, KeyError):
         raise BackupError(
-            f"{backup.path}: Argosy {about.release} made it, and this is {archive.own_release()}, which cannot read "
-            "its configuration"
-        )
+            f"{backup.path}: Argosy {backup.about.release} made it, and this is {archive.own_release()}, which "
+            "cannot read its configuration"
+        ) from None
+
+
+def _configuration(found: ClusterConfig, about: About, layout: Layout) -> ClusterConfig:
+    """Choose the new cluster's ports and address range, and save its configuration, which reserves them."""
     config = replace(cluster_files.moved(found, Layout(about.cluster), layout), name=layout.name, in_memory=False)
     config = replace(config, store_members=(), store_peers=())  # they are new ones, whoever came and went before
     if config.endpoint is not None:

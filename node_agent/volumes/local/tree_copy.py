@@ -18,7 +18,8 @@ import stat
 from collections.abc import Iterator
 from typing import Final
 
-from argosy.syscalls import checked, libc
+from argosy.open_files import HANDLE, data_ranges, entries, extended_attributes, opened, path_of
+from argosy.open_files import sync_file_system as _sync_file_system
 
 FICLONE: Final = 0x40049409
 CHUNK_BYTES: Final = 16 << 20
@@ -27,8 +28,6 @@ SETTLED_NS: Final = 2 * 10**9
 """A file that changed this shortly before it was read may change again within one tick of the file system's clock."""
 SPARE_BYTES: Final = 1 << 30
 """What a copy leaves of the disk, or a twentieth of a small one: on a full disk the original's writers would fail."""
-
-_PATH: Final = os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC
 
 
 class TreeCopy:
@@ -54,36 +53,29 @@ class TreeCopy:
         self._good_before_ns = os.stat(self._pool).st_ctime_ns - SETTLED_NS
         # A write through mmap changes a file's times only if the page was clean.
         _sync_file_system(self._source)
-        with _opened(self._source, _PATH | os.O_DIRECTORY) as root:
+        with opened(self._source, HANDLE | os.O_DIRECTORY) as root:
             self._fill(root, 0)
 
     def build(self) -> None:
         """Make the tree; nobody may write to the source meanwhile."""
         os.makedirs(self._pool, mode=0o700, exist_ok=True)
-        with _opened(self._source, _PATH | os.O_DIRECTORY) as root, _opened(self._work, os.O_RDONLY) as work:
+        with opened(self._source, HANDLE | os.O_DIRECTORY) as root, opened(self._work, os.O_RDONLY) as work:
             self._build(root, os.path.basename(self._tree), work, 0)
 
     def commit(self, target: str) -> None:
         """The tree gets its name once all of it is on disk, so what has that name is whole, also after a crash."""
         _sync_file_system(self._work)
         os.rename(self._tree, target)
-        with _opened(os.path.dirname(target), os.O_RDONLY) as folder:
+        with opened(os.path.dirname(target), os.O_RDONLY) as folder:
             os.fsync(folder)
 
     def _entries(self, folder: int, depth: int) -> Iterator[tuple[str, int, os.stat_result]]:
         """Name, descriptor and status of each; what vanishes meanwhile is passed over."""
         if depth > MAX_DEPTH:
             raise OSError(errno.ELOOP, f"folders are nested more than {MAX_DEPTH} deep")
-        for name in os.listdir(_path_of(folder)):
+        for entry in entries(folder):
             self._check_stop()
-            try:
-                descriptor = os.open(name, _PATH, dir_fd=folder)
-            except FileNotFoundError:
-                continue
-            try:
-                yield name, descriptor, os.fstat(descriptor)
-            finally:
-                os.close(descriptor)
+            yield entry
 
     def _fill(self, folder: int, depth: int) -> None:
         for _, descriptor, status in self._entries(folder, depth):
@@ -95,14 +87,14 @@ class TreeCopy:
 
     def _build(self, folder: int, name: str, parent: int, depth: int) -> None:
         os.mkdir(name, 0o700, dir_fd=parent)
-        with _opened(name, os.O_RDONLY | os.O_NOFOLLOW, parent) as made:
+        with opened(name, os.O_RDONLY | os.O_NOFOLLOW, parent) as made:
             for entry, descriptor, status in self._entries(folder, depth):
                 if stat.S_ISDIR(status.st_mode):
                     self._build(descriptor, entry, made, depth + 1)
                 else:
                     os.link(self._current(descriptor, status), entry, dst_dir_fd=made, follow_symlinks=False)
             # Last, or what is made in it would inherit its default ACL and change its times.
-            _copy_attributes(folder, os.fstat(folder), _path_of(made), follow=True)
+            _copy_attributes(folder, os.fstat(folder), path_of(made), follow=True)
 
     def _current(self, descriptor: int, status: os.stat_result) -> str:
         """Where the pool has a file as it is now."""
@@ -128,8 +120,8 @@ class TreeCopy:
             os.symlink(os.readlink("", dir_fd=descriptor), target)
         elif stat.S_ISREG(status.st_mode):
             with (
-                _opened(_path_of(descriptor), os.O_RDONLY | os.O_NONBLOCK) as original,
-                _opened(target, os.O_WRONLY | os.O_CREAT | os.O_EXCL) as copy,
+                opened(path_of(descriptor), os.O_RDONLY | os.O_NONBLOCK) as original,
+                opened(target, os.O_WRONLY | os.O_CREAT | os.O_EXCL) as copy,
             ):
                 self._copy_data(original, status, copy)
         else:
@@ -144,7 +136,7 @@ class TreeCopy:
         spare_bytes = min(SPARE_BYTES, disk.f_blocks * disk.f_frsize // 20)
         if status.st_blocks * 512 > disk.f_bavail * disk.f_frsize - spare_bytes:
             raise OSError(errno.ENOSPC, "the node's disk has no room for the copy")
-        for start, end in _data_ranges(original, status.st_size):
+        for start, end in data_ranges(original, status.st_size):
             at = os.lseek(copy, start, os.SEEK_SET)
             while at < end and (sent := os.sendfile(copy, original, at, min(CHUNK_BYTES, end - at))):
                 self._check_stop()
@@ -156,57 +148,11 @@ class TreeCopy:
             raise OSError(errno.ECANCELED, "the copy was stopped")
 
 
-@contextlib.contextmanager
-def _opened(path: str, flags: int, folder: int | None = None) -> Iterator[int]:
-    descriptor = os.open(path, flags | os.O_CLOEXEC, 0o600, dir_fd=folder)
-    try:
-        yield descriptor
-    finally:
-        os.close(descriptor)
-
-
-def _path_of(descriptor: int) -> str:
-    """Leads to the very file that was opened, also to a link itself."""
-    return f"/proc/self/fd/{descriptor}"
-
-
-def _data_ranges(descriptor: int, size_bytes: int) -> Iterator[tuple[int, int]]:
-    """Start and end of all that is no hole."""
-    end = 0
-    while end < size_bytes:
-        try:
-            start = os.lseek(descriptor, end, os.SEEK_DATA)
-            end = min(size_bytes, os.lseek(descriptor, start, os.SEEK_HOLE))
-        except OSError as error:
-            if error.errno == errno.ENXIO:
-                return
-            raise
-        yield start, end
-
-
 def _copy_attributes(original: int, status: os.stat_result, target: str, *, follow: bool) -> None:
     """The owner comes first: changing it clears set-user-ID bits and capabilities."""
     os.chown(target, status.st_uid, status.st_gid, follow_symlinks=follow)
-    for name in _attribute_names(original):
-        try:
-            os.setxattr(target, name, os.getxattr(_path_of(original), name), follow_symlinks=follow)
-        except OSError as error:
-            if error.errno != errno.ENODATA:  # removed meanwhile
-                raise
+    for name, value in extended_attributes(original).items():
+        os.setxattr(target, name, value, follow_symlinks=follow)
     if not stat.S_ISLNK(status.st_mode):
         os.chmod(target, stat.S_IMODE(status.st_mode))
     os.utime(target, ns=(status.st_atime_ns, status.st_mtime_ns), follow_symlinks=follow)
-
-
-def _attribute_names(descriptor: int) -> list[str]:
-    try:
-        return os.listxattr(_path_of(descriptor))
-    except OSError as error:
-        if error.errno == errno.ENOTSUP:
-            return []
-        raise
-
-
-def _sync_file_system(path: str) -> None:
-    with _opened(path, os.O_RDONLY | os.O_DIRECTORY) as descriptor:
-        checked(libc.syncfs(descriptor), path)

@@ -3,12 +3,19 @@
 from __future__ import annotations
 
 import json
+import lzma
+import os
+import signal
+import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from argosy.deploy.images import oci
 from argosy.testing import Cluster
+from tests.stored import BACKUPS, write_backup
 
 CLAIM = {
     "apiVersion": "v1",
@@ -34,6 +41,14 @@ WRITER = {
         "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}],
     },
 }
+HOST_PATHS = ("/opt/written-by-a-pod", "/var/written-by-a-pod")
+KILLED_RESTORE = """
+import os, sys
+from argosy.cli import app
+from argosy.deploy.lifecycle.backup import restore
+setattr(restore, sys.argv.pop(1), lambda *_: os.kill(os.getpid(), 9))
+app.run()
+"""
 
 
 @pytest.fixture
@@ -64,12 +79,21 @@ def log(cluster: Cluster) -> str:
     return found[0]
 
 
+def image_ids(cluster: Cluster) -> list[str]:
+    """Return the ID of the loaded image on each node that has it."""
+    nodes = json.loads(cluster.argosy("image list", "-o", "json"))["nodes"]
+    return [image["id"] for node in nodes for image in node["images"] if write_backup.IMAGE in image["names"]]
+
+
 @pytest.mark.parametrize(("flags", "kept"), [(("--with-disks",), "start\nstart\n"), ((), "start\n")])
 def test_a_cluster_is_there_twice(saved: Cluster, tmp_path: Path, flags: tuple[str, ...], kept: str) -> None:
     saved.apply(CLAIM, WRITER)
     saved.wait("pod/writer", "condition=Ready")
     saved.kubectl("create", "secret", "generic", "known", "--from-literal=a=b")
     before = saved.get("secret", "known")
+    (tmp_path / "image").write_bytes(oci.archive(write_backup.builds()[:1]))
+    saved.argosy("image load", str(tmp_path / "image"))
+    saved.argosy("node exec", "node-1", "--", "touch", *HOST_PATHS)
     file = tmp_path / "backup"
     saved.argosy("backup", str(file), *flags)
     assert file.stat().st_mode & 0o777 == 0o600
@@ -80,6 +104,9 @@ def test_a_cluster_is_there_twice(saved: Cluster, tmp_path: Path, flags: tuple[s
         assert restored.get("secret", "known") == before
         assert restored.kubectl("get", "configmap", "later", "--ignore-not-found") == ""
         assert log(restored) == kept
+        assert image_ids(restored) == image_ids(saved) != []
+        found = restored.argosy("node exec", "node-1", "--", "find", "/opt", "/var", "-maxdepth", "1").split()
+        assert [path in found for path in HOST_PATHS] == [bool(flags)] * 2
         looked_up = "kubernetes.default.svc.cluster.local"
         assert "10.96.0.1" in restored.kubectl("exec", "writer", "--", "nslookup", looked_up)
         later = saved.get("configmap", "later")["metadata"]["resourceVersion"]
@@ -88,6 +115,41 @@ def test_a_cluster_is_there_twice(saved: Cluster, tmp_path: Path, flags: tuple[s
         assert log(saved) == "start\n"
     finally:
         restored.stop()
+
+
+@pytest.mark.root
+@pytest.mark.parametrize(
+    "stored",
+    [BACKUPS[0], *(pytest.param(path, marks=pytest.mark.soak) for path in BACKUPS[1:])],
+    ids=lambda p: p.name,
+)
+def test_a_killed_restore_of_a_stored_backup_is_finished(stored: Path, tmp_path: Path, cluster_kubectl: str) -> None:
+    file = tmp_path / "backup"
+    file.write_bytes(lzma.decompress(stored.read_bytes()))
+    cluster = Cluster(f"backup-{os.getpid()}", tmp_path / "kubeconfig", cluster_kubectl)
+
+    def restore_until(step: str) -> None:
+        line = [sys.executable, "-c", KILLED_RESTORE, step, "restore", str(file), "--name", cluster.name]
+        done = subprocess.run(line, env={**os.environ, "KUBECONFIG": str(cluster.kubeconfig)}, check=False)
+        assert done.returncode == -signal.SIGKILL
+
+    try:
+        restore_until("_begin_stores")
+        for command in ("start", "up"):
+            assert f"was interrupted; run `argosy restore {file}" in cluster.argosy(command, check=False)
+        restore_until("finish")
+        cluster.argosy("restore", str(file), timeout_s=180.0)
+        assert "is there: give another --name" in cluster.argosy("restore", str(file), check=False)
+        assert cluster.get("configmap", "known")["data"] == {"a": "b"}
+        assert (cluster.state / write_backup.VOLUME_FILE).read_text() == "kept"
+        restored = image_ids(cluster)
+        (tmp_path / "image").write_bytes(oci.archive(write_backup.builds()[-1:]))
+        cluster.argosy("image load", str(tmp_path / "image"))
+        assert restored == image_ids(cluster) != []
+        cluster.argosy("image remove", "app:dev")
+        cluster.eventually(lambda: restored[0] in cluster.argosy("image list", "-o", "json"), equals=False)
+    finally:
+        cluster.stop()
 
 
 def test_an_api_only(tmp_path: Path, cluster_kubectl: str) -> None:

@@ -13,7 +13,7 @@ import pytest
 from argosy.cli.cluster_config.node_groups import node_group, node_groups
 from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, InstanceState, ProviderError, impossible, read
 from argosy.control_plane.autoscaler.nodes.wire_provider import WireProvider
-from argosy.deploy.lifecycle import bring_up, image_loading, launch
+from argosy.deploy.lifecycle import bring_up, launch
 from argosy.deploy.lifecycle.credentials import certificates
 from argosy.deploy.network.network import topology_of
 from argosy.deploy.spec import cluster
@@ -59,7 +59,6 @@ class Site:
         """What tries to remove a node's control group give; the last one stays."""
         self.removals = NodeRemovals(layout, self._reload, self.cleared.append)
         monkeypatch.setattr(launch, "prepare", cluster.save)
-        monkeypatch.setattr(image_loading, "load_images", lambda *_: [])
         monkeypatch.setattr(bring_up, "client", lambda *_: SimpleNamespace(close=self._nothing))
         monkeypatch.setattr(bring_up, "delete_node", self._delete)
         monkeypatch.setattr(node_removal.cgroups, "remove", self._remove_cgroup)

@@ -1,0 +1,63 @@
+"""Writes files so that a killed process or a power failure leaves the old content or the new, never a part.
+
+The content goes to a temporary file, which is synced and then renamed. The temporary file has a fixed name, so the
+next write replaces one that a killed writer left behind. Callers ensure that a file has one writer at a time.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import stat
+from collections.abc import Iterator
+from typing import BinaryIO
+
+
+@contextlib.contextmanager
+def replacing(path: str, mode: int, *, suffix: str = ".new") -> Iterator[BinaryIO]:
+    """Yield a file that replaces `path` when the block ends without an error. Raises OSError."""
+    temporary = path + suffix
+    # Creating it exclusively means that a link which someone put there is never followed.
+    with contextlib.suppress(FileNotFoundError):
+        os.unlink(temporary)
+    fd = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, mode)
+    try:
+        with os.fdopen(fd, "wb") as file:
+            os.fchmod(fd, mode)
+            yield file
+            file.flush()
+            os.fsync(fd)
+        os.rename(temporary, path)
+    except BaseException:
+        with contextlib.suppress(OSError):
+            os.unlink(temporary)
+        raise
+    sync_parent(path)
+
+
+def write(path: str, data: bytes, mode: int) -> None:
+    """Give `path` this content and mode. A file that already has both is left alone. Raises OSError."""
+    with contextlib.suppress(OSError):
+        if os.lstat(path).st_mode == stat.S_IFREG | mode:
+            with open(path, "rb") as current:
+                if current.read(len(data) + 1) == data:
+                    return
+    with replacing(path, mode) as file:
+        file.write(data)
+
+
+def remove(path: str) -> None:
+    """Remove a file, if it exists, so that it stays removed after a power failure. Raises OSError."""
+    with contextlib.suppress(FileNotFoundError):
+        os.unlink(path)
+        sync_parent(path)
+
+
+def sync_parent(path: str) -> None:
+    """Make the creation, renaming or removal of `path` durable, where its directory can be read and synced."""
+    with contextlib.suppress(OSError):
+        fd = os.open(os.path.dirname(path) or ".", os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+        try:
+            os.fsync(fd)
+        finally:
+            os.close(fd)

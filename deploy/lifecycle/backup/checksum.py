@@ -1,0 +1,69 @@
+"""The checksum of a backup: the SHA-256 digest of everything before the last tar member, stored in that member.
+
+The last member and the end-of-archive blocks form a trailer of fixed size that is compared byte by byte, so no byte
+of the file is left unchecked, and the check needs no tar parser.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import tarfile
+from typing import IO, Final
+
+from argosy.deploy.lifecycle.backup.errors import BackupError
+
+END: Final = "end"
+"""The name of the last member. It is empty in format 1, which has no checksum."""
+TRAILER_BYTES: Final = 4 * tarfile.BLOCKSIZE
+_CHUNK_BYTES: Final = 1 << 20
+
+
+class Output:
+    """A file that is being written, with the digest of what has been written so far."""
+
+    def __init__(self, file: IO[bytes]) -> None:
+        self._file = file
+        self._hash = hashlib.sha256()
+        self.size_bytes = 0
+
+    def write(self, data: bytes) -> None:
+        self._file.write(data)
+        self._hash.update(data)
+        self.size_bytes += len(data)
+
+    def pad(self) -> None:
+        """Fill the current tar block with zeros."""
+        self.write(bytes(-self.size_bytes % tarfile.BLOCKSIZE))
+
+    def finish(self) -> None:
+        """Write the trailer."""
+        self._file.write(_trailer(self._hash.hexdigest()))
+
+
+def verify(file: IO[bytes], path: str) -> tuple[str, bool]:
+    """Return the file's digest and whether it ends with a trailer. Raises BackupError if the two do not match."""
+    digest, left_bytes = hashlib.sha256(), file.seek(0, os.SEEK_END) - TRAILER_BYTES
+    file.seek(0)
+    while left_bytes > 0 and (data := file.read(min(left_bytes, _CHUNK_BYTES))):
+        digest.update(data)
+        left_bytes -= len(data)
+    found, expected = file.read(TRAILER_BYTES), _trailer(digest.hexdigest())
+    file.seek(0)
+    if found != expected and found[: tarfile.BLOCKSIZE] == expected[: tarfile.BLOCKSIZE]:
+        raise BackupError(f"{path} is damaged: its checksum does not match; use another copy or an earlier backup")
+    return digest.hexdigest(), found == expected
+
+
+def _trailer(digest: str) -> bytes:
+    # Python's tarfile is not used for the header: its bytes must be the same in every version.
+    content = f"{digest}\n".encode()
+    fields = (END.encode().ljust(100, b"\0"), b"0000600\0", b"0000000\0" * 2, b"%011o\0" % len(content), b"0" * 11)
+    header = b"".join(fields).ljust(156, b"\0") + tarfile.REGTYPE.ljust(101, b"\0") + b"ustar\x0000"
+    return (with_header_checksum(header.ljust(tarfile.BLOCKSIZE, b"\0")) + content).ljust(TRAILER_BYTES, b"\0")
+
+
+def with_header_checksum(header: bytes) -> bytes:
+    """Return a tar header block with its own checksum field filled in."""
+    before, after = header[:148], header[156:]
+    return before + b"%06o\0 " % sum(before + b" " * 8 + after) + after

@@ -1,0 +1,105 @@
+"""Creates the members of a backup as files, with their holes, links, owners, modes, times and extended attributes.
+
+A backup may come from anywhere. Every path is opened one component at a time without following symlinks, and no
+existing file is opened for writing, so nothing outside the target directory can be reached.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import tarfile
+from collections.abc import Iterable, Iterator
+from typing import IO, Final
+
+from argosy import open_files
+from argosy.deploy.lifecycle.backup import tar_members
+from argosy.deploy.lifecycle.backup.errors import BackupError
+from argosy.deploy.lifecycle.backup.writer import CHUNK_BYTES
+
+_FILE_TYPES: Final = {kind: mode for mode, kind in tar_members.TYPES.items()}
+
+
+class Extraction:
+    """Extracts members of the open archive `source` into the directory `root`. Raises BackupError, OSError."""
+
+    def __init__(self, source: IO[bytes], root: str) -> None:
+        self._source, self._root = source, root
+
+    def extract(self, members: Iterable[tarfile.TarInfo]) -> None:
+        """Create the members in order."""
+        directories = []
+        for member in members:
+            with self._place(member.name) as path:
+                self._create(member, path)
+                if member.isdir():
+                    directories.append(member)
+                elif not member.islnk():
+                    _set_attributes(member, path)
+        # Last, or new entries would change a directory's times and inherit its default ACL.
+        for member in reversed(directories):
+            with self._place(member.name) as path:
+                _set_attributes(member, path)
+
+    def write_content(self, member: tarfile.TarInfo, path: str) -> None:
+        """Create a regular file with the member's content, which only its owner can read."""
+        self._source.seek(member.offset_data)
+        with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600), "wb") as target:
+            for start, end in tar_members.data_ranges(member):
+                target.seek(start)
+                for offset in range(start, end, CHUNK_BYTES):
+                    target.write(self._source.read(min(CHUNK_BYTES, end - offset)))
+            target.truncate(member.size)
+
+    def _create(self, member: tarfile.TarInfo, path: str) -> None:
+        if member.isreg():
+            self.write_content(member, path)
+        elif member.isdir():
+            if os.path.islink(path) or not os.path.isdir(path):
+                os.mkdir(path, 0o700)
+        elif member.issym():
+            os.symlink(member.linkname, path)
+        elif member.islnk():
+            with self._place(member.linkname, reported=member.name) as first:
+                os.link(first, path, follow_symlinks=False)
+        elif member.isdev():
+            os.mknod(path, _FILE_TYPES[member.type], os.makedev(member.devmajor, member.devminor))
+        else:
+            raise BackupError(f"{self._source.name}: {member.name!r} has the unsupported tar type {member.type!r}")
+
+    @contextlib.contextmanager
+    def _place(self, name: str, reported: str = "") -> Iterator[str]:
+        """Create the parent directories of `name`, and yield a short path to it that passes through no symlink."""
+        *parents, last = parts = name.split("/")
+        outside = BackupError(f"{self._source.name}: {reported or name!r} leads out of the cluster's folder")
+        if not {"", ".", ".."}.isdisjoint(parts):
+            raise outside
+        directory = os.open(self._root, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
+        try:
+            for part in parents:
+                if not os.access(part, os.F_OK, dir_fd=directory, follow_symlinks=False):
+                    os.mkdir(part, 0o755, dir_fd=directory)
+                inner = os.open(part, open_files.HANDLE | os.O_DIRECTORY, dir_fd=directory)
+                os.close(directory)
+                directory = inner
+            yield f"{open_files.path_of(directory)}/{last}"
+        except NotADirectoryError:
+            raise outside from None
+        except OSError as error:
+            raise OSError(error.errno, error.strerror, f"{self._root}/{reported or name}") from None
+        finally:
+            os.close(directory)
+
+
+def _set_attributes(member: tarfile.TarInfo, path: str) -> None:
+    """Set the owner first, because changing it clears set-user-ID bits and capabilities."""
+    if os.geteuid() == 0:
+        os.chown(path, member.uid, member.gid, follow_symlinks=False)
+    for name, value in tar_members.extended_attributes(member).items():
+        try:
+            os.setxattr(path, name, value, follow_symlinks=False)
+        except OSError as error:
+            raise OSError(error.errno, f"cannot set the extended attribute {name}: {error.strerror}") from None
+    if not member.issym():
+        os.chmod(path, member.mode)
+    os.utime(path, ns=tar_members.times_ns(member), follow_symlinks=False)

@@ -1,0 +1,74 @@
+"""Writes a new file under a temporary name, and gives it its real name once all of it is on disk.
+
+The writer locks its temporary file. One that is not locked was left by a writer that was killed, and the next writer
+in that directory deletes it. Unlike `argosy.atomic_file`, this never replaces an existing file.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import fcntl
+import glob
+import os
+import tempfile
+from collections.abc import Iterator
+from typing import IO, Final
+
+from argosy import atomic_file, open_files
+from argosy.deploy.lifecycle.backup.errors import BackupError
+
+PREFIX: Final = ".argosy-backup-"
+SUFFIX: Final = ".partial"
+
+
+@contextlib.contextmanager
+def creating(path: str) -> Iterator[IO[bytes]]:
+    """Yield a file that only its owner can read, and that becomes `path` if the block succeeds.
+
+    Raises BackupError, OSError.
+    """
+    directory = os.path.dirname(path) or "."
+    _remove_leftovers(directory)
+    _check_free(path)
+    try:
+        descriptor, temporary = tempfile.mkstemp(SUFFIX, PREFIX, directory)
+    except OSError as error:
+        raise OSError(error.errno, error.strerror, path) from None
+    try:
+        with os.fdopen(descriptor, "wb") as file:
+            with contextlib.suppress(OSError):  # where locks do not work, nobody deletes leftovers either
+                fcntl.flock(file, fcntl.LOCK_EX)
+            yield file
+            file.flush()
+            os.fsync(descriptor)
+            _publish(temporary, path)
+    except OSError as error:
+        raise OSError(error.errno, error.strerror, error.filename or path) from None
+    finally:
+        with contextlib.suppress(FileNotFoundError):
+            os.unlink(temporary)
+    atomic_file.sync_parent(path)
+
+
+def _publish(temporary: str, path: str) -> None:
+    try:
+        os.link(temporary, path)  # unlike a rename, this fails if the name is taken
+    except OSError as error:
+        _check_free(path)
+        if error.errno not in (errno.EPERM, errno.EOPNOTSUPP, errno.ENOSYS):
+            raise
+        os.rename(temporary, path)  # a file system without hard links
+
+
+def _check_free(path: str) -> None:
+    if os.path.lexists(path):
+        raise BackupError(f"{path} is there already, and a backup never replaces a file; choose another name")
+
+
+def _remove_leftovers(directory: str) -> None:
+    for name in glob.glob(f"{PREFIX}*{SUFFIX}", root_dir=directory):
+        path = os.path.join(directory, name)
+        with contextlib.suppress(OSError), open_files.opened(path, os.O_RDWR | os.O_NOFOLLOW) as descriptor:
+            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            os.unlink(path)
