@@ -11,12 +11,12 @@ import errno
 import fcntl
 import glob
 import os
-import tempfile
 from collections.abc import Iterator
 from typing import IO, Final
 
 from argosy import atomic_file, open_files
 from argosy.deploy.lifecycle.backup.errors import BackupError
+from argosy.host import RealRng
 
 PREFIX: Final = ".argosy-backup-"
 SUFFIX: Final = ".partial"
@@ -31,8 +31,10 @@ def creating(path: str) -> Iterator[IO[bytes]]:
     directory = os.path.dirname(path) or "."
     _remove_leftovers(directory)
     _check_free(path)
+    # Not by tempfile, which normalizes the directory: the result can be another directory or another mount.
+    temporary = os.path.join(directory, PREFIX + RealRng().token(8).hex() + SUFFIX)
     try:
-        descriptor, temporary = tempfile.mkstemp(SUFFIX, PREFIX, directory)
+        descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
     except OSError as error:
         raise OSError(error.errno, error.strerror, path) from None
     try:

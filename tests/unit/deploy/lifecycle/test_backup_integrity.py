@@ -154,3 +154,11 @@ def test_flags_of_the_kubelet_keep_their_paths(tmp_path: Path, monkeypatch: pyte
     (tmp_path / "two/files/etc/hosts").touch()
     config = ClusterConfig("one", flags={"agent": ["--resolv-conf=/etc/hosts"]})
     assert cluster_files.moved(config, Layout("one"), Layout("two")) == config
+
+
+def test_the_temporary_file_is_beside_the_backup_however_its_path_is_spelled(tmp_path: Path) -> None:
+    """Anywhere else, it could be on another file system."""
+    (tmp_path / "disk/inner").mkdir(parents=True)
+    (tmp_path / "link").symlink_to("disk/inner")
+    with archive.create(f"{tmp_path}/link/../b", ABOUT):
+        assert [path.parent.name for path in tmp_path.rglob("*.partial")] == ["disk"]
