@@ -179,6 +179,14 @@ class NoFolder:
     def check(self, path: str) -> None:
         """Any will do."""
 
+    def mark(self, path: str) -> None:
+        """Do nothing, since no directory can be left behind."""
+
+    unmark = mark
+
+    def marked(self) -> list[str]:
+        return []
+
 
 def hollow_volumes(names: frozenset[str], host: Host, client: Client) -> LocalPath:
     """The provisioner of all these nodes."""

@@ -6,11 +6,16 @@ volume is released and its policy says Delete. The API server shows a node its o
 it write no others (NodeRestriction).
 
 A claim with a data source begins as a copy (`local/`); the control plane sends it to the node that has the original.
+
+Only a PersistentVolume leads to a directory's removal. So a marker file stands beside each new directory until its
+PersistentVolume exists, and a marked directory whose claim no longer wants it is removed, also after a crash.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import functools
 import os
 import shutil
 from collections.abc import Callable
@@ -37,6 +42,9 @@ FINALIZER: Final = "external-provisioner.volume.kubernetes.io/finalizer"
 """Keeps a volume until its folder is removed, even when somebody deletes the PersistentVolume (KEP-2644)."""
 CLAIM: Final = "claim:"
 VOLUME: Final = "volume:"
+SWEEP: Final = "sweep"
+SWEEP_S: Final = 2.0
+MARKER: Final = ".new-"
 MAX_NAME_CHARS: Final = 250
 RETRY_S: Final = 1.0
 
@@ -67,6 +75,12 @@ class Folder(Protocol):
     def remove(self, path: str) -> None: ...
 
     def check(self, path: str) -> None: ...
+
+    def mark(self, path: str) -> None: ...
+
+    def unmark(self, path: str) -> None: ...
+
+    def marked(self) -> list[str]: ...
 
 
 class LocalFolder:
@@ -99,6 +113,24 @@ class LocalFolder:
         folder, name = os.path.split(path)
         if folder != self.root or name in ("", ".", "..") or not name.startswith("pvc-") or os.path.islink(path):
             raise PermissionError(f"{path!r} is no folder of a volume")
+
+    def mark(self, path: str) -> None:
+        """Record that a directory is about to be created. One that exists may hold data, and is never marked."""
+        if not os.path.lexists(path):
+            os.makedirs(self.root, mode=0o755, exist_ok=True)
+            os.close(os.open(self._marker(path), os.O_WRONLY | os.O_CREAT, 0o600))
+
+    def unmark(self, path: str) -> None:
+        with contextlib.suppress(FileNotFoundError):
+            os.unlink(self._marker(path))
+
+    def marked(self) -> list[str]:
+        """Return the directories that may not have a PersistentVolume."""
+        names = sorted(os.listdir(self.root)) if os.path.isdir(self.root) else []
+        return [os.path.join(self.root, name.removeprefix(MARKER)) for name in names if name.startswith(MARKER)]
+
+    def _marker(self, path: str) -> str:
+        return os.path.join(self.root, MARKER + os.path.basename(path))
 
 
 def refuse(claim: JsonObject, storage_class: JsonObject) -> None:
@@ -175,6 +207,8 @@ class LocalPath:
         self._queue = WorkQueue()
         self._copies = WorkQueue(base_s=RETRY_S)
         """Claims with a data source, which must not hold up the others."""
+        self._busy: set[str] = set()
+        """Directories that are being provisioned or swept; the two must not overlap."""
         self._contents: Contents | None = None
         self._serving: asyncio.Task[None] | None = None
         for informer, prefix in ((self._claim_cache, CLAIM), (self._volume_cache, VOLUME)):
@@ -215,6 +249,7 @@ class LocalPath:
         await contents.run()
 
     async def run(self) -> None:
+        self._queue.add(SWEEP)
         jobs = (
             self._claim_cache.run(),
             self._volume_cache.run(),
@@ -232,6 +267,8 @@ class LocalPath:
             await asyncio.gather(*tasks, return_exceptions=True)
 
     async def _reconcile(self, key: str) -> float | None:
+        if key == SWEEP:
+            return await self._sweep()
         if key.startswith(VOLUME):
             volume = self._volume_cache.get(key.removeprefix(VOLUME))
             if volume is not None and self._nodes.holds(storage.local_node(volume)):
@@ -246,8 +283,37 @@ class LocalPath:
         if source is not None and source[0] not in (snapshots.FROM_CLAIM, snapshots.FROM_SNAPSHOT):
             self._tell(claim, "Normal", "Provisioning", "Assuming an external populator will provision the volume")
         elif source is None or snapshots.ORIGIN in meta.annotations(claim):
-            await self._provision(claim)
+            path = self._folder.path_for(claim)
+            if path in self._busy:
+                return RETRY_S
+            self._busy.add(path)
+            try:
+                await self._provision(claim, path)
+            finally:
+                self._busy.discard(path)
         return None
+
+    async def _sweep(self) -> float | None:
+        """Remove marked directories that will never get a PersistentVolume. Raises ApiError and OSError."""
+        for path in self._folder.marked():
+            await self._claim_cache.wait_synced()
+            wanted = (self._folder.path_for(claim) for claim in self._claim_cache.list() if self._is_wanted(claim))
+            if path in self._busy or path in wanted:
+                continue
+            self._busy.add(path)
+            try:
+                # The cache may not show a PersistentVolume yet whose creation seemed to fail.
+                name = os.path.basename(path).partition("_")[0]
+                found = await self._volumes.list(
+                    fields=f"{storage.NODE_FIELD}{self._nodes.selector},metadata.name={name}"
+                )
+                if not found.items:
+                    await self._aside(functools.partial(self._folder.remove, path))
+                    log.info("removed the directory of a claim that was deleted during provisioning", path=path)
+                self._folder.unmark(path)
+            finally:
+                self._busy.discard(path)
+        return SWEEP_S if self._folder.marked() else None
 
     def _is_wanted(self, claim: JsonObject) -> bool:
         return (
@@ -257,19 +323,20 @@ class LocalPath:
             and not meta.is_deleting(claim)
         )
 
-    async def _provision(self, claim: JsonObject) -> None:
+    async def _provision(self, claim: JsonObject, path: str) -> None:
         """Raises ApiError and OSError, to be tried again."""
         space, name = meta.namespace(claim), meta.name(claim)
         self._tell(
             claim, "Normal", "Provisioning", f'External provisioner is provisioning volume for claim "{space}/{name}"'
         )
-        path = self._folder.path_for(claim)
         try:
             storage_class = await self._classes.get(storage.claim_class(claim))
             refuse(claim, storage_class)
+            self._folder.mark(path)
             if not await self._make(claim, path):
                 return
             volume = await self._volumes.create(volume_for(claim, storage_class, storage.selected_node(claim), path))
+            self._folder.unmark(path)
         except Unsupported as error:
             self._fail(claim, str(error))
             return
@@ -281,6 +348,8 @@ class LocalPath:
         except OSError as error:
             self._fail(claim, message_of(error))
             raise
+        finally:
+            self._queue.add_after(SWEEP, SWEEP_S)
         log.info("volume made", claim=meta.key(claim), path=path)
         self._tell(claim, "Normal", "ProvisioningSucceeded", f"Successfully provisioned volume {meta.name(volume)}")
 

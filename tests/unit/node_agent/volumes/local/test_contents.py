@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from argosy.client import Client
+from argosy.client import Client, Resource
 from argosy.control_plane.apiserver.state.request import User
 from argosy.informer import Informer
 from argosy.node_agent.volumes.local import tree_copy
@@ -17,7 +17,7 @@ from argosy.node_agent.volumes.local.copier import Copier
 from argosy.node_agent.volumes.local.freezer import Freezer
 from argosy.node_agent.volumes.local_path import LocalFolder, LocalPath, one_node
 from argosy.objects import meta, snapshots, storage
-from argosy.objects.errors import ApiError
+from argosy.objects.errors import ApiError, unavailable
 from argosy.objects.types import JsonObject
 from tests.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
@@ -119,6 +119,46 @@ async def test_the_class_of_an_earlier_release_lets_claims_grow(cluster: Cluster
     await cluster.serve("api:7000", User("admin", ("system:masters",)))
     await cluster.settle(1)
     assert (await found(cluster, classes, "local-path"))["allowVolumeExpansion"] is then
+
+
+@pytest.mark.parametrize("spec", [{}, {"dataSource": DATA}], ids=["empty", "clone"])
+@pytest.mark.parametrize("is_created", [False, True], ids=["rejected", "response lost"])
+@scene(run)
+async def test_a_claim_deleted_during_provisioning_leaves_no_directory(
+    cluster: Cluster, *, tmp_path: Path, spec: JsonObject, is_created: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    file = await begin(cluster, tmp_path, addon=False)
+    create = Resource.create
+
+    async def fail(resource: Resource, obj: JsonObject, **options: Any) -> JsonObject:
+        is_volume = obj.get("kind") == "PersistentVolume"
+        created = await create(resource, obj, **options) if is_created or not is_volume else obj
+        if is_volume:
+            raise unavailable("the connection broke")
+        return created
+
+    monkeypatch.setattr(Resource, "create", fail)
+    await make(cluster, "new", "node-1", **spec)
+    await cluster.settle(10)
+    assert len(list((tmp_path / "node-1").glob("pvc-*"))) == 2, "a claim that still exists keeps its directory"
+    await cluster.delete(PVCS, "default/new")
+    await cluster.settle(10)
+    assert list((tmp_path / "node-1").iterdir()) == [file.parent]
+
+
+@scene(run)
+async def test_a_restart_removes_only_directories_that_never_got_a_volume(
+    cluster: Cluster, *, tmp_path: Path
+) -> None:
+    folder = LocalFolder(str(tmp_path / "node-1"))
+    retained, abandoned = (f"{folder.root}/pvc-{number}_default_c" for number in (1, 2))
+    folder.make(retained)
+    for path in (retained, abandoned):
+        folder.mark(path)
+        folder.make(path)
+    await start_node(cluster, "node-1", tmp_path)
+    await cluster.settle()
+    assert list(Path(folder.root).iterdir()) == [Path(retained)]
 
 
 @scene(run)
