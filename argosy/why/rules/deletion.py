@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Final
 
 from argosy.objects import meta, storage
@@ -9,10 +10,15 @@ from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, Reason
 from argosy.why.rules import volume_snapshot
 from argosy.why.rules.phrases import about, listed, merge_patch, subject
-from argosy.why.snapshot import EVERY_KIND, Snapshot, kind_of, seconds
+from argosy.why.snapshot import EVERY_KIND, Snapshot, event_time, kind_of, seconds
 
 SLACK_S: Final = 5.0
 """What controllers and nodes may take beyond the time of deletion."""
+OVERDUE_S: Final = 30.0
+"""After this long beyond its grace period a pod is stuck, even if no Event says why."""
+_LONG_ID: Final = re.compile(r"\b([0-9a-f]{12})[0-9a-f]{52}\b")
+"""Container ids are shortened, so that the end of the runtime's error fits into the line."""
+_KILL_FAILURES: Final = ("FailedKillPod", "FailedSync")
 _DEPENDENTS: Final = "foregroundDeletion"
 _DEFINITION: Final = "customresourcecleanup.apiextensions.k8s.io"
 
@@ -37,6 +43,25 @@ def awaited(snapshot: Snapshot, obj: JsonObject) -> list[JsonObject]:
     elif _DEFINITION in held:
         found = snapshot.all(f"{(meta.spec(obj).get('names') or {}).get('kind')}.{meta.spec(obj).get('group')}")
     return [each for each in found if meta.is_deleting(each)]
+
+
+def _stuck_on_node(snapshot: Snapshot, pod: JsonObject) -> Finding | None:
+    """Return why the kubelet has not finished with an overdue pod, or None if something else holds the pod."""
+    metadata, node = meta.metadata(pod), meta.spec(pod).get("nodeName")
+    grace_s = metadata.get("deletionGracePeriodSeconds")
+    # The kubelet confirms a deletion by setting the grace period to 0; after that only finalizers hold a pod.
+    if not node or is_in_time(snapshot, pod) or (meta.finalizers(pod) and not grace_s):
+        return None
+    deleted_s = seconds(metadata["deletionTimestamp"]) - (grace_s or 0)
+    events = [each for each in snapshot.events(pod, *_KILL_FAILURES) if seconds(event_time(each)) >= deleted_s]
+    next_step = "read the kubelet's log", snapshot.argosy("logs", f"{node}/agent", "--tail", "20")
+    if events:
+        said = (_LONG_ID.sub(r"\1", str(events[-1].get("message") or "")),)
+        return Finding(Reason.NODE, subject(pod), f"the kubelet on {node} cannot terminate it", said, *next_step)
+    if meta.finalizers(pod) or snapshot.now < seconds(metadata["deletionTimestamp"]) + OVERDUE_S:
+        return None
+    cause = f"its grace period is over, but the kubelet on {node} has not confirmed that it has stopped"
+    return Finding(Reason.NODE, subject(pod), cause, (), *next_step)
 
 
 def findings(snapshot: Snapshot, obj: JsonObject) -> list[Finding]:
@@ -76,6 +101,8 @@ def findings(snapshot: Snapshot, obj: JsonObject) -> list[Finding]:
         said_last = (str(events[-1].get("message") or ""),)
         next_step = "see to the driver's pod on its node", snapshot.kubectl("", "get", "csinodes")
         return [Finding(Reason.STORAGE, subject(obj), "a volume cannot be unmounted", said_last, *next_step)]
+    if kind_of(obj) == "Pod" and (stuck := _stuck_on_node(snapshot, obj)):
+        return [stuck]
     if others := [each for each in held if each not in (_DEPENDENTS, _DEFINITION)]:
         rest = [each for each in held if each != others[0]]
         advice = "start the controller that owns it, or remove it and so skip that clean-up"

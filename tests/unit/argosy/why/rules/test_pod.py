@@ -84,6 +84,16 @@ def test_a_pod_whose_volume_is_not_given_back_says_what_the_driver_said() -> Non
     assert (found.cause, found.evidence) == ("a volume cannot be unmounted", ("device is busy",))
 
 
+def test_a_pod_that_is_stuck_terminating_shows_the_error_and_does_not_advise_to_wait() -> None:
+    held = pod(metadata={"deletionTimestamp": "2000-01-01T00:00:00Z"})
+    for reason in ("FailedKillPod", "FailedSync"):
+        (found,) = told(held, event(held, reason, "crun: no such file")).findings
+        assert (found.reason, found.evidence) == (Reason.NODE, ("crun: no such file",))
+    (found,) = told(held).findings
+    assert "has not confirmed" in found.cause
+    assert "logs" in found.command
+
+
 def test_the_last_events_are_warnings_that_no_finding_quotes() -> None:
     unready = pod(state=running(False), container={"readinessProbe": {"tcpSocket": {"port": 80}}})
     events = [
