@@ -48,6 +48,7 @@ from argosy.node_agent.resource_managers.pod_resources_server import PodResource
 from argosy.node_agent.runtime.agent_metrics import AgentMetrics
 from argosy.node_agent.runtime.cri import CriRuntime
 from argosy.node_agent.runtime.instrumented import instrumented
+from argosy.node_agent.runtime.shims import ContainerdShims
 from argosy.node_agent.topology import settings as reservations
 from argosy.node_agent.volumes.csi.source import CsiOnDemand
 from argosy.node_agent.volumes.node_volumes import NodeVolumes
@@ -93,6 +94,7 @@ def real_machine(config: Config, host: Host, network: Http2Network) -> tuple[Mac
         stops=FileStore(config.root_dir),
         manifests=sources.of_config(config, http),
         claims=FileStore(os.path.join(config.root_dir, "dra"), durable=True),
+        shims=ContainerdShims(config.runtime_endpoint),
         logs=LogRotator(config.container_log_max_bytes, config.container_log_max_files),
     )
     return machine, runtime, cgroups

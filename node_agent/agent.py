@@ -41,6 +41,8 @@ from argosy.node_agent.pod_spec.sysctls import allowlist
 from argosy.node_agent.runtime.interface import RuntimeFailure, State
 from argosy.node_agent.runtime.leaked_addresses import free_leaked_addresses, leaked_addresses
 from argosy.node_agent.runtime.relister import Relister
+from argosy.node_agent.runtime.shim_reaper import reap_shims
+from argosy.node_agent.runtime.shims import Shims
 from argosy.node_agent.volumes.local.copier import Copier
 from argosy.node_agent.volumes.local.freezer import Freezer
 from argosy.node_agent.volumes.local_path import LocalFolder, LocalPath, one_node
@@ -119,6 +121,8 @@ class NodeAgent:
             ("evictions", StorageLimits(self.context).run(self.pods.workers)),
             ("shortages", self.evictions.run(self.pods.workers)),
         ]
+        if self.machine.shims is not None:
+            jobs.append(("shims", reap_shims(self.machine.runtime, self.machine.shims, self._wanted_containers)))
         if self.machine.local_path_dir:
             jobs.append(("local volumes", self._run_local_path()))
         if self.machine.plugins is not None:
@@ -201,6 +205,7 @@ class NodeAgent:
             network_problem=self._network_problem,
             assignments=machine.assignments,
             has_apparmor=machine.facts.has_apparmor,
+            shims=machine.shims or Shims(),
             claims=self._dra or Claims(),
             metrics=machine.metrics,
         )
@@ -357,6 +362,14 @@ class NodeAgent:
                 await self._keep_logs()
             except (RuntimeFailure, OSError) as error:
                 log.warning("upkeep failed, is tried again", error=error)
+
+    def _wanted_containers(self) -> dict[str, str]:
+        """Map the running containers and sandboxes of pods that are not being deleted to their sandboxes."""
+        workers = [worker for worker in self.pods.workers.values() if worker.has_object]
+        uids = {worker.uid for worker in workers if not meta.is_deleting(worker.pod)}
+        running = [item for item in self.relister.containers if item.state is State.RUNNING and item.pod_uid in uids]
+        ready = [item.id for item in self.relister.sandboxes if item.ready and item.uid in uids]
+        return {item.id: item.sandbox_id for item in running} | {id_: id_ for id_ in ready}
 
     def _burstable_milli(self) -> int:
         pods = [worker.pod for worker in self.pods.workers.values() if worker.is_active]

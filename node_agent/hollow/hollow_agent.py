@@ -154,6 +154,9 @@ class NoCgroups:
     def weigh(self, burstable_milli: int) -> None:
         """There are none."""
 
+    def pids(self, pod_uid: str, container_id: str = "") -> list[int]:
+        return []
+
     def kill(self, pod_uid: str, container_id: str = "") -> None:
         """There are none."""
 

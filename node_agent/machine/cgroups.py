@@ -141,8 +141,7 @@ class NodeCgroups:
             with contextlib.suppress(OSError):
                 return _number(f"{mount}{self.parent(pod_uid, qos)}/pids.current")
         # Without the controller nothing counts threads.
-        folders = self.folders(pod_uid)
-        return len({pid for folder in folders for path, _, _ in os.walk(folder) for pid in _processes(path)})
+        return len(self.pids(pod_uid))
 
     def weigh(self, burstable_milli: int) -> None:
         """Give the QoS classes their weights; best effort pods get what the others leave."""
@@ -175,10 +174,14 @@ class NodeCgroups:
             for folder in self.folders(pod_uid):
                 _remove_tree(folder)
 
+    def pids(self, pod_uid: str, container_id: str = "") -> list[int]:
+        """Return the live processes of a pod, or of one of its containers."""
+        folders = [os.path.join(folder, container_id) for folder in self.folders(pod_uid)]
+        return sorted({pid for folder in folders for path, _, _ in os.walk(folder) for pid in _processes(path)})
+
     def kill(self, pod_uid: str, container_id: str = "") -> None:
         """End what runs there, and what holds it for the runtime: one that hangs keeps the runtime from doing so."""
-        folders = [os.path.join(folder, container_id) for folder in self.folders(pod_uid)]
-        pids = [pid for folder in folders for path, _, _ in os.walk(folder) for pid in _processes(path)]
+        pids = self.pids(pod_uid, container_id)
         for pid in dict.fromkeys([*pids, *filter(None, map(_holder, pids))]):
             log.warning("a process is killed that the runtime cannot end", pid=pid, uid=pod_uid)
             with contextlib.suppress(ProcessLookupError):

@@ -21,6 +21,7 @@ from argosy.node_agent.pod.static.sources import Source
 from argosy.node_agent.runtime.agent_metrics import AgentMetrics
 from argosy.node_agent.runtime.interface import ContainerStatus, Runtime
 from argosy.node_agent.runtime.leaked_addresses import AddressLeases
+from argosy.node_agent.runtime.shims import Shims
 from argosy.objects.types import JsonObject
 from argosy.wire.http import HttpClient
 
@@ -70,6 +71,7 @@ class Machine:
     metrics: AgentMetrics = field(default_factory=AgentMetrics)
     assignments: Assignments = field(default_factory=Assignments)
     """Devices, CPUs and memory that containers have to themselves."""
+    shims: Shims | None = None
     logs: Logs | None = None
     manifests: Sequence[Source] | None = None
     """Of static pods. None: the node knows nothing of such pods, and takes a mirror for a pod like others."""

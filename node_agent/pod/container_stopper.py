@@ -14,7 +14,7 @@ from argosy import logs
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.hooks import HookError, run_handler
 from argosy.node_agent.pod_spec.containers import field_path, find_container, is_sidecar
-from argosy.node_agent.runtime.interface import TIMEOUT, ContainerStatus, RuntimeFailure
+from argosy.node_agent.runtime.interface import TIMEOUT, UNAVAILABLE, ContainerStatus, RuntimeFailure
 from argosy.node_agent.runtime.pod_state import PodState
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
@@ -26,6 +26,17 @@ MIN_GRACE_S = 2
 KILLS = 5
 KILL_S = 0.1
 """How long what was killed there, or uses a volume, has to end."""
+PATIENCE_S = 10.0
+"""How long beyond the grace period the runtime may keep failing to stop a pod before the pod is killed without it."""
+CONFIRM_POLLS = 20
+"""For how many polls, KILL_S apart, a container's state must be missing to count as lost."""
+
+
+class StateLost(RuntimeFailure):
+    """The OCI runtime has lost a container's state, so the runtime will never be able to stop it."""
+
+    def __init__(self, container_id: str) -> None:
+        super().__init__(f"the OCI runtime has lost the state of {container_id[:12]}; killing the pod without it")
 
 
 class Stopper:
@@ -33,6 +44,8 @@ class Stopper:
         self._context = context
         self._pre_stopped: dict[str, None] = {}
         """Ids of containers whose preStop hook was run, or begun: one that is stopped again gets its signal only."""
+        self._failing_since_s: float | None = None
+        """When the first attempt to stop something began, if all attempts since then have failed."""
 
     def forget(self, container_id: str) -> None:
         self._pre_stopped.pop(container_id, None)
@@ -41,18 +54,57 @@ class Stopper:
         self, pod: JsonObject, status: ContainerStatus, grace_s: int, pod_ips: Sequence[str], message: str
     ) -> None:
         """End one container within `grace_s`; `message` is why. Raises RuntimeFailure."""
-        await self._insist(pod, self._end(pod, status, grace_s, pod_ips, message), status.id)
+        await self._insist(pod, self._end(pod, status, grace_s, pod_ips, message), grace_s, status.id)
 
-    async def _insist(self, pod: JsonObject, ending: Awaitable[None], container_id: str = "") -> None:
-        """What the runtime cannot end in time is killed: the next try finds it dead. Raises RuntimeFailure."""
+    async def _insist(self, pod: JsonObject, ending: Awaitable[None], grace_s: int, container_id: str = "") -> None:
+        """Kill what the runtime cannot stop, so that the next attempt finds it dead. Raises RuntimeFailure."""
+        context, uid = self._context, meta.uid(pod)
+        since_s = context.host.clock.monotonic() if self._failing_since_s is None else self._failing_since_s
         try:
             await ending
         except RuntimeFailure as failure:
-            message = f"error killing pod: {failure.message}"
-            self._context.recorder.event(pod, "Warning", "FailedKillPod", message)
-            if failure.reason == TIMEOUT:
-                self._context.cgroups.kill(meta.uid(pod), container_id)
+            context.recorder.event(pod, "Warning", "FailedKillPod", f"error killing pod: {failure.message}")
+            # A runtime that is down has not refused anything, and the pod still gets its grace period afterwards.
+            self._failing_since_s = None if failure.reason == UNAVAILABLE else since_s
+            is_overdue = (
+                failure.reason != UNAVAILABLE and context.host.clock.monotonic() - since_s > grace_s + PATIENCE_S
+            )
+            if is_overdue or failure.reason == TIMEOUT or isinstance(failure, StateLost):
+                self._failing_since_s = None
+                context.cgroups.kill(uid, container_id)
+                context.shims.kill([item.id for item in await context.runtime.list_sandboxes(uid)], failure.message)
             raise
+        self._failing_since_s = None
+
+    async def _has_lost_state(self, container_id: str) -> bool:
+        for _ in range(CONFIRM_POLLS):
+            if not self._context.shims.has_lost_state(container_id):
+                return False
+            await asyncio.sleep(KILL_S)
+        return True
+
+    async def _terminate_directly(self, container_id: str, grace_s: int) -> None:
+        """Give a container its SIGTERM and its grace period without the runtime's help."""
+        shims = self._context.shims
+        shims.terminate(container_id)
+        for _ in range(round(grace_s / KILL_S)):
+            if not shims.init_pid(container_id):
+                return
+            await asyncio.sleep(KILL_S)
+
+    async def kill_leftovers(self, pod: JsonObject) -> None:
+        """Kill the processes of a stopped pod that the runtime has lost track of.
+
+        Raises RuntimeFailure while any is alive: the pod must not be reported as gone, nor lose its volumes.
+        """
+        cgroups, uid = self._context.cgroups, meta.uid(pod)
+        for _ in range(KILLS):
+            if not cgroups.pids(uid):
+                return
+            cgroups.kill(uid)
+            await asyncio.sleep(KILL_S)
+        if pids := cgroups.pids(uid):
+            raise RuntimeFailure(f"{len(pids)} of its processes survive SIGKILL, such as pid {pids[0]} on its node")
 
     async def _end(
         self,
@@ -78,6 +130,9 @@ class Stopper:
                 for event in after:
                     await event.wait()
         left_s = max(MIN_GRACE_S, int(deadline - clock.monotonic()))
+        if await self._has_lost_state(status.id):
+            await self._terminate_directly(status.id, left_s)
+            raise StateLost(status.id)
         await self._context.runtime.stop_container(status.id, left_s)
         log.info("container stopped", pod=meta.key(pod), container=status.name, id=status.id[:12], grace_s=left_s)
 
@@ -98,12 +153,12 @@ class Stopper:
 
     async def stop_each(self, pod: JsonObject, containers: Sequence[ContainerStatus], pod_ips: Sequence[str]) -> None:
         """End them at once, without hooks and with the least time. Raises RuntimeFailure."""
-        await self._insist(pod, _all([self._end(pod, status, 0, pod_ips) for status in containers]))
+        await self._insist(pod, _all([self._end(pod, status, 0, pod_ips) for status in containers]), 0)
 
     async def stop_all(self, pod: JsonObject, seen: PodState, grace_s: int) -> None:
         """All preStop hooks at once, SIGTERM to main containers, then to sidecars from the last to the first; then
         the sandboxes. Raises RuntimeFailure."""
-        await self._insist(pod, self._end_all(pod, seen, grace_s))
+        await self._insist(pod, self._end_all(pod, seen, grace_s), grace_s)
 
     async def _end_all(self, pod: JsonObject, seen: PodState, grace_s: int) -> None:
         running = seen.running()
@@ -116,12 +171,19 @@ class Stopper:
                 before.append(container["name"])
 
         async def end(status: ContainerStatus) -> None:
-            await self._end(pod, status, grace_s, seen.ips, after=turns.get(status.name, ()))
+            try:
+                await self._end(pod, status, grace_s, seen.ips, after=turns.get(status.name, ()))
+            except StateLost:
+                ended[status.name].set()
+                raise
             ended[status.name].set()
 
         await _all([end(status) for status in running])
         for sandbox in seen.sandboxes:
+            if await self._has_lost_state(sandbox.id):
+                raise StateLost(sandbox.id)
             await self._context.runtime.stop_sandbox(sandbox.id)
+        await self.kill_leftovers(pod)
 
 
 async def clear(step: Callable[[str], Awaitable[None] | None], pod_uid: str, what: str) -> OSError | None:

@@ -21,6 +21,7 @@ from argosy.node_agent.pod_spec.environment import Lookup
 from argosy.node_agent.pod_spec.sysctls import SAFE
 from argosy.node_agent.runtime.agent_metrics import AgentMetrics
 from argosy.node_agent.runtime.interface import Runtime
+from argosy.node_agent.runtime.shims import Shims
 from argosy.objects.types import JsonObject
 from argosy.wire.http import HttpClient
 
@@ -68,6 +69,7 @@ class PodContext:
     """Why pods cannot get an address yet; empty when they can."""
     has_apparmor: Callable[[], bool]
     assignments: Assignments = field(default_factory=Assignments)
+    shims: Shims = field(default_factory=Shims)
     claims: Claims = field(default_factory=Claims)
     metrics: AgentMetrics = field(default_factory=AgentMetrics)
     sandbox_slots: asyncio.Semaphore = field(default_factory=lambda: asyncio.Semaphore(PARALLEL_SANDBOXES))

@@ -191,6 +191,9 @@ class Cgroups(Protocol):
     def weigh(self, burstable_milli: int) -> None:
         """What Burstable pods together ask for, in thousandths of a CPU: their class's weight. Raises OSError."""
 
+    def pids(self, pod_uid: str, container_id: str = "") -> list[int]:
+        """Return the live processes of a pod, or of one of its containers."""
+
     def kill(self, pod_uid: str, container_id: str = "") -> None:
         """End what runs in a pod, or in one of its containers, although the runtime cannot."""
 

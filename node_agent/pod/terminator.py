@@ -100,6 +100,8 @@ class PodTerminator:
         if seen.running() or any(sandbox.ready for sandbox in seen.sandboxes):
             await self.stop_all(seen, local.grace_s)
             seen = await local.observer.look()
+        else:
+            await local.stopper.kill_leftovers(local.pod)
         self._context.probes.forget(local.uid)
         if local.stage is not Stage.REJECTED:
             local.status.update(seen, terminal=True)

@@ -255,8 +255,9 @@ class PodWorker:
         except OSError as error:
             log.warning("node operation failed", pod=meta.key(self.pod), error=error)
             self._complain(f"error preparing pod: {message_of(error)}")
-        except Exception:
+        except Exception as error:
             log.exception("pod pass failed", pod=meta.key(self.pod))
+            self._complain(f"internal error of the kubelet: {message_of(error)}")
         else:
             self._retry_s, self._steady = RETRY_MIN_S, True
             return delay_s
@@ -268,7 +269,8 @@ class PodWorker:
         return pause_s
 
     def _complain(self, message: str) -> None:
-        if self._retry_s == TOLD_AFTER_S:
+        """Report a lasting failure once, but each time for a pod that is stuck terminating, since Events expire."""
+        if self._retry_s == TOLD_AFTER_S or (self._retry_s > TOLD_AFTER_S and self._termination() is not None):
             self._local.warn("FailedSync", message)
 
     async def _pass(self, termination: Termination | None) -> float:

@@ -28,6 +28,7 @@ from argosy.node_agent.network.node_network import CniNetwork
 from argosy.node_agent.pod.images.pull_records import FileStore
 from argosy.node_agent.pod.probes.prober import NodeProber
 from argosy.node_agent.runtime.cri import CriRuntime
+from argosy.node_agent.runtime.shims import ContainerdShims
 from argosy.node_agent.volumes.node_volumes import NodeVolumes
 from argosy.objects import conditions
 from argosy.wire.http import StreamHttp
@@ -115,6 +116,7 @@ class RealWorld(World):
             http=http,
             boots=BootMark(ROOT),
             pulls=FileStore(f"{ROOT}/image_manager"),
+            shims=ContainerdShims(containerd.SOCKET),
             logs=LogRotator(config.container_log_max_bytes, config.container_log_max_files),
         )
         self.agent = NodeAgent(config, self.host, self.client, machine)

@@ -6,6 +6,7 @@ import contextlib
 import ctypes
 import json
 import os
+import shutil
 import signal
 import subprocess
 
@@ -13,6 +14,7 @@ from argosy.deploy.nodes import containerd
 from argosy.node_agent import agent
 from argosy.node_agent.machine import files
 from argosy.node_agent.machine.facts import boot_id
+from argosy.node_agent.runtime.shims import ContainerdShims
 from argosy.objects import meta
 from tests.unit.node_agent import log_collector
 from tests.unit.node_agent.node_world import make_pod
@@ -231,6 +233,35 @@ async def hanging_shim(world: RealWorld) -> None:
     groups.kill(uid)
     await world.until(lambda: world.container("default/web")["restartCount"] == 1, limit_s=30)
     await world.running("default/web")
+
+
+async def lost_state(world: RealWorld) -> None:
+    """Pods whose OCI state is lost get SIGTERM and terminate, and leave nothing; their neighbour is left alone."""
+    script = "trap 'echo bye > /said/$HOSTNAME; exit' TERM; sleep 1000 & wait"
+    polite = {**SLEEPER, "command": ["sh", "-c", script], "volumeMounts": [{"name": "said", "mountPath": "/said"}]}
+    said = {"name": "said", "hostPath": {"path": "/run/said", "type": "DirectoryOrCreate"}}
+    names = ("sandbox", "container", "shim", "neighbour")
+    for name in names:
+        world.api.put("pods", make_pod(name, containers=[polite], volumes=[said]))
+    for name in names:
+        await world.running(f"default/{name}")
+    sandboxes = {item.name: item.id for item in await world.cri.list_sandboxes()}
+    containers = {name: world.container(f"default/{name}")["containerID"].rpartition("//")[2] for name in names}
+    shims, states = ContainerdShims(containerd.SOCKET), "/run/containerd/runc/k8s.io"
+    run(containerd.runtime(), "--root", states, "delete", "--force", sandboxes["sandbox"])
+    for lost in (containers["container"], containers["shim"], sandboxes["shim"]):
+        shutil.rmtree(f"{states}/{lost}")
+    shims.kill([sandboxes["shim"]], "a test")
+    for name in names[:-1]:
+        await world.delete(name)
+    await world.until(lambda: not any(world.pod(f"default/{name}") for name in names[:-1]), limit_s=60)
+    assert os.path.exists("/run/said/container")
+    await world.until(lambda: [shim.sandbox_id for shim in shims.running()] == [sandboxes["neighbour"]])
+    alive = [_comm(pid) for pid in os.listdir("/proc") if pid.isdigit() and os.path.exists(f"/proc/{pid}/exe")]
+    assert (alive.count("pause"), alive.count("sleep")) == (1, 1)
+    bundles = os.listdir("/run/containerd/io.containerd.runtime.v2.task/k8s.io")
+    assert sorted(bundles) == sorted((sandboxes["neighbour"], containers["neighbour"]))
+    assert world.container("default/neighbour")["restartCount"] == 0
 
 
 def _comm(pid: str) -> str:

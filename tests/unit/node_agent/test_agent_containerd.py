@@ -14,6 +14,7 @@ SCENES = (
     "limits",
     "pod_limits",
     "hanging_shim",
+    "lost_state",
     "hanging_volume",
     "unpacking",
     "cut_off",

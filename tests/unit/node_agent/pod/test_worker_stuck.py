@@ -2,7 +2,7 @@
 
 import asyncio
 
-from argosy.node_agent.runtime.interface import State
+from argosy.node_agent.runtime.interface import RuntimeFailure, State
 from argosy.objects import meta
 from tests.scene import scene
 from tests.unit.node_agent.node_world import World, make_pod, play
@@ -70,6 +70,39 @@ async def test_a_container_that_the_runtime_cannot_stop_is_killed(world: World) 
     await world.until(lambda: world.pod("default/web") is None, limit_s=160)
     assert killed[1:] == [""]
     assert set(world.events("FailedKillPod")) == {"error killing pod: context deadline exceeded"}
+
+
+@scene(play)
+async def test_a_pod_that_the_runtime_keeps_failing_to_stop_is_killed_after_its_grace_period(world: World) -> None:
+    assert world.agent is not None
+    world.api.put("pods", make_pod())
+    await world.running("default/web")
+    (container,) = await world.runtime.list_containers()
+
+    async def refuse(_id: str, _timeout_s: int) -> None:
+        raise RuntimeFailure("crun: cannot parse the state")
+
+    setattr(world.runtime, "stop_container", refuse)  # noqa: B010
+    setattr(world.agent.machine.cgroups, "kill", lambda *_: world.runtime.kill(container.id, 137))  # noqa: B010
+    await world.delete("web", grace_s=30)
+    await asyncio.sleep(30)
+    assert (await world.runtime.container_status(container.id)).state is State.RUNNING
+    await world.until(lambda: world.pod("default/web") is None, limit_s=60)
+
+
+@scene(play)
+async def test_a_pod_stays_while_one_of_its_processes_lives(world: World) -> None:
+    assert world.agent is not None
+    world.api.put("pods", make_pod())
+    await world.running("default/web")
+    alive = [77]
+    setattr(world.agent.machine.cgroups, "pids", lambda _uid: alive)  # noqa: B010
+    await world.delete("web")
+    await asyncio.sleep(200)
+    assert world.status("default/web")["phase"] == "Running"
+    assert "survive SIGKILL, such as pid 77" in world.events("FailedKillPod")[0]
+    alive.clear()
+    await world.until(lambda: world.pod("default/web") is None, limit_s=20)
 
 
 @scene(play)

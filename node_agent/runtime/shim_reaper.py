@@ -1,0 +1,42 @@
+"""Kills shims that containerd has left behind or cannot get rid of.
+
+On a busy node, containerd's own time limits can cut a task's deletion short. The shim then stays forever, either with
+nothing to do, or reporting a container as running that has exited and whose state is gone, so it is never restarted.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import Callable, Mapping
+from typing import Final
+
+from argosy.node_agent.runtime.interface import Runtime, RuntimeFailure
+from argosy.node_agent.runtime.shims import Shims
+
+CHECK_S: Final = 15.0
+CHECKS: Final = 3
+"""How many checks in a row must agree, since both states also occur briefly while a pod starts or stops."""
+
+
+async def reap_shims(runtime: Runtime, shims: Shims, wanted: Callable[[], Mapping[str, str]]) -> None:
+    """Run until cancelled. `wanted` maps the containers and sandboxes that should keep running to their sandboxes."""
+    suspects: Counter[tuple[int, str]] = Counter()
+    while True:
+        await asyncio.sleep(CHECK_S)
+        try:
+            await runtime.version()
+        except RuntimeFailure:
+            suspects.clear()  # Shims hold exit codes until containerd is back to collect them.
+            continue
+        stuck = {
+            sandbox for id_, sandbox in wanted().items() if shims.has_lost_state(id_) and not shims.init_pid(id_)
+        }
+        found = [shim for shim in shims.running() if not shim.has_children or shim.sandbox_id in stuck]
+        suspects = Counter({key: suspects[key] + 1 for key in ((shim.pid, shim.sandbox_id) for shim in found)})
+        for (_, sandbox_id), count in suspects.items():
+            if count >= CHECKS:
+                reason = (
+                    "a container has exited and its state is lost" if sandbox_id in stuck else "it has no containers"
+                )
+                shims.kill([sandbox_id], reason)

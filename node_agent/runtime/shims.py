@@ -1,0 +1,130 @@
+"""Inspects and ends containerd's shims, for the cases in which containerd cannot end a pod by itself.
+
+One shim per sandbox is the parent of the pod's containers, and calls crun or runc for them. Once that OCI runtime has
+lost a container's state, every request to stop the container fails (crun) or hangs (runc). Killing the shim resolves
+this: containerd then cleans up after it and reports all of its containers as exited.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import signal
+from collections.abc import Collection
+from dataclasses import dataclass
+from itertools import pairwise
+from typing import Final
+
+from argosy import logs
+
+NAMESPACE: Final = "k8s.io"
+SHIM: Final = "containerd-shim-runc-v2"
+SANDBOX_ANNOTATION: Final = "io.kubernetes.cri.sandbox-id"
+DEFAULT_OCI_ROOT: Final = "/run/containerd/runc"
+STATE_FILES: Final = {"crun": "status", "runc": "state.json"}
+"""The file that each OCI runtime keeps for a container. The layout of other runtimes is not known."""
+
+log = logs.get("node_agent.runtime.shims")
+
+
+@dataclass(frozen=True)
+class Shim:
+    pid: int
+    sandbox_id: str
+    has_children: bool
+    """Whether a container, or a call to the OCI runtime, is running."""
+
+
+class Shims:
+    """The shims of a runtime that has none, such as a hollow node's."""
+
+    def running(self) -> list[Shim]:
+        """Return the shims of this node's pods."""
+        return []
+
+    def has_lost_state(self, container_id: str) -> bool:
+        """Return whether containerd has a task for this container or sandbox that the OCI runtime does not know.
+
+        This is also true for a moment while containerd deletes a task.
+        """
+        return False
+
+    def init_pid(self, container_id: str) -> int:
+        """Return the pid of a container's first process, or 0 if it has exited."""
+        return 0
+
+    def terminate(self, container_id: str) -> None:
+        """Send SIGTERM to a container's first process, bypassing the runtime."""
+        if pid := self.init_pid(container_id):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGTERM)
+
+    def kill(self, sandbox_ids: Collection[str], reason: str) -> None:
+        """Kill the shims of these sandboxes."""
+        for shim in self.running():
+            if shim.sandbox_id in sandbox_ids:
+                log.warning("killing a shim", sandbox=shim.sandbox_id[:12], pid=shim.pid, reason=reason)
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(shim.pid, signal.SIGKILL)
+
+
+class ContainerdShims(Shims):
+    """The shims of the containerd that listens at `endpoint`, as `/proc` and its state directory show them."""
+
+    def __init__(self, endpoint: str) -> None:
+        self._socket = os.path.normpath("/" + endpoint.removeprefix("unix:").lstrip("/"))
+        self._bundles = f"{os.path.dirname(self._socket)}/io.containerd.runtime.v2.task/{NAMESPACE}"
+
+    def running(self) -> list[Shim]:
+        parents, candidates = set(), []
+        for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
+            name, _, rest = _read(f"/proc/{pid}/stat").partition("(")[2].rpartition(")")
+            fields = rest.split()
+            if fields and fields[0] != "Z":
+                parents.add(int(fields[1]))
+                if name == SHIM[:15]:  # The kernel keeps 15 characters.
+                    candidates.append(pid)
+        return [Shim(pid, sandbox_id, pid in parents) for pid in candidates if (sandbox_id := self._sandbox_of(pid))]
+
+    def has_lost_state(self, container_id: str) -> bool:
+        bundle = f"{self._bundles}/{container_id}"
+        try:
+            options = json.loads(_read(f"{bundle}/options.json"))
+            state_file = STATE_FILES[os.path.basename(options.get("binary_name") or "runc")]
+            state = f"{options.get('root') or DEFAULT_OCI_ROOT}/{NAMESPACE}/{container_id}/{state_file}"
+            if os.path.exists(state) or not os.path.exists(f"{bundle}/init.pid"):
+                return False
+            sandbox_id = json.loads(_read(f"{bundle}/config.json"))["annotations"][SANDBOX_ANNOTATION]
+        except (ValueError, KeyError):
+            return False
+        # A bundle without a shim is only what a failed cleanup has left.
+        return any(shim.sandbox_id == sandbox_id for shim in self.running())
+
+    def init_pid(self, container_id: str) -> int:
+        pid = _read(f"{self._bundles}/{container_id}/init.pid").strip()
+        # The cgroup shows that the pid has not been reused.
+        return int(pid) if pid.isdigit() and container_id in _read(f"/proc/{pid}/cgroup") else 0
+
+    def _sandbox_of(self, pid: int) -> str:
+        """Return the sandbox of one of our shims; empty for those of Docker or another cluster on this machine."""
+        words = _read(f"/proc/{pid}/cmdline").rstrip("\0").split("\0")
+        flags = dict(pairwise(words))
+        if os.path.basename(words[0]) != SHIM or flags.get("-namespace") != NAMESPACE:
+            return ""
+        if words[-1] in ("start", "delete"):  # containerd also runs the program to start a shim and to clean up.
+            return ""
+        try:
+            # The same path names another containerd's socket in another mount namespace.
+            is_ours = os.path.samefile(f"/proc/{pid}/root{flags.get('-address')}", self._socket)
+            is_ours = is_ours and os.readlink(f"/proc/{pid}/ns/mnt") == os.readlink("/proc/self/ns/mnt")
+        except OSError:
+            return ""
+        return flags.get("-id", "") if is_ours else ""
+
+
+def _read(path: str) -> str:
+    """Return a file's text, or nothing if the file or its process is gone."""
+    with contextlib.suppress(OSError), open(path, encoding="utf-8", errors="replace") as file:
+        return file.read()
+    return ""
