@@ -32,6 +32,8 @@ MNT_DETACH = 2
 CLONE_NEWNS, CLONE_NEWCGROUP, CLONE_NEWUTS = 0x00020000, 0x02000000, 0x04000000
 CLONE_NEWIPC, CLONE_NEWPID, CLONE_NEWNET = 0x08000000, 0x20000000, 0x40000000
 LARGE_TMPFS = "size=50%,nr_inodes=0,mode=755"
+SECURITYFS = "/sys/kernel/security"
+APPARMOR_PARSER = "/sbin/apparmor_parser"
 OWN_FOLDERS = ("lib/containerd", "lib/kubelet", "lib/cni", "lib/local-path", "log/pods", "log/containers")
 """Below /var, of a node that is a machine."""
 OWN_RUNS = ("/run/containerd", "/run/cni", "/run/argosy")
@@ -255,6 +257,9 @@ def mount_system(root: str, spec: Spec) -> None:
     """/proc, /sys, /dev and the control groups, as a booted machine has them."""
     mount("proc", root + "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC)
     mount("sysfs", root + "/sys", "sysfs", MS_NOSUID | MS_NODEV | MS_NOEXEC)
+    # With securityfs, containerd confines every container, for which it needs the parser to load its default profile.
+    if os.path.isdir(f"{SECURITYFS}/apparmor") and os.path.exists(APPARMOR_PARSER):
+        mount(SECURITYFS, root + SECURITYFS, flags=MS_BIND)
     mount("/dev", root + "/dev", flags=MS_BIND)
     mount("devpts", root + "/dev/pts", "devpts", MS_NOSUID | MS_NOEXEC, "newinstance,ptmxmode=0666,mode=620,gid=5")
     if os.path.isdir(root + "/dev/shm"):  # noqa: S108
