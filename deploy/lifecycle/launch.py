@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any, Final
 
-from argosy.deploy.lifecycle import control_socket
+from argosy.deploy.lifecycle import control_socket, systemd
 from argosy.deploy.lifecycle.head_start import HeadStart
 from argosy.deploy.linux import children, locks, time_limits
 from argosy.deploy.linux.polling import wait_until
@@ -48,6 +48,8 @@ def changing(layout: Layout) -> Iterator[None]:
         with contextlib.ExitStack() as held:
             with locks.hold(layout.renewal_lock_file):
                 held.enter_context(locks.hold(layout.lock_file, wait=False))
+            # Even a command that fails may have started a supervisor, which must not stay in the login session.
+            held.callback(systemd.hand_over, layout)
             yield
     except BlockingIOError:
         raise LaunchError(f"another argosy command is changing cluster {layout.name!r}") from None

@@ -1,7 +1,7 @@
-"""A cluster's part of this machine as a systemd service, so that it comes back after a reboot.
+"""Installs a cluster's part of this machine as a systemd service, so that it comes back after a reboot.
 
-systemd runs `argosy up`, which starts again whatever is missing, and then watches the supervisor that this leaves.
-`argosy service` is the command line's side.
+The unit's main process is `argosy.deploy.supervisor.systemd_service`. Earlier releases wrote a forking unit whose
+main process is the supervisor; such a unit keeps working, and `install` replaces it.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ import os
 import signal
 import subprocess
 import sys
+from pathlib import Path
 from typing import Final
 
 from argosy.deploy.lifecycle import control_socket
@@ -26,20 +27,23 @@ TIMEOUT_S: Final = 900.0
 STOP_S: Final = 90.0
 """For all but the nodes, whose pods have a grace period."""
 
+MAIN_MODULE: Final = "argosy.deploy.supervisor.systemd_service"
+PING_S: Final = 5.0
+
 TEXT: Final = """\
 [Unit]
-Description=Argosy: what of cluster {name} is on this machine
+Description=Argosy: cluster {name}
 Wants=network-online.target
-After=network-online.target
+After={after}
+RequiresMountsFor={state}
 ConditionPathExists={config_file}
 StartLimitIntervalSec=0
 
 [Service]
-Type=forking
-PIDFile={pid_file}
+Type=notify
 Environment={kubeconfig}
-ExecStart={python} -P -m argosy.cli up --name {name}
-# A supervisor's children live on when it is killed, and the next one takes them over.
+ExecStart={python} -P -m {module} {name}
+# The main process stops the cluster in order. After a crash, the next one takes over what is still running.
 KillMode=process
 OOMPolicy=continue
 Restart=on-failure
@@ -62,63 +66,138 @@ def unit_name(layout: Layout) -> str:
     return f"argosy-{layout.name}.service"
 
 
+def unit_path(layout: Layout) -> str:
+    return f"{FOLDER}/{unit_name(layout)}"
+
+
 def unit_text(layout: Layout, kubeconfig: str, python: str = sys.executable) -> str:
-    """The unit's file. `kubeconfig` is where the cluster's context is written. Raises ConfigError."""
+    """Return the unit file's text. `kubeconfig` is where the cluster's context is written. Raises ConfigError."""
     config = cluster.load(layout)
     return TEXT.format(
         name=layout.name,
         config_file=layout.config_file,
-        pid_file=layout.pid_file,
+        state=layout.state,
+        after=" ".join(["network-online.target", *_local_control_planes(config)]),
+        module=MAIN_MODULE,
         kubeconfig=_quote(f"KUBECONFIG={kubeconfig}"),
         python=_quote(python),
         stop_s=STOP_S + (node_stop.most_s(config) if config is not None else 0.0),
     )
 
 
+def _local_control_planes(config: cluster.ClusterConfig | None) -> list[str]:
+    """Return the units that a joined node starts after and stops before, as it reports its shutdown to the API."""
+    if config is None or config.has_control_plane:
+        return []
+    units = []
+    for layout in map(Layout, cluster.clusters()):
+        with contextlib.suppress(cluster.ConfigError):
+            other = cluster.load(layout)
+            if other is not None and other.has_control_plane and not other.is_on_lan:
+                units.append(unit_name(layout))
+    return units
+
+
 def _quote(word: str) -> str:
-    """One word of a unit file (systemd.syntax(7)); `%` begins a specifier there."""
+    """Quote one word of a unit file (systemd.syntax(7)), where `%` begins a specifier."""
     escaped = word.replace("\\", "\\\\").replace('"', '\\"').replace("%", "%%")
     return f'"{escaped}"'
 
 
 def install(layout: Layout, kubeconfig: str) -> str:
-    """Have systemd keep the cluster's part from now on, and start it at every boot. Gives the unit's file.
+    """Have systemd keep the cluster from now on and start it at every boot. Return the path of the unit file.
 
-    What runs goes on. Raises SystemdError, ControlError, ConfigError, OSError.
+    A running cluster is not interrupted. Raises SystemdError, ConfigError, OSError.
     """
     if not os.path.isdir(BOOTED):
         raise SystemdError(
             f"this machine's init is not systemd: have yours run `argosy up{which(layout.name)}` at boot"
         )
-    path = f"{FOLDER}/{unit_name(layout)}"
-    with open(path, "w", encoding="utf-8") as file:
-        file.write(unit_text(layout, kubeconfig))
+    text = unit_text(layout, kubeconfig)
+    if _is_forking(layout):
+        if pid := _supervisor_as_main_process(layout):
+            # SIGTERM would stop the cluster. After SIGKILL, the next supervisor adopts its processes.
+            os.kill(pid, signal.SIGKILL)
+        _systemctl("stop", unit_name(layout))
+    Path(unit_path(layout)).write_text(text, encoding="utf-8")
     _systemctl("daemon-reload")
     _systemctl("enable", unit_name(layout))
-    if _systemctl("show", "--property=ActiveState", "--value", unit_name(layout)) != "active":
-        # systemd only notices the end of its own children: the next supervisor is one, and adopts what runs.
-        with contextlib.suppress(control_socket.NotRunning, ProcessLookupError):
-            os.kill(int(control_socket.call(layout, "ping")["pid"]), signal.SIGKILL)
-        _systemctl("start", unit_name(layout))
-    return path
+    _systemctl("start", unit_name(layout))
+    return unit_path(layout)
 
 
 def remove(layout: Layout) -> bool:
-    """Take the unit away and leave running what runs; whether there was one. Raises SystemdError, OSError."""
-    path = f"{FOLDER}/{unit_name(layout)}"
-    if not os.path.exists(path):
+    """Remove the unit but leave the cluster running. Return whether there was one. Raises SystemdError, OSError."""
+    if not os.path.exists(unit_path(layout)):
         return False
-    if os.path.isdir(BOOTED):
-        _systemctl("disable", unit_name(layout))
-    with contextlib.suppress(FileNotFoundError):
-        os.unlink(path)
-    if os.path.isdir(BOOTED):
-        _systemctl("daemon-reload")
+    if not os.path.isdir(BOOTED):
+        os.unlink(unit_path(layout))
+        return True
+    would_stop_cluster = _is_forking(layout) and _supervisor_as_main_process(layout)
+    _systemctl("disable", unit_name(layout))
+    # The main process leaves the cluster alone when it finds its unit file gone.
+    os.unlink(unit_path(layout))
+    # Both fail if systemd has already unloaded the unit, which it does when it is neither running nor failed.
+    for verb in () if would_stop_cluster else ("stop", "reset-failed"):
+        with contextlib.suppress(SystemdError):
+            _systemctl(verb, unit_name(layout))
+    _systemctl("daemon-reload")
     return True
 
 
+def keeps(layout: Layout) -> bool:
+    """Return whether the cluster has a unit of the current kind, and systemd is running."""
+    return MAIN_MODULE in _installed_text(layout) and os.path.isdir(BOOTED)
+
+
+def stop(layout: Layout) -> None:
+    """Stop the cluster through its unit, which also cancels a start or a pending restart. Raises SystemdError."""
+    _systemctl("stop", unit_name(layout))
+
+
+def hand_over(layout: Layout) -> None:
+    """Give a supervisor that a command has started to the cluster's unit, if it has one."""
+    if not _installed_text(layout) or not (pid := supervisor_pid(layout)):
+        return
+    with open("/proc/self/cgroup", encoding="utf-8") as file:
+        is_run_by_unit = f"/{unit_name(layout)}\n" in file.read()
+    if not is_run_by_unit and keeps(layout):
+        try:
+            _systemctl("start", unit_name(layout))
+        except SystemdError as error:
+            print(f"Note: the cluster is running outside its systemd unit: {error}", file=sys.stderr)
+    elif is_run_by_unit and _is_forking(layout):
+        # systemd deletes the PID file after a failed start, and would wait for it in vain after the next one.
+        Path(layout.pid_file).write_text(f"{pid}\n", encoding="ascii")
+
+
+def supervisor_pid(layout: Layout) -> int:
+    """Return the pid of the supervisor, or of an API-only cluster's one process. Return 0 if neither runs."""
+    from argosy.deploy.chaos import components
+
+    with contextlib.suppress(control_socket.ControlError):
+        return components.supervisor_pid(layout) or int(control_socket.call(layout, "ping", timeout_s=PING_S)["pid"])
+    return 0
+
+
+def _installed_text(layout: Layout) -> str:
+    with contextlib.suppress(OSError), open(unit_path(layout), encoding="utf-8", errors="replace") as file:
+        return file.read()
+    return ""
+
+
+def _is_forking(layout: Layout) -> bool:
+    return "Type=forking" in _installed_text(layout).splitlines()
+
+
+def _supervisor_as_main_process(layout: Layout) -> int:
+    """Return the supervisor's pid if it is the unit's main process, and otherwise 0."""
+    pid = supervisor_pid(layout)
+    return pid if _systemctl("show", "--property=MainPID", "--value", unit_name(layout)) == str(pid) else 0
+
+
 def _systemctl(*arguments: str) -> str:
-    """What it prints. Raises SystemdError."""
+    """Run systemctl and return its output. Raises SystemdError."""
     try:
         done = subprocess.run(
             ["systemctl", *arguments], capture_output=True, text=True, check=False, timeout=TIMEOUT_S

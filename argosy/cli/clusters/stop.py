@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+
 import typer
 
 from argosy.cli.options import DEFAULT_NAME, NameOption, own_name
@@ -14,17 +16,23 @@ def register(app: typer.Typer) -> None:
 
 def stop(name: NameOption = DEFAULT_NAME) -> None:
     """Stop a cluster and keep all that it has: objects, volumes, images. Pods have up to 30 s to end."""
-    from argosy.deploy.lifecycle import launch
+    from argosy.deploy.lifecycle import launch, systemd
     from argosy.deploy.spec.layout import Layout
     from argosy.places import which
 
     layout = Layout(name)
+    was_running = launch.is_running(layout)
+    if os.geteuid() == 0 and systemd.keeps(layout):
+        # Before the lock is taken, because a start by the unit holds it.
+        with Progress().step(f"{systemd.unit_name(layout)} is stopped"):
+            systemd.stop(layout)
     with launch.changing(layout):
         config = launch.current(layout)
-        if not launch.is_running(layout):
+        if launch.is_running(layout):
+            with Progress().step(f"cluster {name!r} is stopped"):
+                launch.halt(layout)
+        elif not was_running:
             print(f"Cluster {name!r} does not run.")
             return
-        with Progress().step(f"cluster {name!r} is stopped"):
-            launch.halt(layout)
     again = "starts it again" if not config.in_memory else "starts it anew, and empty: it was in memory"
     print(f"`{own_name()} start{which(name)}` {again}.")

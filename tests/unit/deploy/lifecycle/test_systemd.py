@@ -9,8 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from argosy.deploy.lifecycle import systemd
+from argosy.deploy.lifecycle import launch, systemd
 from argosy.deploy.lifecycle.systemd import SystemdError
+from argosy.deploy.spec import cluster
+from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 
 LAYOUT = Layout("unit-test")
@@ -50,8 +52,8 @@ def test_a_unit_comes_and_goes(asked: Path) -> None:
     assert not systemd.remove(LAYOUT), "there is none any more"
     name = "argosy-unit-test.service"
     assert asked.read_text().splitlines() == [
-        "daemon-reload", f"enable {name}", f"show --property=ActiveState --value {name}", f"start {name}",
-        f"disable {name}", "daemon-reload",
+        "daemon-reload", f"enable {name}", f"start {name}",
+        f"disable {name}", f"stop {name}", f"reset-failed {name}", "daemon-reload",
     ]  # fmt: skip
 
 
@@ -62,3 +64,19 @@ def test_what_systemd_refuses_is_told(asked: Path, monkeypatch: pytest.MonkeyPat
     monkeypatch.setattr(systemd, "BOOTED", "/nowhere")
     with pytest.raises(SystemdError, match="init is not systemd"):
         systemd.install(LAYOUT, "/root/.kube/config")
+
+
+@pytest.mark.root
+def test_a_command_that_fails_still_hands_its_supervisor_to_the_unit(
+    asked: Path, layout: Layout, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cluster.save(ClusterConfig(layout.name), layout)
+    systemd.install(layout, "/root/.kube/config")
+    asked.write_text("")
+    with launch.changing(layout):
+        pass
+    assert asked.read_text() == "", "a stopped cluster stays stopped"
+    monkeypatch.setattr(systemd, "supervisor_pid", lambda _: 1234)
+    with pytest.raises(launch.LaunchError), launch.changing(layout):
+        raise launch.LaunchError("not ready")
+    assert asked.read_text() == f"start {systemd.unit_name(layout)}\n"

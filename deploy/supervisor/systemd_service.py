@@ -1,0 +1,135 @@
+"""The main process of a cluster's systemd unit: `python -m argosy.deploy.supervisor.systemd_service NAME`.
+
+The supervisor cannot be the main process itself, because commands also start it from login sessions, and because a
+start may fail after it is running. This process starts the cluster with `argosy start` or takes over one that runs,
+and stays for as long as the supervisor does. It exits with 1, which makes systemd run it again, unless the cluster
+was stopped on purpose. `argosy.deploy.lifecycle.systemd` writes the unit.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import select
+import signal
+import socket
+import subprocess
+import sys
+from typing import Final
+
+from argosy.deploy.lifecycle import systemd
+from argosy.deploy.linux import cgroup_moves, children
+from argosy.deploy.linux.children import Running
+from argosy.deploy.linux.polling import wait_until
+from argosy.deploy.spec.layout import Layout
+from argosy.deploy.supervisor import adoption
+
+START: Final = (sys.executable, "-P", "-m", "argosy.cli", "start", "--wait", "2m", "--name")
+RETRY_PAUSES_S: Final = (5.0, 30.0, 120.0)
+"""Before each further `argosy start`, while the supervisor runs but the cluster has not become ready."""
+INTERRUPTED_START_S: Final = 20.0
+POLL_S: Final = 0.1
+
+
+class StopRequested(BaseException):
+    """systemd has sent SIGTERM."""
+
+
+class Service:
+    def __init__(self, layout: Layout, notify_socket: str) -> None:
+        self._layout = layout
+        self._notify_socket = notify_socket
+
+    def run(self) -> int:
+        """Keep the cluster until its supervisor exits or systemd stops the unit, and return the exit code."""
+        # This makes a supervisor that `argosy start` leaves behind our child, so that its exit code is known.
+        children.become_subreaper()
+        try:
+            signal.signal(signal.SIGTERM, _request_stop)
+            return self._keep()
+        except StopRequested:
+            # `argosy service remove` deletes the unit file first, and leaves the cluster running.
+            if os.path.exists(systemd.unit_path(self._layout)):
+                self._stop_cluster()
+            return 0
+
+    def _keep(self) -> int:
+        is_ready = self._supervisor_pid() != 0 or self._start_cluster()
+        supervisor = children.watch(self._supervisor_pid())
+        self._claim_processes()
+        if supervisor is None:
+            return 1
+        # From here on the unit is active even if the cluster is not ready: its supervisor goes on trying, and only
+        # an active unit would be stopped in order.
+        for pause_s in RETRY_PAUSES_S:
+            if is_ready:
+                break
+            self._notify(f"The cluster is not ready yet. Checking again in {pause_s:g} s.")
+            if _exits(supervisor, pause_s):
+                return self._exit_code(supervisor)
+            is_ready = self._start_cluster()
+        self._notify("The cluster is running." if is_ready else "The cluster was not ready; see `argosy status`.")
+        _exits(supervisor)
+        return self._exit_code(supervisor)
+
+    def _supervisor_pid(self) -> int:
+        return systemd.supervisor_pid(self._layout)
+
+    def _start_cluster(self) -> bool:
+        """Run `argosy start`, whose output goes to the journal, and return whether it succeeded."""
+        with subprocess.Popen([*START, self._layout.name], env={**os.environ, "PYTHONUNBUFFERED": "1"}) as command:
+            try:
+                return command.wait() == 0
+            except StopRequested:
+                command.kill()
+                raise
+
+    def _claim_processes(self) -> None:
+        """Move the cluster's processes into this unit's cgroup. Nodes stay in the cgroups that hold their limits."""
+        roots = {self._supervisor_pid()}
+        for running in adoption.adoptable(self._layout).values():
+            roots.add(running.pid)
+            os.close(running.pidfd)
+        cgroup_moves.pull_trees(roots - {0}, except_group=self._layout.cgroup)
+
+    def _exit_code(self, supervisor: Running) -> int:
+        ending = supervisor.reap()
+        # Only a parent learns the exit code, but a supervisor that is killed leaves its socket behind.
+        is_orderly = not os.path.exists(self._layout.control_socket) if ending == "unknown" else ending == "code 0"
+        print("The cluster was stopped." if is_orderly else f"The supervisor died ({ending}).", flush=True)
+        return 0 if is_orderly else 1
+
+    def _stop_cluster(self) -> None:
+        """Stop the cluster in order. systemd's TimeoutStopSec bounds the wait."""
+        # An interrupted `argosy start` may have left a supervisor that is still loading its modules.
+        wait_until(lambda: self._supervisor_pid() != 0 or not _has_children(), INTERRUPTED_START_S, POLL_S)
+        supervisor = children.watch(self._supervisor_pid())
+        if supervisor is not None:
+            supervisor.kill(signal.SIGTERM)
+            _exits(supervisor)
+
+    def _notify(self, status: str) -> None:
+        """Tell systemd that the unit has started, and what `systemctl status` should show (sd_notify(3))."""
+        address = self._notify_socket
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sock:
+            sock.sendto(f"READY=1\nSTATUS={status}".encode(), "\0" + address[1:] if address[0] == "@" else address)
+
+
+def _request_stop(*_: object) -> None:
+    signal.signal(signal.SIGTERM, signal.SIG_IGN)
+    raise StopRequested
+
+
+def _exits(process: Running, timeout_s: float | None = None) -> bool:
+    return bool(select.select([process.pidfd], [], [], timeout_s)[0])
+
+
+def _has_children() -> bool:
+    with contextlib.suppress(ChildProcessError):
+        os.waitpid(-1, os.WNOHANG)
+        return True
+    return False
+
+
+if __name__ == "__main__":
+    sys.exit(Service(Layout(sys.argv[1]), os.environ.pop("NOTIFY_SOCKET")).run())

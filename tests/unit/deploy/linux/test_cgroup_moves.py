@@ -1,0 +1,32 @@
+"""Processes are moved between real cgroups."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from argosy.deploy.linux import cgroup_moves, cgroups
+
+pytestmark = pytest.mark.root
+
+
+def test_a_tree_is_pulled_in_but_for_the_excepted_group() -> None:
+    top = f"argosy-test-moves-{os.getpid()}"
+    script = "sleep 60 & echo $!; sleep 60 & echo $!; wait"
+    with subprocess.Popen(["sh", "-c", script], stdout=subprocess.PIPE) as shell:
+        assert shell.stdout is not None
+        child, node = int(shell.stdout.readline()), int(shell.stdout.readline())
+        try:
+            for pid, group in ((shell.pid, "session"), (child, "session"), (node, "node")):
+                for directory in cgroups.make(f"{top}/{group}", cpus=0, memory_bytes=0):
+                    Path(directory, "cgroup.procs").write_text(str(pid))
+            cgroup_moves.pull_trees([shell.pid], except_group=f"{top}/node")
+            assert cgroups.pids(top) == [node]
+            assert cgroup_moves.directories(child) == cgroup_moves.directories(os.getpid())
+        finally:
+            for pid in (child, node):
+                os.kill(pid, 9)
+            cgroups.empty(top)
