@@ -4,7 +4,7 @@ PYTHON ?= /usr/bin/python3
 VENV := .venv
 BIN := $(VENV)/bin
 
-.PHONY: up down test check lint types imports unit soak proto docs page picture bench spike deps clean
+.PHONY: up down test test-host check lint types imports unit soak proto docs page picture bench spike deps clean
 
 # What tests need; `up` and `down` need less.
 deps:
@@ -24,6 +24,14 @@ down:
 # `make check` and every test, side by side.
 test: deps
 	$(BIN)/python -m tests
+
+# Argosy in an emulated Debian 13 with systemd, AppArmor, Docker and ufw: docs/internals/testing.md.
+# Some of its tests: make test-host FILE=tests/host/test_join.py
+HOST_PACKAGES := qemu-system-x86 mmdebstrap debian-archive-keyring e2fsprogs openssh-client
+test-host: deps
+	@apt-get update -qq
+	@DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends $(HOST_PACKAGES)
+	$(BIN)/pytest -vv --durations=0 --durations-min=1 $(or $(FILE),tests/host)
 
 check: deps lint types imports
 

@@ -9,6 +9,9 @@ import pytest
 
 from tests.soak import SOAKING
 
+# These boot a VM, so they run only when they are named, as `make test-host` does.
+collect_ignore = ["host"]
+
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:

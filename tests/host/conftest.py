@@ -1,0 +1,42 @@
+"""The fixtures of `make test-host`: one VM for the whole session, and logs from it when a test fails."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Generator, Iterator
+
+import pytest
+
+from tests.host.vm import RESULTS, Vm
+
+TEST_TIMEOUT_S = 3600
+"""The first test also builds the image. Each command and wait has a shorter limit of its own."""
+
+
+@pytest.fixture(scope="session")
+def vm() -> Iterator[Vm]:
+    """Use the VM that `python -m tests.host start` left running. If there is none, boot one for this session."""
+    shutil.rmtree(RESULTS, ignore_errors=True)
+    machine = Vm()
+    if machine.pid:
+        machine.refresh()
+        yield machine
+        return
+    try:
+        machine.start()
+        yield machine
+    finally:
+        machine.save_logs("end")
+        machine.stop()
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    item.add_marker(pytest.mark.timeout(TEST_TIMEOUT_S))
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    report = yield
+    if report.failed and Vm().pid:
+        report.sections.append(("logs of the VM", str(Vm().save_logs(item.name))))
+    return report

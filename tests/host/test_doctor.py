@@ -1,0 +1,9 @@
+"""`argosy doctor` on a host where clusters work."""
+
+from __future__ import annotations
+
+from tests.host.vm import Vm
+
+
+def test_doctor_accepts_the_host(vm: Vm) -> None:
+    assert "containerd" in vm.run("argosy doctor")
