@@ -13,23 +13,23 @@ import sys
 from typing import Final
 
 from argosy.node_agent.network.command import CommandError, run
+from argosy.node_agent.network.host_ports import MAPPINGS, SHARED_CHAINS
 from argosy.node_agent.network_policy.policy_table import PolicyTable
 from argosy.node_agent.proxy.iptables import Iptables
 from argosy.node_agent.proxy.nftables import Nftables
 from argosy.node_agent.runtime.cni_results import NETWORK_NAME
 from argosy.places import POD_BRIDGE
 from argosy.pod_network import tunnel
+from argosy.pod_network.firewall import accept_rules
 from argosy.pod_network.kernel import PROTOCOL, KernelError
 
 FAMILIES: Final = (("IPv4", "-4", "iptables"), ("IPv6", "-6", "ip6tables"))
-_MAPPINGS: Final = "CNI-HOSTPORT-DNAT"
-_HOST_PORT_CHAINS: Final = (_MAPPINGS, "CNI-HOSTPORT-SETMARK", "CNI-HOSTPORT-MASQ")
 
 
 async def clean() -> list[str]:
     """Gives the problems there were; what could be removed is."""
     problems: list[str] = []
-    for step in (links(), asyncio.to_thread(tunnel.remove), routes(), rules(), mappings()):
+    for step in (links(), asyncio.to_thread(tunnel.remove), routes(), rules(), mappings(), accept_chains()):
         try:
             await step
         except (CommandError, KernelError) as error:
@@ -66,6 +66,11 @@ async def rules() -> None:
     await PolicyTable().remove()
 
 
+async def accept_chains() -> None:
+    """Remove the chains that accept the pods' traffic. Raises KernelError."""
+    await asyncio.to_thread(accept_rules.remove, accept_rules.NODE)
+
+
 async def mappings() -> None:
     """Raises CommandError."""
     for _, _, program in FAMILIES:
@@ -84,7 +89,7 @@ def without_mappings(saved: str, network: str = NETWORK_NAME) -> str:
     deleted: list[str] = []
     others = False
     for line in saved.splitlines():
-        if not line.startswith(f"-A {_MAPPINGS} "):
+        if not line.startswith(f"-A {MAPPINGS} "):
             continue
         match = ours.search(line)
         if match is None:
@@ -95,12 +100,12 @@ def without_mappings(saved: str, network: str = NETWORK_NAME) -> str:
     if not deleted:
         return ""
     if not others:
-        shared = [name for name in _HOST_PORT_CHAINS if f"\n:{name} " in saved]
-        pattern = re.compile(rf"-j ({'|'.join(_HOST_PORT_CHAINS)})$")
+        shared = [name for name in SHARED_CHAINS if f"\n:{name} " in saved]
+        pattern = re.compile(rf"-j ({'|'.join(SHARED_CHAINS)})$")
         builtin = [line for line in saved.splitlines() if re.match(r"-A (PREROUTING|OUTPUT|POSTROUTING) ", line)]
         deleted += ["-D" + line[2:] for line in builtin if pattern.search(line)]
         flushed = [*shared, *flushed]
-        deleted = [line for line in deleted if not line.startswith(f"-D {_MAPPINGS} ")]
+        deleted = [line for line in deleted if not line.startswith(f"-D {MAPPINGS} ")]
     flushed = list(dict.fromkeys(flushed))
     lines = [f":{name} - [0:0]" for name in flushed] + deleted + [f"-X {name}" for name in flushed]
     return "\n".join(["*nat", *lines, "COMMIT"]) + "\n"

@@ -108,6 +108,7 @@ class Config:
     cni_conf_dir: str = option("/etc/cni/net.d", "where the CNI configuration is written")
     cni_data_dir: str = option("/run/cni/networks", "where address leases are kept; must not outlive the node's boot")
     other_cni: bool = option(False, "write no CNI configuration: pods wait for that of another network plug-in")
+    network_problem_file: str = option("", "file in which the proxy says why pods have no network; empty: none")
     kernel_lacks: tuple[str, ...] = option((), "what such plug-ins may miss here, for an annotation of the Node")
     pod_mtu: int = option(0, "MTU of pod links; 0: of the node's link, less the tunnel's headers while there is one")
     tunnel_expected: bool = option(False, "leave room for those headers from the start")

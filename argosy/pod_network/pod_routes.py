@@ -12,6 +12,7 @@ from typing import Final
 from argosy import logs
 from argosy.places import POD_BRIDGE, TUNNEL
 from argosy.pod_network import tunnel
+from argosy.pod_network.firewall.watch import ANYTHING, Change
 from argosy.pod_network.kernel import PROTOCOL, Kernel, KernelError, Shown, change, table_of
 from argosy.pod_network.plan import Peer, Plan, Range, next_hop, peer_at, plan
 
@@ -19,7 +20,7 @@ log = logs.get("pod_network.pod_routes")
 
 RETRY_MIN_S: Final = 1.0
 LOOK_AFTER_S: Final = 30.0
-"""Routes go when their link is down for a moment, a firewall's reload takes rules away, and an MTU may change."""
+"""Routes go when their link is down for a moment, and an MTU may change."""
 
 Place = tuple[str, Range]
 """Of a route: table and destination."""
@@ -45,6 +46,12 @@ class PodRoutes:
         else:
             self._peers[name] = peer
         self._due.set()
+
+    def notice(self, change: Change) -> None:
+        """Check the tunnel's rules if this change may have removed some."""
+        is_removed = change.is_removal and f"{change.family} {change.table}" == tunnel.TABLE
+        if (is_removed or change == ANYTHING) and tunnel.is_there():
+            self._due.set()
 
     async def run(self, failed: Callable[[str], None] = lambda _: None, *, looks_after: bool = True) -> None:
         """Call it when all peers are known. Without `looks_after` only a tunnel is looked at from time to time."""

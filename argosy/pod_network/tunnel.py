@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from argosy.places import POD_BRIDGE, TUNNEL
+from argosy.pod_network.fixed_tables import FixedTable
 from argosy.pod_network.kernel import PROTOCOL, Kernel, KernelError, Shown, addresses_of, change, run, show
 from argosy.pod_network.plan import Address, Plan, mac_of, next_hop, tunnel_mtu
 
@@ -117,11 +118,9 @@ class Tunnel:
             device=TUNNEL,
             mark=MARK,
         )
-        if rules == self._rules:
-            with contextlib.suppress(KernelError):
-                if "jump admit" in run(["nft", "list", "chain", *TABLE.split(), "input"]):
-                    return
-        run(["nft", "-f", "-"], [*_NO_RULES, rules])
+        table = FixedTable(TABLE, rules)
+        if rules != self._rules or not table.is_intact():
+            table.write()
         self._rules = rules
 
     def _fits(self, link: Shown, mtu: int, versions: Collection[int]) -> bool:

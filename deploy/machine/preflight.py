@@ -15,7 +15,7 @@ from argosy.deploy.machine.checks.disk import LEAST_FREE_BYTES as LEAST_FREE_BYT
 from argosy.deploy.machine.checks.disk import file_system as file_system
 from argosy.deploy.machine.checks.ports import port_is_free as port_is_free
 from argosy.deploy.machine.checks.result import Plan, Result, Status
-from argosy.deploy.network import machine_network, pod_bridge, segments
+from argosy.deploy.network import machine_firewall, machine_network, pod_bridge, segments
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import AGENT_PORT
 from argosy.deploy.spec.topology import MACHINE_DNS_PORT, Surroundings, on_machine
@@ -55,6 +55,15 @@ def check_tunnel(config: ClusterConfig) -> None:
 def check_server() -> None:
     """For a control plane without nodes. Raises NotReady."""
     _check(Plan(nodes=False, is_start=True))
+
+
+def check_firewall(config: ClusterConfig, *, is_ignored: bool = False) -> None:
+    """Check that the firewall lets a new control plane or node work. Raises NotReady with the commands to run."""
+    problem = machine_firewall.problem(config)
+    if problem and not is_ignored:
+        raise NotReady(f"{problem}\nThen run this command again, or add --ignore-firewall to start anyway.")
+    if problem:
+        print(f"Note: {problem}")
 
 
 def check_families(config: ClusterConfig) -> None:

@@ -25,7 +25,9 @@ from argosy.errors import UserError
 from argosy.ip_families import IPV4, IPV6, family_of, of_family
 from argosy.places import POD_BRIDGE
 from argosy.pod_network import tunnel
-from argosy.pod_network.kernel import Kernel
+from argosy.pod_network.firewall import accept_rules
+from argosy.pod_network.fixed_tables import MASQUERADE_TABLE, masquerade_tables
+from argosy.pod_network.kernel import Kernel, KernelError
 
 SETTINGS: Final = {
     "ipv4/ip_forward": "1",
@@ -36,28 +38,6 @@ FORWARDING_IPV6: Final = "ipv6/conf/all/forwarding"
 ROUTE_PROTOCOL: Final = 185
 ROUTE_METRIC: Final = 4096
 """The control plane's routes to pods give way to those of a node on the same machine."""
-TABLE: Final = "argosy"
-_RULES: Final = """
-add table {ip} {table}
-flush table {ip} {table}
-table {ip} {table} {{
-  chain way-out {{
-    type nat hook postrouting priority srcnat;
-    {ip} saddr {pods} {ip} daddr != {pods} oifname != "{bridge}" masquerade
-  }}
-  chain kept {{
-    type filter hook forward priority filter + 10;
-    {ip} daddr {services} drop
-  }}
-  chain kept-own {{
-    type filter hook output priority filter + 10;
-    {ip} daddr {services} drop
-  }}
-}}
-"""
-"""Only nodes and the control plane know the way to pods; the node's own processes see a pod's own address. What is
-still on its way to a Service's address after the proxy's rules, or before there are any, would leave by the machine's
-default route."""
 KEPT_METRIC: Final = 8192
 """Of the route for all pods' addresses: those that nobody has are refused here. Every other route to pods wins."""
 _IPV6_ADDR_PREFERENCES: Final = 72
@@ -85,6 +65,7 @@ class MachineNetwork:
     ) -> None:
         """`addresses` are this machine's own; removing needs none. Of each there is one for each IP family."""
         self._marks = f"{layout.run}/machine"
+        self._cluster = layout.name
         self._addresses = addresses
         self._pods = pods
         self._services = services
@@ -104,11 +85,8 @@ class MachineNetwork:
 
     def _open_way_out(self) -> None:
         """Let pods reach what is not of the cluster. Raises CommandError."""
-        for pods in self._pods:
-            family = family_of(pods)
-            ip, services = "ip6" if family == IPV6 else "ip", of_family(self._services, family)
-            rules = _RULES.format(ip=ip, table=TABLE, pods=pods, services=services, bridge=POD_BRIDGE)
-            netns.tool(["nft", "-f", "-"], stdin=rules)
+        for table in masquerade_tables(self._pods, self._services):
+            netns.tool(["nft", "-f", "-"], stdin=table.script)
         own = f"proto {ROUTE_PROTOCOL} metric {KEPT_METRIC}"
         netns.batch(f"route replace unreachable {pods} {own}" for pods in self._pods)
 
@@ -119,7 +97,8 @@ class MachineNetwork:
             netns.tool(["env", *environment, sys.executable, "-m", "argosy.node_agent.cleanup"])
             pod_bridge.remove()
             for ip, family in (("ip", "-4"), ("ip6", "-6"))[: 1 + has_ipv6()]:
-                netns.tool(["nft", "-f", "-"], stdin=f"add table {ip} {TABLE}\ndelete table {ip} {TABLE}\n")
+                table = f"table {ip} {MASQUERADE_TABLE}"
+                netns.tool(["nft", "-f", "-"], stdin=f"add {table}\ndelete {table}\n")
                 netns.tool(["ip", family, "route", "flush", "type", "unreachable", "proto", str(ROUTE_PROTOCOL)])
             os.unlink(f"{self._marks}/nodes/{name}")
 
@@ -132,6 +111,11 @@ class MachineNetwork:
             self._delete_routes()
             if tunnel.is_there() and not tunnel.has_link(POD_BRIDGE):
                 tunnel.remove()
+        if os.path.exists(self._marks):
+            try:
+                accept_rules.remove(accept_rules.server_owner(self._cluster))
+            except KernelError as error:
+                raise netns.CommandError(str(error)) from None
         for name, value in reversed(self._read_notes().items()):
             _write(name, value)
         shutil.rmtree(self._marks, ignore_errors=True)

@@ -16,31 +16,10 @@ from typing import Final
 from argosy.deploy.linux import netns
 from argosy.ip_families import IPV6, family_of, of_family
 from argosy.places import POD_BRIDGE
+from argosy.pod_network.fixed_tables import BR_NETFILTER, BRIDGE_TABLE, bridge_table
 
 ADDRESS: Final = "02:00:0a:f4:00:01"
-TABLE: Final = "bridge argosy-pods"
-BR_NETFILTER: Final = "/proc/sys/net/bridge/bridge-nf-call-iptables"
 BR_NETFILTER_IPV6: Final = "/proc/sys/net/bridge/bridge-nf-call-ip6tables"
-_RULES: Final = """
-add table {table}
-delete table {table}
-table {table} {{
-  chain route {{
-    type filter hook prerouting priority dstnat;
-    icmpv6 type {{ nd-neighbor-solicit, nd-neighbor-advert }} accept
-    {routed}
-  }}
-  chain between {{
-    type filter hook forward priority filter;
-    icmpv6 type {{ nd-neighbor-solicit, nd-neighbor-advert }} accept
-    icmpv6 type {{ nd-router-advert, nd-redirect }} drop
-    ip6 daddr fe80::/10 drop
-  }}
-}}
-"""
-"""Neighbour discovery stays on the link, as ARP does. Every pod has a link-local address, which no policy knows and
-no router carries: pods do not reach each other by it."""
-_ROUTED: Final = "meta pkttype other {ip} daddr {pods} ether daddr set {address} meta pkttype set host"
 MISSING: Final = (
     "between pods of one node neither network policies nor Services would hold: this kernel lacks nftables' bridge"
     " family (CONFIG_NF_TABLES_BRIDGE), and its module br_netfilter is not there or switched off"
@@ -68,12 +47,8 @@ def make(path: str, pods: Sequence[str]) -> None:
 
 
 def _apply(inside: list[str], pods: Sequence[str], address: str) -> None:
-    routed = [
-        _ROUTED.format(ip="ip6" if family_of(cidr) == IPV6 else "ip", pods=cidr, address=address) for cidr in pods
-    ]
-    rules = _RULES.format(table=TABLE, routed="\n    ".join(routed))
     try:
-        netns.tool([*inside, "nft", "-f", "-"], stdin=rules)
+        netns.tool([*inside, "nft", "-f", "-"], stdin=bridge_table(pods, address).script)
     except netns.CommandError as error:
         _load_br_netfilter()
         switches = [BR_NETFILTER_IPV6 if family_of(cidr) == IPV6 else BR_NETFILTER for cidr in pods]
@@ -97,4 +72,4 @@ def _is_on(inside: list[str], switch: str) -> bool:
 def remove() -> None:
     """The rules in this network namespace; a kernel that has no such tables has none of ours."""
     with contextlib.suppress(netns.CommandError):
-        netns.tool(["nft", "-f", "-"], stdin=f"add table {TABLE}\ndelete table {TABLE}\n")
+        netns.tool(["nft", "-f", "-"], stdin=f"add table {BRIDGE_TABLE}\ndelete table {BRIDGE_TABLE}\n")

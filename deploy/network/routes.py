@@ -16,6 +16,7 @@ from collections.abc import Callable, Coroutine
 from typing import TYPE_CHECKING, Final
 
 from argosy import logs
+from argosy.deploy.network import machine_firewall
 from argosy.deploy.network.network import Network
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout, lan_ipv6
@@ -24,6 +25,8 @@ from argosy.ip_families import family_of, of_family
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.places import REAL_NODES
+from argosy.pod_network.firewall.guard import Guard
+from argosy.pod_network.firewall.watch import RulesetWatch
 from argosy.pod_network.plan import peer_at, peer_of
 from argosy.pod_network.pod_routes import ControlPlaneRoutes
 
@@ -115,7 +118,19 @@ class Routes:
         self._listed = asyncio.Event()
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Until cancelled. On a machine, it also keeps the control plane's firewall rules in place."""
+        if self._config.is_on_lan:
+            await self._keep_routes()
+            return
+        watch, guard = RulesetWatch(), Guard(machine_firewall.accept_rules_of(self._config))
+        watch.subscribe(guard.notice)
+        if self._tunnel is not None:
+            watch.subscribe(self._tunnel.notice)
+        async with asyncio.TaskGroup() as group:
+            for job in (watch.run(), guard.run(), self._keep_routes()):
+                group.create_task(job)
+
+    async def _keep_routes(self) -> None:
         while not self._has_api():  # noqa: ASYNC110  # another process makes the file
             await asyncio.sleep(SOCKET_POLL_S)
         from argosy.client import Client

@@ -40,6 +40,8 @@ MANIFESTS_IN_NODE: Final = "/etc/kubernetes/manifests"
 """A folder of the node's own: what the machine has there is another kubelet's, and every node would run it."""
 OWN_PKI: Final = "/var/lib/kubelet/pki"
 LOGS_IN_NODE: Final = "/var/log/argosy"
+NETWORK_PROBLEM_FILE: Final = ("--network-problem-file", "/run/argosy/network-problem")
+"""The proxy writes this file and the kubelet reads it."""
 CONTROLS_IN_NODE: Final = "/run/argosy/controls"
 SERVICES_FILE: Final = "/etc/argosy/services.json"
 BOOT_TIMEOUT_S: Final = 20.0
@@ -147,7 +149,7 @@ def _agent_flags(config: ClusterConfig, node: NodeConfig, place: NodePlace, secr
         *(("--provider-id", node.provider_id) if node.provider_id else ()),
         *(node_stop.FLAG, node_stop.GRACE, *(() if config.has_control_plane else ("--shutdown-hands-over",))),
         *("--user-namespaces-handler", containerd.user_namespaces_handler(config)),
-        *("--pod-manifest-path", MANIFESTS_IN_NODE),
+        *("--pod-manifest-path", MANIFESTS_IN_NODE, *NETWORK_PROBLEM_FILE),
         *("--pinned-images", ",".join(builtin_images.names())),
         *(SHARED_DISK if config.is_on_lan and not node.disk_bytes else ()),
         *(("--loopback-registry-hosts", loopback_registries.ANY) if config.is_on_lan else ()),
@@ -180,7 +182,8 @@ def services(config: ClusterConfig, topology: Topology, node: NodeConfig, cni_bi
         *("--proxy-mode", config.proxy_mode),
         *(("--healthz-bind-address", "[::]:10256") if IPV6 in config.families else ()),
         *(() if config.cni == "auto" else ("--cni", config.cni)),
-        *(() if config.is_on_lan else ("--own-machine",)),
+        *(() if config.is_on_lan else ("--own-machine", "--service-cidr", config.service_cidr)),
+        *("--pod-ports", str(AGENT_PORT), *NETWORK_PROBLEM_FILE),
     )
 
     def service(name: str, arguments: list[str], log: str, stop_order: int) -> dict[str, Any]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import subprocess
+from collections import deque
 from collections.abc import Sequence
 from typing import Final
 
@@ -15,6 +16,8 @@ from argosy.errors import message_of
 
 TIMEOUT_S: Final = 180.0
 SHOWN_CHARS: Final = 2000
+WRITERS: Final[deque[int]] = deque(maxlen=16)
+"""The pids of the last tools that were given rules to write, to tell our own changes from those of others."""
 
 
 class CommandError(Exception):
@@ -37,4 +40,13 @@ async def run(arguments: Sequence[str], text: str = "", *, allowed: Sequence[int
 
 def _run(arguments: Sequence[str], text: str) -> subprocess.CompletedProcess[bytes]:
     """In a thread: the standard library starts a process by vfork, where the event loop would fork."""
-    return subprocess.run(list(arguments), input=text.encode(), capture_output=True, timeout=TIMEOUT_S, check=False)
+    pipe = subprocess.PIPE
+    with subprocess.Popen(list(arguments), stdin=pipe, stdout=pipe, stderr=pipe) as process:
+        if text:
+            WRITERS.append(process.pid)  # Before it has its input, and so before it can change anything.
+        try:
+            stdout, stderr = process.communicate(text.encode(), timeout=TIMEOUT_S)
+        except subprocess.TimeoutExpired:
+            process.kill()
+            raise
+    return subprocess.CompletedProcess(arguments, process.returncode, stdout, stderr)

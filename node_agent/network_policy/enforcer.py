@@ -17,12 +17,15 @@ from argosy.informer import Informer
 from argosy.network_policy.built_in_peers import built_in_of
 from argosy.network_policy.policy import pod_of, policy_of, slim
 from argosy.node_agent.network.command import CommandError
+from argosy.node_agent.network.repair import REPORT_AT_PAUSE_S, Damage
 from argosy.node_agent.network_policy.compiler import PolicyCompiler
-from argosy.node_agent.network_policy.policy_table import PolicyTable
+from argosy.node_agent.network_policy.policy_table import TABLE, PolicyTable
 from argosy.objects import meta
 from argosy.objects.endpoint_slice import BUILT_IN, MANAGED_BY_LABEL
 from argosy.objects.selectors import SelectorError
 from argosy.objects.types import JsonObject
+from argosy.pod_network.firewall.guard import cannot_restore
+from argosy.pod_network.firewall.watch import ANYTHING, Change
 
 log = logs.get("node_agent.network_policy.enforcer")
 
@@ -31,7 +34,7 @@ GATHER_S: Final = 0.01
 RETRY_MIN_S: Final = 0.5
 RETRY_MAX_S: Final = 30.0
 LOOK_AFTER_S: Final = 30.0
-"""How often it is seen to that the table is still there, as for the rules of Services."""
+"""How often the table is checked in case a change went unnoticed."""
 
 
 class Enforcer:
@@ -41,6 +44,10 @@ class Enforcer:
         self._table = table
         self._compiler = PolicyCompiler(node)
         self._wake = asyncio.Event()
+        self._damage = Damage()
+        self._is_damaged = False
+        self.problems: list[str] = []
+        """Why the rules cannot be written, once that has failed repeatedly."""
         self._wanted = asyncio.Event()
         """There is, or was, a policy."""
         self._policies = Informer(client.networkpolicies, host)
@@ -58,6 +65,11 @@ class Enforcer:
             self._namespaces,
             lambda obj, gone: self._compiler.set_namespace(meta.name(obj), None if gone else dict(meta.labels(obj))),
         )
+
+    def notice(self, change: Change) -> None:
+        """Write the table again if this change removed a part of it."""
+        if change == ANYTHING or (change.is_removal and f"{change.family} {change.table}" == TABLE):
+            self._damage.report(is_certain=change != ANYTHING)
 
     def _follow(self, informer: Informer, change: Callable[[JsonObject, bool], None]) -> None:
         def changed(obj: JsonObject, gone: bool) -> None:
@@ -116,19 +128,23 @@ class Enforcer:
             await self._wake.wait()
             await asyncio.sleep(GATHER_S)
             self._wake.clear()
+            if self._is_damaged:  # Only here, between writes: one in progress would undo `forget`.
+                self._is_damaged = False
+                self._table.forget()
             try:
                 await self._table.apply(self._compiler.desired_rules())
-                pause_s = RETRY_MIN_S
+                pause_s, self.problems = RETRY_MIN_S, []
             except CommandError as error:
                 log.error("policies could not be enforced, trying again", error=error, pause_s=pause_s)
+                if pause_s >= REPORT_AT_PAUSE_S:
+                    self.problems = [cannot_restore("the rules of NetworkPolicies", error)]
                 self._wake.set()
                 await asyncio.sleep(pause_s)
                 pause_s = min(RETRY_MAX_S, pause_s * 2)
 
     async def _look_after(self) -> None:
         while True:
-            await asyncio.sleep(LOOK_AFTER_S)
-            if not await self._table.intact():
+            if await self._damage.wait(LOOK_AFTER_S, self._table.intact):
                 log.info("writing all rules again", reason="rules were taken away")
-                self._table.forget()
+                self._is_damaged = True
                 self._wake.set()

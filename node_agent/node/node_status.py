@@ -18,6 +18,7 @@ from argosy.objects import conditions, meta, quantity, storage
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 from argosy.places import RELEASE
+from argosy.pod_network.condition import BLOCKED, NETWORK_UNAVAILABLE, RESTORED, blocked_message
 from argosy.pod_network.other_cni import KERNEL_LACKS
 from argosy.scheduling.taints import parse_taint
 
@@ -109,6 +110,8 @@ class Present:
     images: Sequence[Image] = field(default_factory=tuple)
     runtime: RuntimeHealth | None = None
     """As it last answered."""
+    network_problem: str = ""
+    """Why pods cannot reach the network, and how to fix it."""
 
 
 def capacity_list(config: Config, capacity: Capacity) -> dict[str, str]:
@@ -258,6 +261,10 @@ def _conditions(old: JsonObject, present: Present) -> list[JsonObject]:
         found.append(conditions.make("Ready", True, at, "KubeletReady", "kubelet is posting ready status"))
     else:
         found.append(conditions.make("Ready", False, at, "KubeletNotReady", present.not_ready_message))
+    if present.network_problem:
+        found.append(conditions.make(NETWORK_UNAVAILABLE, True, at, BLOCKED, present.network_problem))
+    elif blocked_message({"status": old}):  # Other CNI plugins set this condition too; theirs is left alone.
+        found.append(conditions.make(NETWORK_UNAVAILABLE, False, at, RESTORED, "pods can reach the network"))
     result: list[JsonObject] = list(old.get("conditions") or [])
     for condition in found:
         result = conditions.with_condition(result, {**condition, "lastHeartbeatTime": at})

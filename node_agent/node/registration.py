@@ -33,6 +33,7 @@ from argosy.objects import conditions, meta, quantity, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339_micro
 from argosy.objects.types import JsonObject
+from argosy.pod_network.condition import read_message
 from argosy.pod_network.other_cni import KERNEL_LACKS
 
 log = logs.get("node_agent.node.registration")
@@ -286,7 +287,9 @@ class Registration:
         except OSError as error:
             log.warning("shortages cannot be told", error=error)
         return Present(
-            self._host.clock.now(), ready, message, self.pressure, self._version, self._images, self._runtime_health
+            *(self._host.clock.now(), ready, message, self.pressure, self._version, self._images),
+            runtime=self._runtime_health,
+            network_problem=read_message(self._config.network_problem_file),
         )
 
     async def _health(self) -> tuple[bool, str]:

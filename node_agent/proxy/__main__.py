@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import sys
+from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
@@ -15,16 +17,26 @@ from argosy.daemon.entry import Runs, client_of, together, until_signalled
 from argosy.daemon.flags import parse
 from argosy.events import EventRecorder
 from argosy.host import real_host
-from argosy.node_agent.network.command import CommandError
+from argosy.node_agent.network import cni
+from argosy.node_agent.network.command import WRITERS, CommandError
+from argosy.node_agent.network.health import NetworkHealth
+from argosy.node_agent.network.host_ports import HostPorts
 from argosy.node_agent.network.routes import NodeRoutes
 from argosy.node_agent.network_policy.enforcer import Enforcer
 from argosy.node_agent.network_policy.policy_table import PolicyTable
+from argosy.node_agent.proxy import removed_rules
 from argosy.node_agent.proxy.iptables import BothFamilies, Iptables
 from argosy.node_agent.proxy.lb_announcer import LanAddresses
 from argosy.node_agent.proxy.nftables import Nftables
 from argosy.node_agent.proxy.proxy import Config, Proxy
 from argosy.node_agent.proxy.proxy_status import ProxyStatus
 from argosy.objects.load_balancer import FENCE_S
+from argosy.places import POD_BRIDGE
+from argosy.pod_network.firewall.accept_rules import NODE, AcceptRules
+from argosy.pod_network.firewall.guard import Guard
+from argosy.pod_network.firewall.watch import RulesetWatch
+from argosy.pod_network.fixed_tables import bridge_table, masquerade_tables
+from argosy.pod_network.kernel import KernelError, show
 from argosy.pod_network.pod_routes import PodRoutes
 
 SYSCTLS: Final = {
@@ -79,6 +91,21 @@ def is_liberal() -> bool:
         return False
 
 
+def guard_of(config: Config) -> Guard:
+    """Return the guard of this node's accept rules and fixed tables. Another CNI plugin brings its own tables."""
+    ports = [("tcp", int(port)) for port in config.pod_ports]
+    accept = AcceptRules(NODE, config.cluster_cidr, ports, own_cni=config.cni != "none")
+    if not accept.own_cni:
+        return Guard(accept)
+    tables = []
+    with contextlib.suppress(KernelError):  # There is no bridge if the proxy was started by hand.
+        ((bridge,),) = show("ip", f"link show {POD_BRIDGE}")
+        tables.append(bridge_table(config.cluster_cidr, bridge["address"]))
+    if config.service_cidr:
+        tables += masquerade_tables(config.cluster_cidr, config.service_cidr)
+    return Guard(accept, tables, config.node_ips)
+
+
 async def main(config: Config) -> None:
     used, others = modes(config)
     await clear(others)
@@ -90,19 +117,35 @@ async def main(config: Config) -> None:
     async with client_of(config, "kube-proxy", calls) as client:
         events = EventRecorder(client, host, "kube-proxy", node=config.node_name)
         node = {"apiVersion": "v1", "kind": "Node", "name": config.node_name, "uid": config.node_name}
-        jobs: list[Runs] = [events]
+        watch, guard = RulesetWatch(own_pids=WRITERS), guard_of(config)
+        watch.subscribe(guard.notice)
+        jobs: list[Runs] = [events, watch, guard]
+        problems: list[Callable[[], list[str]]] = [lambda: guard.problems]
         if used:
             addresses = LanAddresses(config.node_ips[0])
             proxy = Proxy(config, host, client, BothFamilies(used), addresses=addresses, liberal=is_liberal())
             proxy.metrics.rule_counts = [mode.rule_counts for mode in used if isinstance(mode, Iptables)]
             status = ProxyStatus(config.proxy_mode, config.patience_s, host.clock, proxy.metrics, proxy.node, calls)
             jobs += [proxy, *status.servers(config.healthz_bind_address, config.metrics_bind_address)]
+            watch.subscribe(functools.partial(removed_rules.notice, config.proxy_mode, proxy.damage))
+            problems.append(lambda: proxy.problems)
             events.event(node, "Normal", "Starting", "Starting kube-proxy.")
         if config.cni != "none":
             routes = PodRoutes(config.node_ips, always_tunnel=config.cni == "vxlan")
             warn = functools.partial(events.event, node, "Warning", "FailedToCreateRoute")
+            enforcer = Enforcer(config.node_name, host, client, PolicyTable())
+            watch.subscribe(enforcer.notice)
+            watch.subscribe(routes.notice)
+            problems.append(lambda: enforcer.problems)
+            for family in config.families:
+                tool = "iptables" if family == "IPv4" else "ip6tables"
+                host_ports = HostPorts(tool, lambda: set(cni.leases(config.cni_data_dir).values()))
+                watch.subscribe(host_ports.notice)
+                jobs.append(host_ports)
+            if config.network_problem_file:
+                jobs.append(NetworkHealth(config.network_problem_file, config.families, problems))
             jobs += [
-                Enforcer(config.node_name, host, client, PolicyTable()),
+                enforcer,
                 NodeRoutes(config.node_name, host, client, routes, is_machine=config.own_machine, failed=warn),
             ]
         # In one process: they share the node's network namespace, the API client, and the right to read other Nodes.

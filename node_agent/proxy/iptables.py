@@ -86,13 +86,16 @@ class Iptables:
         return counts
 
     async def intact(self) -> bool:
-        """The canary chain is there, and the way to our chains."""
+        """Return whether the canary chain exists and every built-in chain still jumps to our chains."""
+        jumps = iptables_rules.frame(self._family, NodeFacts("")).jumps
+        listed = ""
         try:
             await run([*self._list, "-t", "nat", "-S", "KUBE-PROXY-CANARY"])
-            jumps = await run([*self._list, "-t", "nat", "-S", "PREROUTING"])
+            for table, chain in sorted({(jump.table, jump.builtin) for jump in jumps}):
+                listed += f"*{table}\n" + await run([*self._list, "-t", table, "-S", chain])
         except CommandError:
             return False
-        return "-j KUBE-SERVICES" in jumps
+        return not iptables_restore.missing_jumps(jumps, listed)
 
     async def remove(self) -> None:
         """Take every rule of ours away."""

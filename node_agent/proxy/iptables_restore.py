@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.node_agent.proxy.iptables_rules import EMPTY, OWNED_PREFIXES, Chain, Fragment, Frame, Lines
+from argosy.node_agent.proxy.iptables_rules import EMPTY, OWNED_PREFIXES, Chain, Fragment, Frame, Jump, Lines
 
 TABLES: Final = ("filter", "nat")
 """In the order in which they are committed: a refusal goes away before its chain is there, never after."""
@@ -73,11 +73,15 @@ def full(frame: Frame, fragments: Iterable[Fragment], saved: str) -> str:
     for name in saved_chains(saved).get("nat", ()):
         if name.startswith(OWNED_PREFIXES) and name not in nat.declared:
             nat.dropped[name] = None
-    present = saved_jumps(saved)
-    for jump in frame.jumps:
-        if (jump.table, jump.builtin, _essence(jump.rule)) not in present:
-            tables[jump.table].shared.append(f"-I {jump.builtin} {jump.rule}")
+    for jump in missing_jumps(frame.jumps, saved):
+        tables[jump.table].shared.append(f"-I {jump.builtin} {jump.rule}")
     return _text(tables)
+
+
+def missing_jumps(jumps: Iterable[Jump], saved: str) -> list[Jump]:
+    """Return the jumps that are not in this `iptables-save` output."""
+    present = saved_jumps(saved)
+    return [jump for jump in jumps if (jump.table, jump.builtin, _essence(jump.rule)) not in present]
 
 
 def remove(frame: Frame, saved: str) -> str:

@@ -19,6 +19,7 @@ from argosy.host import Host
 from argosy.informer import Informer
 from argosy.ip_families import of_family
 from argosy.node_agent.network.command import CommandError
+from argosy.node_agent.network.repair import REPORT_AT_PAUSE_S, Damage
 from argosy.node_agent.proxy import conntrack, service_ports
 from argosy.node_agent.proxy.conntrack import Conntrack, Deletion
 from argosy.node_agent.proxy.iptables import Applier
@@ -29,6 +30,7 @@ from argosy.node_agent.proxy.service_ports import Family, NodeFacts, ServicePort
 from argosy.objects import meta
 from argosy.objects.endpoint_slice import SERVICE_LABEL, service_key
 from argosy.objects.types import JsonObject
+from argosy.pod_network.firewall.guard import cannot_restore
 
 log = logs.get("node_agent.proxy.proxy")
 
@@ -60,6 +62,12 @@ class Config:
         "auto", help="auto: a tunnel to other segments; vxlan: to all nodes; none: neither routes nor policies"
     )
     own_machine: bool = option(False, help="the node is a machine, and so are the control planes")
+    service_cidr: tuple[str, ...] = option(
+        (), help="Service ranges, one per family, for a machine's masquerade table"
+    )
+    pod_ports: tuple[str, ...] = option((), help="TCP ports of the node that its pods may reach through its firewall")
+    cni_data_dir: str = option("/run/cni/networks", help="where the kubelet keeps pods' address leases")
+    network_problem_file: str = option("", help="file that tells the kubelet why pods have no network; empty: none")
     nodeport_addresses: tuple[str, ...] = option(
         (), help="ranges of the addresses at which node ports answer, or `primary` for --node-ip; empty: all"
     )
@@ -150,6 +158,9 @@ class Proxy:
             )
         self.metrics = ProxyMetrics(host.clock, config.families)
         self._health.proxy_is_well = lambda: self.metrics.keeps_up(config.patience_s)
+        self.damage = Damage()
+        self.problems: list[str] = []
+        """Why the rules cannot be written, once that has failed repeatedly."""
         self.syncs = 0
         """Successful ones, for tests and logs."""
 
@@ -223,14 +234,17 @@ class Proxy:
         """Write everything again when somebody took our rules away, and once in a long while anyway."""
         last = self._host.clock.monotonic()
         while True:
-            await asyncio.sleep(self._config.sync_period_s)
+            is_damaged = await self.damage.wait(self._config.sync_period_s, self._is_intact)
             now = self._host.clock.monotonic()
             due = now - last >= self._config.full_sync_period_s and not self._is_large()
-            if due or (self.syncs and not await self._applier.intact()):
+            if due or is_damaged:
                 log.info("writing all rules again", reason="period" if due else "rules were taken away")
                 last = now
                 self._all_again()
             await self._health.retry()
+
+    async def _is_intact(self) -> bool:
+        return not self.syncs or await self._applier.intact()
 
     def _is_large(self) -> bool:
         return sum(len(port.cluster_endpoints) for ports in self._ports.values() for port in ports) > LARGE_ENDPOINTS
@@ -248,11 +262,13 @@ class Proxy:
                 await self._sync()
             except CommandError as error:
                 log.error("rules could not be written, trying again", error=error, pause_s=pause_s)
+                if pause_s >= REPORT_AT_PAUSE_S:
+                    self.problems = [cannot_restore("the rules of Services", error)]
                 self._all_again()
                 await asyncio.sleep(pause_s)
                 pause_s = min(RETRY_MAX_S, pause_s * 2)
             else:
-                pause_s = RETRY_MIN_S
+                pause_s, self.problems = RETRY_MIN_S, []
                 await asyncio.sleep(self._config.min_sync_period_s)
 
     async def _sync(self) -> None:

@@ -46,6 +46,7 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
     faults = journal.in_force(layout)
     report["faults"] = [as_report(fault) for fault in faults]
     _add_node_states(layout, config, report)
+    report["firewall"] = _firewall_problem(config)
     _add_store(report, store_health.problems(layout, config))
     if config.endpoint is not None:
         from argosy.deploy.lifecycle import plane_states
@@ -58,6 +59,7 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
         print(json.dumps(report, indent=1))
     else:
         _print(report)
+        _print_network_problems(report)
         _say_what_ends(report["ending_certificates"])
         if faults:
             print()
@@ -100,6 +102,7 @@ def _add_node_states(layout: Layout, config: ClusterConfig, report: dict[str, An
 
     asyncio.run(ask())
     for node in report["nodes"]:
+        node["network_problems"] = _network_problems(found.get(node["name"]))
         node["state"] = "Crashed" if node["crashed"] else _state(found.pop(node["name"], None))
     key, _, value = HOLLOW_LABEL.partition("=")
     hollow = [name for name, node in found.items() if (node["metadata"].get("labels") or {}).get(key) == value]
@@ -121,7 +124,35 @@ def _state(node: JsonObject | None) -> str:
 
     if node is None:
         return "Unknown"
-    return "Ready" if bring_up.is_ready(node) else "NotReady"
+    if not bring_up.is_ready(node):
+        return "NotReady"
+    return "NetworkUnavailable" if _network_problems(node) else "Ready"
+
+
+def _network_problems(node: JsonObject | None) -> list[dict[str, str]]:
+    from argosy.pod_network import condition
+
+    return [{"cause": cause, "fix": fix} for cause, fix in condition.problems(node or {})]
+
+
+def _firewall_problem(config: ClusterConfig) -> str:
+    from argosy.deploy.network import machine_firewall
+    from argosy.pod_network.kernel import KernelError
+
+    try:
+        return machine_firewall.problem(config)
+    except KernelError as error:
+        return f"This machine's firewall could not be checked: {error}"
+
+
+def _print_network_problems(report: dict[str, Any]) -> None:
+    for node in report["nodes"]:
+        for problem in node["network_problems"]:
+            print(f"\nPods on node {node['name']} cannot reach the network: {problem['cause']}.")
+            if problem["fix"]:
+                print(f"To fix it, run on that node:\n    {problem['fix']}")
+    if report["firewall"]:
+        print(f"\n{report['firewall']}")
 
 
 def _machine(node: JsonObject) -> dict[str, Any]:
@@ -134,6 +165,7 @@ def _machine(node: JsonObject) -> dict[str, Any]:
     return {
         "name": node["metadata"]["name"],
         "state": _state(node),
+        "network_problems": _network_problems(node),
         "ip": addresses.get("InternalIP", ""),
         "cpus": milli(capacity.get("cpu", "0")) / 1000,
         "memory_bytes": value(capacity.get("memory", "0")),

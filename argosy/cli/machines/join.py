@@ -46,6 +46,7 @@ def join(
     registry: Annotated[list[str] | None, typer.Option(help="HOST=URL: where images of HOST come from.")] = None,
     flag: Annotated[list[str] | None, typer.Option(help="PROCESS:--flag=value, passed on; more than once.")] = None,
     kubelet_config: kubelet_file.KubeletConfigOption = "",
+    ignore_firewall: node_options.IgnoreFirewall = False,
     wait: WaitOption = "",
 ) -> None:
     """Make this machine a node of the cluster whose control plane is at HOST:PORT."""
@@ -86,6 +87,7 @@ def join(
         config = own_addresses.placed(_member_config(alone, identity.info), ips, "--node-ip", are_given=bool(node_ip))
         try:
             preflight.check_tunnel(config)
+            preflight.check_firewall(config, is_ignored=ignore_firewall)
             bootstrap.write(layout, own.name, identity)
             processes.start(layout, config, progress)
         except BaseException:

@@ -6,6 +6,10 @@ from typing import Annotated
 
 import typer
 
+IgnoreFirewall = Annotated[
+    bool,
+    typer.Option("--ignore-firewall", help="Start even if this machine's firewall blocks the cluster's traffic."),
+]
 Labels = Annotated[list[str] | None, typer.Option("--node-label", help="KEY=VALUE of the Node; more than once.")]
 Taints = Annotated[
     list[str] | None, typer.Option("--node-taint", help="KEY=VALUE:EFFECT of the Node; more than once.")

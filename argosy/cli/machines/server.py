@@ -10,6 +10,7 @@ import typer
 from argosy.cli.cluster_config import address_ranges, flag_values, scheduler_file
 from argosy.cli.cluster_config.address_ranges import IpFamilyOption
 from argosy.cli.cluster_config.scheduler_file import SchedulerConfigOption
+from argosy.cli.machines.node_options import IgnoreFirewall
 from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption, command_of
 from argosy.cli.progress import Progress
 from argosy.places import anew, which
@@ -53,6 +54,7 @@ class Options:
     cni: Annotated[str, typer.Option(help=flag_values.CNI_HELP)] = ""
     flag: Annotated[list[str] | None, typer.Option(help="PROCESS:--flag=value, passed on; more than once.")] = None
     scheduler_config: SchedulerConfigOption = ""
+    ignore_firewall: IgnoreFirewall = False
     wait: WaitOption = ""
 
 
@@ -122,6 +124,8 @@ def _start(layout: Layout, options: Options, progress: Progress) -> ClusterConfi
         preflight.check_server_ports(config)
     elif is_opened:
         preflight.check_store_ports(config)
+    if existing is None or is_opened:
+        preflight.check_firewall(config, is_ignored=options.ignore_firewall)
 
     def stop() -> None:
         if existing is not None and launch.is_running(layout):
@@ -148,7 +152,16 @@ def _join(layout: Layout, options: Options, progress: Progress) -> None:
         making = f"`argosy token create --server{which(layout.name)}` on a control plane"
         raise ValueError(f"--join and --token belong together: {making} prints both")
     for item in fields(Options):
-        is_own = item.name in ("name", "advertise_address", "tls_san", "join", "token", "flag", "wait")
+        is_own = item.name in (
+            "name",
+            "advertise_address",
+            "tls_san",
+            "join",
+            "token",
+            "flag",
+            "wait",
+            "ignore_firewall",
+        )
         if not is_own and getattr(options, item.name) != item.default:
             raise ValueError(f"--{item.name.replace('_', '-')}: with --join that is as the cluster has it")
     wanted = further_plane.Wanted(
@@ -157,6 +170,7 @@ def _join(layout: Layout, options: Options, progress: Progress) -> None:
         options.advertise_address,
         endpoint_flags.names(options.tls_san or ()),
         process_flags.read(options.flag or []),
+        options.ignore_firewall,
     )
     further_plane.join(layout, wanted, progress)
 

@@ -45,6 +45,7 @@ class Wanted:
     names: tuple[str, ...]
     flags: dict[str, list[str]]
     """These two come after the cluster's."""
+    ignore_firewall: bool = False
 
 
 def join(layout: Layout, wanted: Wanted, progress: Progress) -> None:
@@ -81,6 +82,7 @@ def _configuration(layout: Layout, bundle: Bundle, addresses: Sequence[str], wan
     if config.endpoint is not None and config.endpoint.is_virtual:
         VirtualIp(config.endpoint.host, config.address)
     preflight.check_server_ports(config)
+    preflight.check_firewall(config, is_ignored=wanted.ignore_firewall)
     certificates.ensure_store_client(layout, config, real_host())
     return planes.with_member(layout, config)
 

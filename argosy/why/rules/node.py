@@ -7,6 +7,7 @@ from typing import Final
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
 from argosy.pod_network import other_cni
+from argosy.pod_network.condition import NETWORK_UNAVAILABLE
 from argosy.why.explanation import Finding, Reason
 from argosy.why.rules import pod_network
 from argosy.why.rules.phrases import Verdict, count, last_message, named, subject
@@ -59,9 +60,10 @@ def judge(snapshot: Snapshot, node: JsonObject) -> Verdict:
     if gone := lost(snapshot, name):
         pods = [pod for pod in snapshot.pods_on(name) if meta.status(pod).get("phase") not in ("Succeeded", "Failed")]
         return Verdict(f"NotReady, with {count(len(pods), 'pod')} on it" if pods else "NotReady", [gone])
-    found = []
+    found = pod_network.blocked(snapshot, node)
+    explained = [NETWORK_UNAVAILABLE] if found else []
     for kind, cause in _PRESSURES.items():
-        if conditions.is_true(node, kind):
+        if conditions.is_true(node, kind) and kind not in explained:
             condition = conditions.get(node, kind) or {}
             since = snapshot.age(condition.get("lastTransitionTime"))
             evidence = (

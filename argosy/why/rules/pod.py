@@ -81,7 +81,8 @@ def judge(snapshot: Snapshot, pod: JsonObject) -> Verdict:
         if ended := state_of(each, "terminated", "lastState"):
             ago = snapshot.age(ended.get("finishedAt"))
             summary += f"; container {each.get('name')} was restarted {ago} ago after {exit_text(ended)}"
-    return Verdict("; ".join(filter(None, [summary, policies.outward_limit(snapshot, pod)])))
+    summary = "; ".join(filter(None, [summary, policies.outward_limit(snapshot, pod)]))
+    return Verdict(summary, pod_network.cut_off(snapshot, [pod]))
 
 
 def _findings(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
@@ -109,6 +110,7 @@ def _findings(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
     if suspects := [each for each in found if each.reason in (Reason.CRASH, Reason.PROBE, Reason.IN_PROGRESS)]:
         limit = policies.outward_limit(snapshot, pod) or pod_network.kernel_limit(snapshot, pod)
         found = [replace(each, evidence=(*each.evidence, limit)) if each is suspects[0] else each for each in found]
+        found = [*pod_network.cut_off(snapshot, [pod]), *found]
     return found or [_otherwise(snapshot, pod)]
 
 

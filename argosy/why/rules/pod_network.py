@@ -1,12 +1,13 @@
-"""Why a node has no network for its pods, where that is left to a plug-in that others install."""
+"""Explains why a node's pods have no network: a CNI plugin is missing, or the host blocks their traffic."""
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Final
 
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
-from argosy.pod_network import other_cni
+from argosy.pod_network import condition, other_cni
 from argosy.why.explanation import Finding, Reason
 from argosy.why.rules.phrases import about, change, subject
 from argosy.why.snapshot import Snapshot
@@ -41,6 +42,25 @@ def awaited(snapshot: Snapshot, node: JsonObject, evidence: tuple[str, ...]) -> 
     return Finding(
         Reason.NODE, subject(node), cause, evidence, advice, snapshot.kubectl("", "apply", "-f", "MANIFEST")
     )
+
+
+def blocked(snapshot: Snapshot, node: JsonObject) -> list[Finding]:
+    """Return why the node's pods cannot reach the network, as its kubelet reports it."""
+    findings = []
+    for cause, fix in condition.problems(node):
+        log = "read its proxy's log, on the node", snapshot.argosy("logs", f"{meta.name(node)}/proxy", "--tail", "20")
+        next_step = ("run this on the node, as root", fix) if fix else log
+        findings.append(
+            Finding(Reason.NODE, subject(node), "its pods cannot reach the network", (cause,), *next_step)
+        )
+    return findings
+
+
+def cut_off(snapshot: Snapshot, pods: Iterable[JsonObject]) -> list[Finding]:
+    """Return why the nodes of these pods give them no network."""
+    names = {meta.spec(pod).get("nodeName", "") for pod in pods if not meta.spec(pod).get("hostNetwork")}
+    nodes = (snapshot.get("Node", "", name) for name in sorted(names - {""}))
+    return [finding for node in nodes if node for finding in blocked(snapshot, node)]
 
 
 def beyond_kernel(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:

@@ -10,7 +10,7 @@ from argosy.objects import endpoint_slice, meta, selectors
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, Reason
 from argosy.why.rules import pod as pod_rules
-from argosy.why.rules import workload
+from argosy.why.rules import pod_network, workload
 from argosy.why.rules.phrases import Verdict, about, count, last_message, listed, nearest, pairs, replacement, subject
 from argosy.why.rules.policies import Entrance
 from argosy.why.snapshot import Snapshot
@@ -81,6 +81,7 @@ def judge(snapshot: Snapshot, service: JsonObject) -> Verdict:
     found = [*_wrong_ports(snapshot, service, ready or pods), *_no_address(snapshot, service)]
     entrances = [entrance(snapshot, (ready or pods)[0], port) for port in spec.get("ports") or ()]
     found += [closed for each in entrances if (closed := each.closed(service))]
+    found += pod_network.cut_off(snapshot, ready)
     if not ready:
         found += pod_rules.of_many(snapshot, pods) or [_not_yet(snapshot, service, "all its pods are stopping")]
     elif has_endpoints is False and not found:

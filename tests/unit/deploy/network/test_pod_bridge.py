@@ -12,6 +12,7 @@ from argosy.deploy.network.lan import Lan
 from argosy.deploy.spec.layout import Layout, node_ip
 from argosy.deploy.spec.topology import NetworkMember
 from argosy.places import POD_BRIDGE
+from argosy.pod_network import fixed_tables
 
 pytestmark = pytest.mark.root
 PODS = {"cp-8": "10.244.1.2", "cp-9": "10.244.1.3"}
@@ -50,7 +51,7 @@ def test_a_kernel_that_has_neither_is_refused_by_name(layout: Layout, monkeypatc
     Lan(layout).ensure([NetworkMember("node-1", node_ip(1), is_node=True)])
     path = layout.namespace_path("node-1")
     preflight.check(uplink=False)
-    monkeypatch.setattr(pod_bridge, "_RULES", "a table that no kernel has\n")
+    monkeypatch.setattr(fixed_tables, "_BRIDGE_RULES", "a table that no kernel has\n")
     monkeypatch.setattr(pod_bridge, "_load_br_netfilter", lambda: None)
     netns.set_sysctls(path, {"bridge/bridge-nf-call-iptables": "1"})
     pod_bridge.make(path, ["10.244.0.0/16"])

@@ -1,0 +1,38 @@
+"""The Node condition by which a kubelet reports that its pods cannot reach the network."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Final
+
+from argosy.objects import conditions
+from argosy.objects.types import JsonObject
+
+NETWORK_UNAVAILABLE: Final = "NetworkUnavailable"
+BLOCKED: Final = "PodNetworkBlocked"
+RESTORED: Final = "PodNetworkRestored"
+_FIX: Final = "; to fix it, run on the node: "
+
+
+def with_fix(cause: str, command: str) -> str:
+    """Return one line of the condition's message."""
+    return f"{cause}{_FIX}{command}"
+
+
+def read_message(path: str) -> str:
+    """Return the message that the node's proxy has left in a file, or an empty string if there is none."""
+    try:
+        return Path(path).read_text(encoding="utf-8") if path else ""
+    except OSError:
+        return ""
+
+
+def problems(node: JsonObject) -> list[tuple[str, str]]:
+    """Return the cause of each of the node's network problems, with the command that fixes it if there is one."""
+    return [line.partition(_FIX)[::2] for line in blocked_message(node).splitlines()]
+
+
+def blocked_message(node: JsonObject) -> str:
+    """Return why the node's pods cannot reach the network, one problem on each line; empty if they can."""
+    found = conditions.get(node, NETWORK_UNAVAILABLE) or {}
+    return str(found.get("message", "")) if (found.get("status"), found.get("reason")) == ("True", BLOCKED) else ""

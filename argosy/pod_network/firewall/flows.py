@@ -1,0 +1,125 @@
+"""The kinds of connection that a cluster needs a machine's firewall to accept, and which of them it blocks. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from argosy.places import POD_BRIDGE, TUNNEL
+from argosy.pod_network.firewall import rules
+from argosy.pod_network.firewall.rules import Hook, Packet, Table, Value
+
+_NEVER_A_PEER: Final = {4: ("0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3"), 6: ("::/8", "fe00::/7")}
+_EPHEMERAL_PORTS: Final = (32768, 60999)
+_ORDINARY_PORT: Final = 28080
+"""Stands for any port of a pod: a firewall has no reason to name it."""
+
+
+@dataclass(frozen=True)
+class Link:
+    """How a machine is attached to the cluster in one IP family."""
+
+    address: str
+    device: str
+    peer_cidrs: tuple[str, ...]
+    """Where the cluster's other machines are, as far as this machine knows."""
+    pod_cidr: str
+
+    @property
+    def version(self) -> int:
+        return 6 if ":" in self.address else 4
+
+
+@dataclass(frozen=True)
+class Flow:
+    description: str
+    link: Link
+    hook: str
+    packet: Packet
+    sources: tuple[str, ...] = ()
+    """For a port of this machine: the CIDRs to open it to."""
+    protocol: str = ""
+    port: int = 0
+
+
+@dataclass(frozen=True)
+class Block:
+    """A flow that a firewall is certain to drop."""
+
+    flow: Flow
+    table: Table
+    hook: Hook
+    chain: str
+    """The chain with the rule or policy that drops it."""
+
+
+def pod_flows(link: Link) -> list[Flow]:
+    """Return the forwarded traffic without which a node's pods have no network."""
+    pods, bridge, outside = [rules.addresses(link.pod_cidr)], [POD_BRIDGE], [link.device, TUNNEL]
+    packets = {
+        "traffic between pods": _packet(link, saddr=pods, daddr=pods, iifname=bridge, oifname=bridge),
+        "traffic from pods": _packet(link, saddr=pods, iifname=bridge, oifname=outside),
+        "traffic to pods": _packet(link, saddr=pods, daddr=pods, iifname=outside, oifname=bridge),
+    }
+    return [Flow(description, link, "forward", packet) for description, packet in packets.items()]
+
+
+def machines_to_pods(link: Link) -> Flow:
+    """Return the traffic from other machines to pods, such as the API server's calls to webhooks."""
+    packet = _packet(
+        link,
+        saddr=_peers(link),
+        daddr=[rules.addresses(link.pod_cidr)],
+        iifname=[link.device],
+        oifname=[POD_BRIDGE],
+        dport=[(_ORDINARY_PORT, _ORDINARY_PORT)],
+    )
+    return Flow("traffic from the control plane to pods", link, "forward", packet)
+
+
+def to_port(link: Link, protocol: str, port: int, purpose: str, *, from_pods: bool = False) -> Flow:
+    """Return the connections to a port of this machine, from other machines or from its own pods."""
+    packet = _packet(
+        link,
+        saddr=[rules.addresses(link.pod_cidr)] if from_pods else _peers(link),
+        daddr=[rules.addresses(link.address)],
+        iifname=[POD_BRIDGE if from_pods else link.device],
+        l4proto=[protocol],
+        dport=[(port, port)],
+        addrtype=["local"],
+    )
+    description = f"port {port}/{protocol} ({purpose}{', for pods' if from_pods else ''})"
+    return Flow(
+        description, link, "input", packet, (link.pod_cidr,) if from_pods else link.peer_cidrs, protocol, port
+    )
+
+
+def blocked(flows: Iterable[Flow], tables: Sequence[Table]) -> list[Block]:
+    """Return a block for every chain that is certain to drop one of the flows."""
+    return [
+        Block(flow, table, hook, chain)
+        for flow in flows
+        for table in tables
+        if table.family in ("inet", "ip" if flow.link.version == 4 else "ip6")
+        for hook in table.hooks
+        if hook.name == flow.hook and (chain := table.dropping_chain(hook, flow.packet))
+    ]
+
+
+def _peers(link: Link) -> Sequence[Value]:
+    """Return every address that another machine may have: a port that is open to some of them is not closed."""
+    return rules.addresses_outside(link.version, (link.pod_cidr, link.address, *_NEVER_A_PEER[link.version]))
+
+
+def _packet(link: Link, **fields: Sequence[Value]) -> Packet:
+    return {
+        "nfproto": [f"ipv{link.version}"],
+        "l4proto": ["tcp", "udp"],
+        "sport": [_EPHEMERAL_PORTS],
+        "state": ["new"],
+        "status": ["none"],
+        "addrtype": ["unicast"],
+        "pkttype": ["host", "unicast"],
+        **fields,
+    }

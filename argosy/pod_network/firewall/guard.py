@@ -1,0 +1,119 @@
+"""Keeps a machine's accept rules and fixed tables in place, and finds out when its pods cannot reach the network.
+
+A node's proxy runs one guard, and so does the supervisor of a control plane on a machine. The guard checks at its
+start and after each change that another program makes to the rules. A check reads the host's firewall and our small
+tables, never the rules of Services or policies.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Sequence
+from typing import Final
+
+from argosy import logs
+from argosy.pod_network.condition import with_fix
+from argosy.pod_network.firewall import advice, flows, inspection
+from argosy.pod_network.firewall.accept_rules import AcceptRules
+from argosy.pod_network.firewall.filter_tables import FilterTable, filter_tables, may_filter
+from argosy.pod_network.firewall.watch import ANYTHING, Change
+from argosy.pod_network.fixed_tables import BRIDGE_TABLE, FixedTable, has_br_netfilter
+from argosy.pod_network.kernel import KernelError
+
+log = logs.get("pod_network.firewall.guard")
+
+GATHER_S: Final = 0.1
+"""A firewall's reload is many changes in a row."""
+MIN_INTERVAL_S: Final = 1.0
+RETRY_S: Final = 3.0
+"""While something is wrong: a failed write is retried, and iptables-legacy does not announce every fix."""
+_BUSY_CHAINS: Final = ("KUBE-", "CNI-")
+"""These change with Services and pods, and are not part of the host's firewall."""
+
+
+class Guard:
+    """Runs until it is cancelled. The rules stay in place after that."""
+
+    def __init__(self, accept: AcceptRules, tables: Sequence[FixedTable] = (), node_ips: Sequence[str] = ()) -> None:
+        """With `node_ips`, it also checks that the host's firewall forwards the traffic of this node's pods."""
+        self._accept = accept
+        self._tables = tables
+        self._node_ips = node_ips
+        self._versions = sorted({6 if ":" in cidr else 4 for cidr in accept.pod_cidrs})
+        self._due = asyncio.Event()
+        self.problems: list[str] = []
+        """Why pods cannot reach the network, each with its fix, as of the last check."""
+
+    def notice(self, change: Change) -> None:
+        """Schedule a check if the change may matter."""
+        is_ours = any(table.name == f"{change.family} {change.table}" for table in self._tables)
+        is_firewall = may_filter(change.family, change.table) and not change.chain.startswith(_BUSY_CHAINS)
+        if change == ANYTHING or is_ours or is_firewall:
+            self._due.set()
+
+    async def run(self) -> None:
+        while True:
+            self._due.clear()
+            checking = asyncio.ensure_future(asyncio.to_thread(self.check))
+            try:
+                problems = await asyncio.shield(checking)
+            except asyncio.CancelledError:
+                await checking  # Otherwise the thread could add rules after the caller has removed them.
+                raise
+            if problems and problems != self.problems:
+                log.warning("pods cannot reach the network", reason="; ".join(problems))
+            self.problems = problems
+            await asyncio.sleep(MIN_INTERVAL_S)
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(RETRY_S if problems else None):
+                    await self._due.wait()
+            await asyncio.sleep(GATHER_S)
+
+    def check(self) -> list[str]:
+        """Restore what is missing, and return the problems that remain."""
+        problems = []
+        for table in self._tables:
+            try:
+                if table.ensure():
+                    log.info("restored an nftables table", table=table.name)
+            except KernelError as error:
+                if not (table.name == BRIDGE_TABLE and has_br_netfilter()):
+                    problems.append(cannot_restore(f"the nftables table {table.name}", error))
+        filters = filter_tables(self._versions)
+        changed = [table for table in filters if self._add_accept_rules(table)]
+        if changed:
+            filters = filter_tables(self._versions)
+        if self._node_ips:
+            problems += self._forwarding_problems(filters)
+        return problems
+
+    def _add_accept_rules(self, table: FilterTable) -> bool:
+        """Return whether the table changed. A failure is a problem only if traffic then turns out to be blocked."""
+        try:
+            is_changed = self._accept.ensure(table)
+        except KernelError as error:
+            log.warning("cannot add the rules that accept the cluster's traffic", tool=table.tool, error=error)
+            return False
+        if is_changed:
+            log.info("added the rules that accept the cluster's traffic", tool=table.tool)
+        return is_changed
+
+    def _forwarding_problems(self, filters: Sequence[FilterTable]) -> list[str]:
+        try:
+            links = inspection.links(self._node_ips, self._accept.pod_cidrs)
+        except KernelError as error:
+            log.warning("cannot check the host's firewall", error=error)
+            return self.problems
+        blocks = flows.blocked(
+            [flow for link in links for flow in flows.pod_flows(link)], inspection.firewalls(filters)
+        )
+        if not blocks:
+            return []
+        return [with_fix(advice.explain(blocks), "; ".join(advice.commands(blocks)))]
+
+
+def cannot_restore(what: str, error: Exception) -> str:
+    """Describe rules that the kernel did not accept, and what to do about it."""
+    reason = next(iter(str(error).splitlines()), "")
+    return f"{what} cannot be written ({reason}); fix that error on the node, and the rules return by themselves"

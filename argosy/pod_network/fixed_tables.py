@@ -1,0 +1,121 @@
+"""The nftables tables of a node that do not depend on Services or pods, and how to restore them after a flush.
+
+The supervisor writes them before a node starts (`argosy.deploy.network`), and the node's proxy keeps them in place.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from argosy.ip_families import IPV6, family_of, of_family
+from argosy.places import POD_BRIDGE
+from argosy.pod_network.kernel import KernelError, run
+
+BR_NETFILTER: Final = "/proc/sys/net/bridge/bridge-nf-call-iptables"
+BRIDGE_TABLE: Final = "bridge argosy-pods"
+_BRIDGE_RULES: Final = """table {table} {{
+  chain route {{
+    type filter hook prerouting priority dstnat;
+    icmpv6 type {{ nd-neighbor-solicit, nd-neighbor-advert }} accept
+    {routed}
+  }}
+  chain between {{
+    type filter hook forward priority filter;
+    icmpv6 type {{ nd-neighbor-solicit, nd-neighbor-advert }} accept
+    icmpv6 type {{ nd-router-advert, nd-redirect }} drop
+    ip6 daddr fe80::/10 drop
+  }}
+}}"""
+"""Neighbour discovery stays on the link, as ARP does. Every pod has a link-local address, which no policy knows and
+no router carries: pods do not reach each other by it."""
+_ROUTED: Final = "meta pkttype other {ip} daddr {pods} ether daddr set {address} meta pkttype set host"
+
+MASQUERADE_TABLE: Final = "argosy"
+_MASQUERADE_RULES: Final = """table {ip} {table} {{
+  chain way-out {{
+    type nat hook postrouting priority srcnat;
+    {ip} saddr {pods} {ip} daddr != {pods} oifname != "{bridge}" masquerade
+  }}
+  chain kept {{
+    type filter hook forward priority filter + 10;
+    {ip} daddr {services} drop
+  }}
+  chain kept-own {{
+    type filter hook output priority filter + 10;
+    {ip} daddr {services} drop
+  }}
+}}"""
+"""Only nodes and the control plane know the way to pods; the node's own processes see a pod's own address. What is
+still on its way to a Service's address after the proxy's rules, or before there are any, would leave by the machine's
+default route."""
+_CHAIN: Final = re.compile(r"^\s*chain (\S+) \{\n(.*?)^\s*\}$", re.MULTILINE | re.DOTALL)
+
+
+@dataclass(frozen=True)
+class FixedTable:
+    name: str
+    """With its family, such as `ip argosy`."""
+    definition: str
+    """In the layout that `nft list table` prints, with one rule on each line."""
+
+    @property
+    def script(self) -> str:
+        """The input for `nft -f` that replaces the table in one transaction."""
+        return f"add table {self.name}\ndelete table {self.name}\n{self.definition}\n"
+
+    def is_intact(self) -> bool:
+        """Return whether the kernel's table has all of its chains, rules and filled sets."""
+        with contextlib.suppress(KernelError):
+            return _outline(run(["nft", "list", "table", *self.name.split()])) == _outline(self.definition)
+        return False
+
+    def write(self) -> None:
+        """Replace the table. Raises KernelError."""
+        run(["nft", "-f", "-"], [self.script])
+
+    def ensure(self) -> bool:
+        """Write the table unless it is intact, and return whether it was written. Raises KernelError."""
+        if self.is_intact():
+            return False
+        self.write()
+        return True
+
+
+def _outline(definition: str) -> tuple[dict[str, int], int]:
+    """Count the lines of each chain and the sets with elements. nft prints rules in a spelling of its own."""
+    chains = {name: len(body.strip().splitlines()) for name, body in _CHAIN.findall(definition)}
+    return chains, definition.count("elements = ")
+
+
+def bridge_table(pod_cidrs: Sequence[str], bridge_address: str) -> FixedTable:
+    """Return the table that routes packets between the pods of one node, so that the node's rules apply to them."""
+    routed = [_ROUTED.format(ip=_keyword(cidr), pods=cidr, address=bridge_address) for cidr in pod_cidrs]
+    return FixedTable(BRIDGE_TABLE, _BRIDGE_RULES.format(table=BRIDGE_TABLE, routed="\n    ".join(routed)))
+
+
+def has_br_netfilter() -> bool:
+    """Return whether br_netfilter does the bridge table's job, as it must on a kernel that has no such tables."""
+    with contextlib.suppress(OSError):
+        return Path(BR_NETFILTER).read_bytes().strip() == b"1"
+    return False
+
+
+def masquerade_tables(pod_cidrs: Sequence[str], service_cidrs: Sequence[str]) -> list[FixedTable]:
+    """Return the tables, one for each IP family, that give the pods of a machine outbound access."""
+    tables = []
+    for pods in pod_cidrs:
+        ip, services = _keyword(pods), of_family(service_cidrs, family_of(pods))
+        rules = _MASQUERADE_RULES.format(
+            ip=ip, table=MASQUERADE_TABLE, pods=pods, services=services, bridge=POD_BRIDGE
+        )
+        tables.append(FixedTable(f"{ip} {MASQUERADE_TABLE}", rules))
+    return tables
+
+
+def _keyword(cidr: str) -> str:
+    return "ip6" if family_of(cidr) == IPV6 else "ip"

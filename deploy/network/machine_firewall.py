@@ -1,0 +1,103 @@
+"""What a control plane or a node in this machine's network needs from the machine's own firewall.
+
+Argosy accepts its pods' traffic itself where iptables lets it (`argosy.pod_network.firewall.accept_rules`). Opening
+ports to other machines, and changing firewalld or other nftables tables, is left to the administrator.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import ipaddress
+from collections.abc import Iterator
+
+from argosy.deploy.spec.addon_objects import METRICS_PORT, WEBHOOK_PORT
+from argosy.deploy.spec.cluster import ClusterConfig
+from argosy.deploy.spec.layout import AGENT_PORT, ETCD_CLIENT_PORT, ETCD_PEER_PORT
+from argosy.deploy.spec.topology import MACHINE_DNS_PORT
+from argosy.places import POD_BRIDGE
+from argosy.pod_network import tunnel
+from argosy.pod_network.firewall import accept_rules, advice, flows, inspection
+from argosy.pod_network.firewall.accept_rules import AcceptRules
+from argosy.pod_network.firewall.filter_tables import filter_tables
+from argosy.pod_network.firewall.flows import Block, Flow, Link
+
+Port = tuple[str, int, str]
+"""Protocol, number and purpose."""
+
+
+def applies_to(config: ClusterConfig) -> bool:
+    """Return whether the cluster's traffic passes this machine's firewall."""
+    return not config.is_on_lan and not config.api_only
+
+
+def accept_rules_of(config: ClusterConfig) -> AcceptRules:
+    """Return the iptables chains that this control plane or node adds to the machine."""
+    owner = accept_rules.server_owner(config.name) if config.has_control_plane else accept_rules.NODE
+    ports = [(protocol, number) for protocol, number, _ in _ports_for_pods(config)]
+    return AcceptRules(owner, config.pod_ranges, ports, config.has_own_cni)
+
+
+def blocked(config: ClusterConfig) -> list[Block]:
+    """Return what the firewall blocks even with Argosy's accept rules. Changes nothing. Raises KernelError."""
+    links = inspection.links(config.addresses, config.pod_ranges, _server_addresses(config))
+    needed = [flow for link in links for flow in _flows(config, link)]
+    return flows.blocked(needed, inspection.firewalls(filter_tables(), accept_rules_of(config)))
+
+
+def problem(config: ClusterConfig) -> str:
+    """Return what the firewall blocks and the commands that fix it, or an empty string. Raises KernelError."""
+    blocks = blocked(config) if applies_to(config) else []
+    if not blocks:
+        return ""
+    lines = [f"On this machine, {advice.explain(blocks)}. To allow this traffic, run:"]
+    lines += [f"    {command}" for command in advice.commands(blocks)]
+    if any(block.flow.port for block in blocks):
+        lines.append(
+            f"If the cluster has machines in other subnets, open the same ports and {tunnel.PORT}/udp to those too."
+        )
+    return "\n".join(filter(None, [*lines, advice.persistence_note(blocks)]))
+
+
+def _flows(config: ClusterConfig, link: Link) -> Iterator[Flow]:
+    if config.nodes and config.has_own_cni:
+        yield from (*flows.pod_flows(link), flows.machines_to_pods(link))
+    if link.address != config.address:
+        return  # Components listen on the primary address only.
+    is_beside_server = link.address in _server_addresses(config)
+    for port in (*(() if is_beside_server else _ports_for_pods(config)), *_ports_for_machines(config, link)):
+        yield flows.to_port(link, *port)
+    if config.has_control_plane and config.has_own_cni and tunnel.has_link(POD_BRIDGE):
+        for port in _ports_for_pods(config):
+            yield flows.to_port(link, *port, from_pods=True)
+    elif is_beside_server:
+        # This node shares its machine with the control plane, which has added its own accept rules.
+        for port in _server_ports(int(config.api_servers[0].rpartition(":")[2]) - 1):
+            yield flows.to_port(link, *port, from_pods=True)
+
+
+def _ports_for_pods(config: ClusterConfig) -> list[Port]:
+    """Return the ports that both pods and other machines connect to."""
+    return _server_ports(config.port) if config.has_control_plane else [("tcp", AGENT_PORT, "kubelet")]
+
+
+def _server_ports(api_port: int) -> list[Port]:
+    api = [("tcp", api_port, "API"), ("tcp", api_port + 1, "API")]
+    return [*api, ("tcp", MACHINE_DNS_PORT, "DNS"), ("udp", MACHINE_DNS_PORT, "DNS")]
+
+
+def _ports_for_machines(config: ClusterConfig, link: Link) -> Iterator[Port]:
+    if config.endpoint is not None:
+        yield from (("tcp", port, "etcd") for port in (ETCD_CLIENT_PORT, ETCD_PEER_PORT))
+        yield from (("tcp", METRICS_PORT, "metrics server"), ("tcp", WEBHOOK_PORT, "autoscaler webhook"))
+    has_far_peers = len(link.peer_cidrs) > 1 or tunnel.is_there()
+    if config.cni == "vxlan" or (config.has_own_cni and has_far_peers):
+        yield "udp", tunnel.PORT, "VXLAN"
+
+
+def _server_addresses(config: ClusterConfig) -> list[str]:
+    """Return the addresses by which a node reaches its control plane; names are left out."""
+    found = []
+    for server in config.api_servers:
+        with contextlib.suppress(ValueError):
+            found.append(str(ipaddress.ip_address(server.rpartition(":")[0].strip("[]"))))
+    return found

@@ -1,0 +1,62 @@
+"""Tells the kubelet why this node's pods cannot reach the network, for the Node's NetworkUnavailable condition.
+
+The proxy finds the problems but may not write the Node's status, so it passes them on in a file.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Final
+
+from argosy import logs
+from argosy.pod_network.condition import with_fix
+
+log = logs.get("node_agent.network.health")
+
+POLL_S: Final = 2.0
+MAX_MESSAGE_CHARS: Final = 4000
+FORWARDING: Final = {"IPv4": "net.ipv4.ip_forward", "IPv6": "net.ipv6.conf.all.forwarding"}
+
+
+class NetworkHealth:
+    """Keeps the file up to date until it is cancelled."""
+
+    def __init__(self, path: str, families: Sequence[str], sources: Sequence[Callable[[], Sequence[str]]]) -> None:
+        """Each source returns its current problems, without doing any work."""
+        self._path = Path(path)
+        self._families = families
+        self._sources = sources
+
+    async def run(self) -> None:
+        written = None
+        while True:
+            await asyncio.sleep(POLL_S)
+            problems = [
+                *forwarding_problems(self._families),
+                *(item for source in self._sources for item in source()),
+            ]
+            if problems != written:
+                try:
+                    self._write("\n".join(problems))
+                    written = problems
+                except OSError as error:
+                    log.warning("cannot report the state of the pod network", error=error)
+
+    def _write(self, message: str) -> None:
+        temporary = self._path.with_suffix(".new")
+        temporary.write_text(message[:MAX_MESSAGE_CHARS], encoding="utf-8")
+        temporary.replace(self._path)
+
+
+def forwarding_problems(families: Sequence[str]) -> list[str]:
+    """Report forwarding that was turned off. It is not turned on again: the administrator may have had a reason."""
+    problems = []
+    for family in families:
+        name = FORWARDING[family]
+        with contextlib.suppress(OSError):
+            if Path("/proc/sys", *name.split(".")).read_bytes().strip() == b"0":
+                problems.append(with_fix(f"{family} forwarding is off", f"sysctl -w {name}=1"))
+    return problems

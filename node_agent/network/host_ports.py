@@ -1,0 +1,117 @@
+"""Restores the rules of pods' host ports after a flush.
+
+The portmap CNI plugin writes them once, when a pod starts, so they are remembered here and written again from memory.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import re
+from collections.abc import Callable, Collection
+from typing import Final
+
+from argosy import logs
+from argosy.node_agent.network.command import CommandError, run
+from argosy.node_agent.runtime.cni_results import NETWORK_NAME
+from argosy.pod_network.firewall.watch import ANYTHING, Change
+
+log = logs.get("node_agent.network.host_ports")
+
+SETTLE_S: Final = 1.5
+"""The plugin adds and removes a mapping in several steps, and a half-removed one looks like a flushed one."""
+MAPPINGS: Final = "CNI-HOSTPORT-DNAT"
+SHARED_CHAINS: Final = (MAPPINGS, "CNI-HOSTPORT-SETMARK", "CNI-HOSTPORT-MASQ")
+BUILT_IN: Final = ("PREROUTING", "OUTPUT", "POSTROUTING")
+_MAPPING: Final = re.compile(rf'dnat name: \\?"{NETWORK_NAME}\\?" id: \\?"([^"\\]+).* -j (CNI-DN-\S+)')
+
+Rules = dict[str, list[str]]
+"""The `-A` lines of each chain that exists."""
+
+
+class HostPorts:
+    """Keeps the mappings of one IP family until it is cancelled."""
+
+    def __init__(self, iptables: str, sandboxes: Callable[[], Collection[str]]) -> None:
+        """`sandboxes` returns the ids of the sandboxes that hold an address."""
+        self._iptables = iptables
+        self._sandboxes = sandboxes
+        self._known: Rules = {}
+        self._due = asyncio.Event()
+
+    def notice(self, change: Change) -> None:
+        """Schedule a check if the change may concern a mapping."""
+        is_shared = change == ANYTHING or (change.table == "nat" and change.chain in BUILT_IN and bool(self._known))
+        if is_shared or change.chain.startswith(("CNI-HOSTPORT-", "CNI-DN-")):
+            self._due.set()
+
+    async def run(self) -> None:
+        while True:
+            self._due.clear()
+            try:
+                await self.sync()
+            except (CommandError, OSError) as error:
+                log.warning("cannot restore the rules of host ports", error=error)
+                self._due.set()
+            await self._due.wait()
+            await asyncio.sleep(SETTLE_S / 3)
+
+    async def sync(self) -> None:
+        """Restore what is missing for running pods, then remember what is there. Raises CommandError, OSError."""
+        present = await self._read()
+        if self._repairs(present):
+            await asyncio.sleep(SETTLE_S)
+            if lines := self._repairs(await self._read()):
+                log.info("restoring the rules of host ports")
+                script = "\n".join(["*nat", *lines, "COMMIT", ""])
+                await run([f"{self._iptables}-restore", "--noflush", "-w", "5"], script)
+            present = await self._read()
+        # What is still missing was flushed just now, and must not be forgotten.
+        if not self._repairs(present):
+            self._known = present
+
+    async def _read(self) -> Rules:
+        """Read the plugin's chains one by one: the whole table also holds the rules of every Service."""
+        found = await self._list([MAPPINGS])
+        if found or self._known:
+            mapped = [*_mappings(found).values(), *_mappings(self._known).values()]
+            found |= await self._list({*SHARED_CHAINS[1:], *BUILT_IN, *(chain for _, chain in mapped)})
+        return found
+
+    async def _list(self, chains: Collection[str]) -> Rules:
+        found = {}
+        for chain in chains:
+            with contextlib.suppress(CommandError):  # The chain does not exist.
+                lines = (await run([self._iptables, "-w", "5", "-t", "nat", "-S", chain])).splitlines()
+                ours = " -j CNI-HOSTPORT-" if chain in BUILT_IN else ""
+                found[chain] = [line for line in lines if line.startswith("-A ") and ours in line]
+        return found
+
+    def _repairs(self, present: Rules) -> list[str]:
+        """Return the `iptables-restore` lines that bring back the mappings of running pods."""
+        mappings = _mappings(self._known)
+        running = self._sandboxes() if mappings else ()
+        # The plugin deletes the chain of a pod that stops, but never the shared chains.
+        is_table_lost = any(not present.get(chain) for chain in SHARED_CHAINS[1:])
+        kept = {
+            line: chain
+            for line, (sandbox, chain) in mappings.items()
+            if sandbox in running and (chain in present or is_table_lost)
+        }
+        if not kept:
+            return []
+        wanted = {chain: self._known.get(chain, []) for chain in (*BUILT_IN, *SHARED_CHAINS, *kept.values())}
+        wanted[MAPPINGS] = list(kept)
+        declared = [f":{chain} - [0:0]" for chain in wanted if chain not in present and chain not in BUILT_IN]
+        lines: list[str] = []
+        for chain, rules in wanted.items():
+            found = present.get(chain, [])
+            if chain in kept.values() and found and not set(rules) <= set(found):  # Its order matters.
+                lines, found = [*lines, f"-F {chain}"], []
+            lines += [rule for rule in rules if rule not in found]
+        return [*declared, *lines]
+
+
+def _mappings(rules: Rules) -> dict[str, tuple[str, str]]:
+    """Return the sandbox and the chain of each rule that leads to a pod of our network."""
+    return {line: (found[1], found[2]) for line in rules.get(MAPPINGS, ()) if (found := _MAPPING.search(line))}

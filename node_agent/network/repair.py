@@ -1,0 +1,39 @@
+"""Decides when the rules of Services or policies must be written again because another program removed some."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Awaitable, Callable
+from typing import Final
+
+MIN_INTERVAL_S: Final = 1.0
+"""Bounds the work when another program removes rules again and again."""
+REPORT_AT_PAUSE_S: Final = 2.0
+"""Once the backoff after failed writes has grown to this, the node reports that its network is unavailable."""
+
+
+class Damage:
+    """Collects what is known about removed rules, for the one task that waits for it."""
+
+    def __init__(self) -> None:
+        self._reported = asyncio.Event()
+        self._is_certain = False
+        self._next_s = 0.0
+
+    def report(self, *, is_certain: bool) -> None:
+        """Record that rules were removed, or only that they may have been."""
+        self._is_certain = self._is_certain or is_certain
+        self._reported.set()
+
+    async def wait(self, timeout_s: float, intact: Callable[[], Awaitable[bool]]) -> bool:
+        """Wait for a report or the timeout, and return whether rules are missing. `intact` settles any doubt."""
+        loop = asyncio.get_running_loop()
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(timeout_s):
+                await self._reported.wait()
+                await asyncio.sleep(max(0.0, self._next_s - loop.time()))
+        self._next_s = loop.time() + MIN_INTERVAL_S
+        self._reported.clear()
+        is_certain, self._is_certain = self._is_certain, False
+        return is_certain or not await intact()
