@@ -355,6 +355,8 @@ class NodeAgent:
         while True:
             await asyncio.sleep(LOG_ROTATION_S)
             self.objects.keep_only([uid for uid, worker in self.pods.workers.items() if not worker.ended])
+            if self._network_error and (node := self._node_informer.get(self.config.node_name)):
+                self._node_changed(node)  # The CNI configuration could not be written, as on a full disk.
             try:
                 self.machine.files.sweep()
                 self.machine.network.follow_tunnel()

@@ -145,14 +145,22 @@ def cover(spec: Spec, kept: str, root: str) -> None:
             bind(own, root + path)
 
 
+def overwrite(path: str, text: str, mode: int) -> None:
+    """Write a file in place. It keeps its blocks, so that a node that has booted before can boot on a full disk."""
+    with open(os.open(path, os.O_WRONLY | os.O_CREAT, mode), "w", encoding="utf-8") as file:
+        os.fchmod(file.fileno(), mode)
+        file.write(text)
+        file.truncate()
+
+
 def forget_files(upper: str, note: str, files: Iterable[str], below: str = "") -> None:
     """Remove what the last boot wrote and this one will not. `upper` keeps what is `below` that folder."""
-    with contextlib.suppress(FileNotFoundError), open(note, encoding="utf-8") as file:
+    # A full disk may have cut the last boot's note short.
+    with contextlib.suppress(FileNotFoundError, ValueError), open(note, encoding="utf-8") as file:
         for path in set(json.load(file)).difference(files):
             with contextlib.suppress(FileNotFoundError):
                 os.unlink(upper + path.removeprefix(below))
-    with open(note, "w", encoding="utf-8") as file:
-        json.dump(sorted(files), file)
+    overwrite(note, json.dumps(sorted(files)), 0o644)
 
 
 def lay_root(spec: Spec) -> str:
@@ -295,12 +303,12 @@ def delegate(groups: str) -> None:
 
 def pivot(root: str) -> None:
     """Make `root` the root; the old one goes."""
-    old = root + "/.old"
+    old = root + "/run/.old"  # On a tmpfs, so that it needs no disk space.
     os.mkdir(old)
     _check(_libc.pivot_root(root.encode(), old.encode()), "pivot_root")
     os.chdir("/")
-    _check(_libc.umount2(b"/.old", MNT_DETACH), "umount /.old")
-    os.rmdir("/.old")
+    _check(_libc.umount2(b"/run/.old", MNT_DETACH), "umount /run/.old")
+    os.rmdir("/run/.old")
 
 
 def become_init(spec: Spec) -> None:
@@ -321,10 +329,7 @@ def become_init(spec: Spec) -> None:
         os.makedirs(os.path.dirname(target), exist_ok=True)
         if os.path.islink(target):
             os.unlink(target)
-        mode = 0o600 if path in spec.get("private", ()) else 0o644
-        with open(os.open(target, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode), "w", encoding="utf-8") as file:
-            os.fchmod(file.fileno(), mode)
-            file.write(text)
+        overwrite(target, text, 0o600 if path in spec.get("private", ()) else 0o644)
     if root:
         pivot(root)
     # What the node mounts is seen by its containers.

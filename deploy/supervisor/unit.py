@@ -117,7 +117,7 @@ class Unit:
                 while self.running is None and self._hooks.held():
                     self.state = State.WAITING
                     await asyncio.sleep(HOLD_POLL_S)
-                self.state = State.STARTING
+                self.state, attempted_s = State.STARTING, loop.time()
                 if self.running is None:
                     try:
                         self.running = await self._hooks.start()
@@ -128,7 +128,7 @@ class Unit:
                     await self._watch(self.running)
                 if not self._wanted:
                     return
-                if loop.time() - self.started_s >= STEADY_S:
+                if loop.time() - max(self.started_s, attempted_s) >= STEADY_S:
                     self._backoff_s = BACKOFF_FIRST_S
                 pause_s, self._backoff_s = self._backoff_s, min(self._backoff_s * 2, BACKOFF_LAST_S)
                 self.state = State.WAITING

@@ -146,5 +146,7 @@ class BootMark:
 
     def remember(self) -> None:
         os.makedirs(self._root_dir, mode=0o750, exist_ok=True)
-        with open(self._path, "w", encoding="utf-8") as file:
+        # In place, so that it needs no new block: on a full disk the kubelet must still get to delete pods.
+        with open(os.open(self._path, os.O_WRONLY | os.O_CREAT, 0o644), "w", encoding="utf-8") as file:
             file.write(boot_id())
+            file.truncate()

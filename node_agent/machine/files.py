@@ -83,9 +83,11 @@ class NodeFiles:
             except FileNotFoundError:
                 node_hosts = ""
         path = os.path.join(self._pods, meta.uid(pod), "etc-hosts")
-        with open(path, "w", encoding="utf-8") as file:
+        # Running containers have this very file mounted. Truncating it first would leave it empty on a full disk.
+        with open(os.open(path, os.O_WRONLY | os.O_CREAT, 0o644), "w", encoding="utf-8") as file:
             os.fchmod(file.fileno(), 0o644)
             file.write(hosts_file(pod, pod_ips, self._cluster_domain, node_hosts))
+            file.truncate()
         return path
 
     def termination_message(self, pod: JsonObject, container: JsonObject | None, status: ContainerStatus) -> str:

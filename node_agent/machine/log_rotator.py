@@ -33,8 +33,11 @@ class LogRotator:
                 await reopen(container.id)  # an agent may have ended half-way
                 self._unsure.discard(container.id)
             if (_size(path) or 0) >= self._max_bytes:
+                # The oldest go first: on a full disk that makes room for the new log. One stays for its number.
+                await asyncio.to_thread(_drop_oldest, path, max(1, self._max_files - 2))
                 await self._rotate(container, reopen)
-                await asyncio.to_thread(self._thin_out, path)
+                await asyncio.to_thread(_drop_oldest, path, self._max_files - 1)
+                await asyncio.to_thread(rotated_logs.pack, path)
         except (RuntimeFailure, OSError) as error:
             log.warning("a container's log is not rotated yet", container=container.name, error=error)
 
@@ -59,12 +62,12 @@ class LogRotator:
         else:
             os.unlink(moved)
 
-    def _thin_out(self, path: str) -> None:
-        """Raises OSError."""
-        old = rotated_logs.old_logs(path)
-        for number in list(old)[: max(0, len(old) - (self._max_files - 1))]:
-            os.unlink(old[number])
-        rotated_logs.pack(path)
+
+def _drop_oldest(path: str, kept: int) -> None:
+    """Delete all but the newest `kept` rotated logs. Raises OSError."""
+    old = rotated_logs.old_logs(path)
+    for number in list(old)[: max(0, len(old) - kept)]:
+        os.unlink(old[number])
 
 
 def _size(path: str) -> int | None:

@@ -11,7 +11,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Any, Final
 
-from argosy import logs
+from argosy import background, logs
 from argosy.host import Clock
 from argosy.node_agent.devices.manager import DeviceManager
 from argosy.node_agent.pod.assignments import AgentHooks, AssignmentError, Assignments
@@ -61,15 +61,11 @@ class ResourceManagers(Assignments):
     async def run(self) -> None:
         self._changed()
         async with asyncio.TaskGroup() as tasks:
-            tasks.create_task(self._serve_plugins(), name="device plug-ins")
+            tasks.create_task(
+                background.restarting(self.devices.plugins.run, "device plugin server"), name="device plug-ins"
+            )
             if self._pool is not None:
                 tasks.create_task(self._pool.run(), name="shared CPUs")
-
-    async def _serve_plugins(self) -> None:
-        try:
-            await self.devices.plugins.run()
-        except OSError as error:
-            log.error("device plug-ins cannot register", error=error)
 
     def node_restarted(self) -> None:
         self.devices.node_restarted()

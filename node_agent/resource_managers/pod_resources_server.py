@@ -9,14 +9,12 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from typing import Final
 
-from argosy import logs
+from argosy import background
 from argosy.daemon.exposition import Lines, family
 from argosy.node_agent.pod.claim_interface import Claims
 from argosy.node_agent.resource_managers.managers import ResourceManagers
 from argosy.objects.types import JsonObject
 from argosy.wire.rpc import Call, Methods, Network, RpcError
-
-log = logs.get("node_agent.resource_managers.pod_resources_server")
 
 SERVICE: Final = "/v1.PodResourcesLister/"
 METHODS: Final = {"List": "list", "Get": "get", "GetAllocatableResources": "get_allocatable"}
@@ -35,16 +33,15 @@ class PodResourcesServer:
         self._errors: Counter[str] = Counter()
 
     async def run(self, root_dir: str, network: Network) -> None:
-        """Until cancelled."""
+        """Serve until cancelled. If the socket cannot be created, as on a full disk, that is retried."""
+        await background.restarting(lambda: self._serve(root_dir, network), "pod resources server")
+
+    async def _serve(self, root_dir: str, network: Network) -> None:
         path = f"{root_dir}/pod-resources/kubelet.sock"
-        try:
-            os.makedirs(os.path.dirname(path), mode=0o750, exist_ok=True)
-            with contextlib.suppress(FileNotFoundError):
-                os.unlink(path)
-            server = await network.serve(f"unix:{path}", Methods({SERVICE + name: self._answer for name in METHODS}))
-        except OSError as error:
-            log.error("the pod-resources API is not served", error=error)
-            return
+        os.makedirs(os.path.dirname(path), mode=0o750, exist_ok=True)
+        with contextlib.suppress(FileNotFoundError):
+            os.unlink(path)
+        server = await network.serve(f"unix:{path}", Methods({SERVICE + name: self._answer for name in METHODS}))
         try:
             await asyncio.Event().wait()
         finally:

@@ -11,6 +11,8 @@ import shutil
 import tempfile
 from typing import Final
 
+from argosy import atomic_file
+
 PACKED: Final = ".gz"
 _GONE: Final = " (deleted)"
 """What the kernel adds to the name of an open file that has none any more."""
@@ -39,11 +41,12 @@ def pack(log_path: str) -> None:
     for path in list(old_logs(log_path).values())[:-1]:
         if path.endswith(PACKED):
             continue
-        temporary = path + ".tmp"
-        with open(path, "rb") as source, gzip.open(temporary, "wb") as target:
-            shutil.copymode(path, temporary)
+        with (
+            open(path, "rb") as source,
+            atomic_file.replacing(path + PACKED, os.fstat(source.fileno()).st_mode & 0o777, suffix=".tmp") as packed,
+            gzip.open(packed, "wb") as target,
+        ):
             shutil.copyfileobj(source, target)
-        os.replace(temporary, path + PACKED)
         os.unlink(path)
 
 

@@ -11,6 +11,10 @@ import functools
 from collections.abc import Callable, Coroutine
 from typing import Any, Final, ParamSpec, TypeVar
 
+from argosy import logs
+
+log = logs.get("node_agent.runtime.shield")
+
 P = ParamSpec("P")
 T = TypeVar("T")
 Call = Coroutine[Any, Any, T]
@@ -34,9 +38,10 @@ def finish_despite_cancel(method: Callable[P, Call[T]]) -> Callable[P, Call[T]]:
                 if task.cancelled():
                     raise
                 cancelled = error
-            except Exception:
+            except Exception as error:
                 if cancelled is None:
                     raise
+                _log_unheard(method.__name__, error)
                 break
         if cancelled is not None:
             raise cancelled
@@ -53,6 +58,17 @@ def left_running(method: Callable[P, Call[T]]) -> Callable[P, Call[T]]:
         task = asyncio.get_running_loop().create_task(method(*args, **kwargs))
         _LEFT.add(task)
         task.add_done_callback(_LEFT.discard)
-        return await asyncio.shield(task)
+        try:
+            return await asyncio.shield(task)
+        except asyncio.CancelledError:
+            task.add_done_callback(
+                lambda _: _log_unheard(method.__name__, None if task.cancelled() else task.exception())
+            )
+            raise
 
     return call
+
+
+def _log_unheard(name: str, error: BaseException | None) -> None:
+    if error is not None:
+        log.warning("a call failed after its caller had left", call=name, error=error)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from argosy import logs
 from argosy.host import Clock
 from argosy.node_agent.machine.machine import ObjectSource
 from argosy.objects import meta
@@ -12,6 +13,8 @@ from argosy.objects.types import JsonObject
 RENEW_AT = 0.8
 MAX_AGE_S = 24 * 3600.0
 RETRY_S = 30.0
+
+log = logs.get("node_agent.volumes.tokens")
 
 
 @dataclass(frozen=True)
@@ -40,8 +43,9 @@ class Tokens:
             return held
         try:
             text, expires_at = await self._objects.token(pod, audience, expiration_s)
-        except Exception:
+        except Exception as error:
             if held is not None and now < held.expires_at - RETRY_S:
+                log.warning("cannot renew a service account token, keeping the old one", error=error)
                 self._tokens[key] = Token(held.text, now + RETRY_S, held.expires_at)
                 return held
             raise

@@ -23,7 +23,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from argosy import logs
+from argosy import atomic_file, logs
 from argosy.node_agent.volumes.csi.source import DEVICES, OWN_FOLDER, VOLUMES
 from argosy.objects import storage
 
@@ -110,14 +110,8 @@ class Place:
                 "volumeLifecycleMode": "Ephemeral" if self.is_inline else "Persistent",
             }
         )
-        with contextlib.suppress(FileNotFoundError), open(path, encoding="utf-8", errors="replace") as file:
-            if file.read() == text:
-                return
         os.makedirs(os.path.dirname(path), mode=0o750, exist_ok=True)
-        with open(path, "w", encoding="utf-8") as file:
-            file.write(text)
-            file.flush()
-            os.fsync(file.fileno())
+        atomic_file.write(path, text.encode(), 0o644)
 
 
 def _remove(*paths: str) -> None:

@@ -73,10 +73,10 @@ class RotatingFile:
         # It is away already where the last attempt found no room for the new one.
         if self._disk.exists(self._path) and not self._disk.exists(backup):
             self._disk.rename(self._path, backup)
+        self._forget()  # First, because on a full disk this makes room for the new file.
         file = self._disk.open(self._path, create=True)
         self._file.close()
         self._file = file
-        self._forget()
 
     def _forget(self) -> None:
         """Old files beyond what is kept."""

@@ -12,7 +12,7 @@ import pytest
 
 from argosy.deploy.machine.preflight import file_system
 from argosy.deploy.nodes import mount_leftovers, node
-from argosy.deploy.nodes.boot import MountPoints, own_folders
+from argosy.deploy.nodes.boot import MountPoints, forget_files, own_folders
 from argosy.deploy.spec.layout import Layout
 
 DISK = "/srv/a disk: one,two"
@@ -106,3 +106,10 @@ def test_what_pods_wrote_below_a_joined_nodes_own_var_stays_in_sight(tmp_path: P
         (tmp_path / path).mkdir(parents=True)
     (tmp_path / "run").symlink_to("/run")
     assert own_folders(str(tmp_path)) == ["data", "lib/database", "lib/kubelet", "log/pods"]
+
+
+def test_a_note_that_a_full_disk_cut_short_does_not_prevent_the_next_boot(tmp_path: Path) -> None:
+    note = tmp_path / "written.json"
+    note.write_text('["/etc/hosts", "/etc/hostn')
+    forget_files(str(tmp_path), str(note), ["/etc/hosts"])
+    assert note.read_text() == '["/etc/hosts"]'

@@ -8,6 +8,7 @@ from argosy.node_agent.machine.log_rotator import LogRotator
 from argosy.node_agent.runtime import rotated_logs
 from argosy.node_agent.runtime.interface import TIMEOUT, ContainerStatus, RuntimeFailure, State
 from tests.scene import real_time, scene
+from tests.unit.small_disk import fill, small_disk
 
 
 class Writer:
@@ -42,6 +43,22 @@ class Writer:
     @property
     def status(self) -> ContainerStatus:
         return ContainerStatus("c", "main", 0, State.RUNNING, 1, 2, 0, 0, "", "", "i", "i", str(self.path))
+
+
+@scene(real_time)
+async def test_a_full_disk_leaves_no_partial_archive_and_rotation_resumes(*, tmp_path: Path) -> None:
+    with small_disk(tmp_path) as disk:
+        keeper, writer = LogRotator(10, 5), Writer(disk / "0.log")
+        writer.write("the-first-line")
+        await keeper.keep(writer.status, writer.reopen)
+        writer.write("the-second-line")
+        ballast = fill(disk)
+        await keeper.keep(writer.status, writer.reopen)
+        ballast.unlink()
+        assert sorted(os.listdir(disk)) == ["0.log", "0.log.1", "0.log.2"]
+        writer.write("the-third-line")
+        await keeper.keep(writer.status, writer.reopen)
+        assert writer.kept() == writer.written
 
 
 @scene(real_time)

@@ -1,0 +1,30 @@
+"""A unit keeps trying to start its process, with a backoff, whatever fails."""
+
+import asyncio
+import errno
+import signal
+
+from argosy.deploy.linux.children import Running
+from argosy.deploy.supervisor.unit import STEADY_S, Hooks, Unit
+from tests.scene import scene, virtual_time
+
+
+@scene(virtual_time)
+async def test_failed_starts_back_off_and_a_failing_hook_does_not_end_the_unit() -> None:
+    hook_failures = [RuntimeError("a bug")]
+
+    async def start() -> Running:
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    def held() -> bool:
+        if hook_failures:
+            raise hook_failures.pop()
+        return False
+
+    await asyncio.sleep(STEADY_S)
+    unit = Unit("node-1", 0, Hooks(start, lambda: asyncio.sleep(0), held), lambda: None)
+    unit.begin()
+    await asyncio.sleep(60)
+    assert unit.restarts == 11
+    assert unit.exit == "not started: [Errno 28] No space left on device"
+    await unit.stop(signal.SIGTERM, 1)
