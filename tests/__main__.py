@@ -20,6 +20,7 @@ import threading
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from tests.e2e import clients
 from tests.root import ROOT
 
 CORE = (
@@ -138,4 +139,6 @@ def main(
 
 
 if __name__ == "__main__":
+    # Download before the sessions start, so that a failure is reported once and at the beginning.
+    clients.debian()
     sys.exit(main())

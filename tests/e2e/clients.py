@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import fcntl
 import functools
 import json
 import shutil
 import subprocess
+import tempfile
 from pathlib import Path
 
 import pytest
@@ -15,15 +17,29 @@ CACHE = Path("/var/cache/argosy-tests")
 
 @functools.cache
 def debian() -> str:
-    """Debian's kubernetes-client (1.20), unpacked beside the system: its package clashes with other kubectls."""
-    target = CACHE / "kubernetes-client"
-    binary = target / "usr/bin/kubectl"
+    """Return the path of Debian's kubectl (1.20), and download it first if it is not cached.
+
+    The package is unpacked instead of installed, because it conflicts with other kubectl packages.
+    """
+    binary = CACHE / "debian" / "kubectl"
     if not binary.exists():
-        CACHE.mkdir(parents=True, exist_ok=True)
-        subprocess.run(["apt-get", "download", "-q", "kubernetes-client"], cwd=CACHE, check=True, capture_output=True)
-        package = max(CACHE.glob("kubernetes-client_*.deb"))
-        subprocess.run(["dpkg", "-x", str(package), str(target)], check=True)
+        binary.parent.mkdir(parents=True, exist_ok=True)
+        with open(CACHE / "lock", "w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            if not binary.exists():
+                _download(binary)
     return str(binary)
+
+
+def _download(binary: Path) -> None:
+    with tempfile.TemporaryDirectory(dir=CACHE) as directory:
+        command = ["apt-get", "download", "-q", "-o", "APT::Sandbox::User=root", "kubernetes-client"]
+        done = subprocess.run(command, cwd=directory, check=False, capture_output=True, text=True)
+        if done.returncode != 0:
+            raise RuntimeError(f"cannot download Debian's kubectl; try `apt-get update`: {done.stderr.strip()}")
+        (package,) = Path(directory).glob("*.deb")
+        subprocess.run(["dpkg", "-x", str(package), directory], check=True)
+        Path(directory, "usr/bin/kubectl").rename(binary)
 
 
 @functools.cache
