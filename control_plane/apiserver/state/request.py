@@ -57,6 +57,8 @@ class ListOptions:
     """Also of our own wire: what is given of each object is its outline."""
     without_managed_fields: bool = False
     """Likewise."""
+    fail_early: bool = False
+    """For gRPC: a watch from a resourceVersion that is too old or in the future fails with a status code."""
     continue_: str = ""
     timeout_s: float | None = None
     allow_bookmarks: bool = False

@@ -111,7 +111,8 @@ def test_a_cluster_is_there_twice(saved: Cluster, tmp_path: Path, flags: tuple[s
         assert "10.96.0.1" in restored.kubectl("exec", "writer", "--", "nslookup", looked_up)
         later = saved.get("configmap", "later")["metadata"]["resourceVersion"]
         old = restored.kubectl_result("get", "--raw", f"/api/v1/configmaps?watch=1&resourceVersion={later}")
-        assert "too old resource version" in old.stderr, "who knows the other cluster lists anew"
+        assert '"type":"ERROR"' in old.stdout, "a client of the other cluster has to list again"
+        assert "too old resource version" in old.stdout
         assert log(saved) == "start\n"
     finally:
         restored.stop()

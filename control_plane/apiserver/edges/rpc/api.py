@@ -324,6 +324,7 @@ class GrpcApi:
                 metadata_only=message.metadata_only,
                 without_managed_fields=message.without_managed_fields,
                 send_initial_events=True if message.send_initial_events else None,
+                fail_early=True,
             )
             if remote := self._aggregated.remote(message.target):
                 user = self._caller(call)

@@ -9,7 +9,7 @@ from typing import Final
 from argosy.control_plane.apiserver.pipeline.verbs import list_options
 from argosy.control_plane.apiserver.pipeline.verbs import selection as selections
 from argosy.control_plane.apiserver.pipeline.verbs.context import Context, prepare
-from argosy.control_plane.apiserver.pipeline.verbs.reads import FUTURE_WAIT_S, fresh_enough
+from argosy.control_plane.apiserver.pipeline.verbs.reads import fresh_enough
 from argosy.control_plane.apiserver.pipeline.verbs.selection import Selection
 from argosy.control_plane.apiserver.state.cache.entry import Entry
 from argosy.control_plane.apiserver.state.cache.events import CachedEvent, EventType
@@ -33,36 +33,50 @@ INITIAL_END: Final = "k8s.io/initial-events-end"
 
 
 async def watch(context: Context, request: Request) -> WatchAnswer:
-    """Registers the watcher before it returns, so that nothing is missed. Raises ApiError 400, 410, 422, 504."""
+    """Start a watch. The watcher is registered before this returns, so that it misses nothing.
+
+    As in upstream's `Cacher.Watch`, a valid request is accepted even if the cache cannot serve its resourceVersion:
+    the error is then the only event. Clients such as kopf list again after that event, but give up on HTTP 410.
+
+    Raises ApiError 400 or 422 for an invalid request, and 410 or 504 with the option `fail_early`.
+    """
     options = request.options
     list_options.validate(options, watch=True)
     selection = selections.parse(request)
-    cache = request.served.cache
-    watcher = Watcher(selection.match, selection.namespace if request.served.kind.namespaced else "")
-    bucket = cache.bucket_for(
-        selection.namespace if request.served.kind.namespaced else "", selection.name, selection.value_of
-    )
+    revision = list_options.revision_of(options.resource_version)
+    try:
+        watcher = await _register(context, request, selection, revision)
+    except errors.ApiError as error:
+        if options.fail_early:
+            raise
+        return WatchAnswer(request.served, _error_event(error))
+    mark = bool(options.send_initial_events)
+    start = max(revision, context.feeder.revision)
+    return WatchAnswer(request.served, _batches(context, request, selection, watcher, start, mark))
+
+
+async def _register(context: Context, request: Request, selection: Selection, revision: int) -> Watcher:
+    """Add a watcher to the cache, with the initial state or the changes after `revision`. Raises ApiError."""
+    options, cache = request.options, request.served.cache
+    namespace = selection.namespace if request.served.kind.namespaced else ""
+    watcher = Watcher(selection.match, namespace, after=revision)
+    bucket = cache.bucket_for(namespace, selection.name, selection.value_of)
     if selection.name and not request.served.kind.namespaced:
         bucket = ("key", selection.name)
-    revision = list_options.revision_of(options.resource_version)
     initial = options.send_initial_events if options.send_initial_events is not None else revision == 0
+    if initial or revision == 0 or options.fail_early:
+        await fresh_enough(context, options.resource_version)
     if initial:
-        await fresh_enough(context, options.resource_version)
         watcher.push_initial(list(selections.candidates(request, selection)))
-        cache.watch(watcher, bucket, None)
-    elif revision == 0:
-        await fresh_enough(context, options.resource_version)
-        cache.watch(watcher, bucket, None)
-    else:
-        if not await context.feeder.wait_for(revision, FUTURE_WAIT_S):
-            raise list_options.too_large(revision, context.feeder.revision)
-        try:
-            cache.watch(watcher, bucket, revision)
-        except TooOld as error:
-            raise errors.expired(str(error)) from None
-    mark = bool(options.send_initial_events)
-    start = context.feeder.revision
-    return WatchAnswer(request.served, _batches(context, request, selection, watcher, start, mark))
+    try:
+        cache.watch(watcher, bucket, None if initial or revision == 0 else revision)
+    except TooOld as error:
+        raise errors.expired(str(error)) from None
+    return watcher
+
+
+async def _error_event(error: errors.ApiError) -> AsyncIterator[Sequence[WatchItem]]:
+    yield [WatchItem(error=error.status)]
 
 
 def _bookmark(request: Request, revision: int, *, initial_end: bool = False) -> WatchItem:

@@ -24,9 +24,13 @@ Match = Callable[[JsonObject], bool]
 
 
 class Watcher:
-    """`match` is None when everything in the bucket is wanted."""
+    """Buffers one client's events. `match` is None when everything in the bucket is wanted.
 
-    def __init__(self, match: Match | None, namespace: str = "", capacity: int = CAPACITY) -> None:
+    Changes up to the revision `after` are skipped: a client may come from an API server that is ahead of this one.
+    """
+
+    def __init__(self, match: Match | None, namespace: str = "", capacity: int = CAPACITY, after: int = 0) -> None:
+        self._after = after
         self._match = match
         self._namespace = namespace
         self._capacity = capacity
@@ -52,7 +56,7 @@ class Watcher:
 
     def push(self, change: Change) -> None:
         """Deliver a change as this watcher sees it: entering its selector is ADDED, leaving DELETED."""
-        if self.closed:
+        if self.closed or change.revision <= self._after:
             return
         old, new = change.old, change.new
         before = old is not None and self.wants(old)
