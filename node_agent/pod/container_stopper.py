@@ -148,8 +148,10 @@ class Stopper:
         except TimeoutError:
             log.warning("preStop took the whole grace period", pod=meta.key(pod), container=status.name)
         except HookError as error:
-            event, path = f"PreStopHook failed: {error}", field_path(pod, container)
-            self._context.recorder.event(pod, "Warning", "FailedPreStopHook", event, field_path=path)
+            log.warning("preStop hook failed", pod=meta.key(pod), container=status.name, error=error)
+            # The hook's command and output may hold secrets, so they stay out of the Event, as upstream.
+            path = field_path(pod, container)
+            self._context.recorder.event(pod, "Warning", "FailedPreStopHook", "PreStopHook failed", field_path=path)
 
     async def stop_each(self, pod: JsonObject, containers: Sequence[ContainerStatus], pod_ips: Sequence[str]) -> None:
         """End them at once, without hooks and with the least time. Raises RuntimeFailure."""

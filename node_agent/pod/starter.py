@@ -268,7 +268,9 @@ class Starter:
         try:
             await run_handler(self._context, pod, handler, container, container_id, pod_ips)
         except HookError as error:
-            self._warn(pod, "FailedPostStartHook", f"PostStartHook failed: {error}", path)
+            log.warning("postStart hook failed", pod=meta.key(pod), container=container["name"], error=error)
+            # The hook's command and output may hold secrets, so they stay out of the Event, as upstream.
+            self._warn(pod, "FailedPostStartHook", "PostStartHook failed", path)
             grace = int(meta.spec(pod).get("terminationGracePeriodSeconds") or POST_START_GRACE_S)
             await self._context.runtime.stop_container(container_id, grace)
             raise StartError("PostStartHookError", str(error)) from None

@@ -5,6 +5,7 @@ import asyncio
 import pytest
 
 from argosy.node_agent.pod.hooks import port_number, url_of
+from argosy.node_agent.runtime.interface import ExecResult
 from argosy.objects.types import JsonObject
 from argosy.wire.http import HttpError, MemoryHttp, Request, Response
 from tests.scene import scene
@@ -74,7 +75,21 @@ async def test_the_status_that_answers_a_hook_does_not_matter(world: World, *, s
 async def test_a_hook_that_nobody_answers_fails(world: World) -> None:
     world.api.put("pods", make_pod(containers=[hooked("main", "postStart", 83)]))
     await world.until(lambda: world.events("FailedPostStartHook"))
-    assert "connection refused" in world.events("FailedPostStartHook")[0]
+    await world.until(lambda: world.container("default/web").get("state", {}).get("waiting", {}).get("message"))
+    assert "connection refused" in world.container("default/web")["state"]["waiting"]["message"]
+
+
+@pytest.mark.parametrize("hook", ["PostStart", "PreStop"])
+@scene(play)
+async def test_a_failed_hooks_event_has_neither_its_command_nor_its_output(world: World, *, hook: str) -> None:
+    world.runtime.execs["login --password=in-command"] = ExecResult(1, b"in-stdout", b"in-stderr")
+    lifecycle = {hook[0].lower() + hook[1:]: {"exec": {"command": ["login", "--password=in-command"]}}}
+    world.api.put("pods", make_pod(containers=[{"name": "main", "image": "busybox:1", "lifecycle": lifecycle}]))
+    if hook == "PreStop":
+        await world.running("default/web")
+        await world.delete("web")
+    await world.until(lambda: world.events(f"Failed{hook}Hook"))
+    assert world.events(f"Failed{hook}Hook")[0] == f"{hook}Hook failed"
 
 
 @scene(play)
