@@ -16,6 +16,7 @@
     recording  what a recording adds to a cluster's processor time
     scheduler  pods created and bound per second, beside kube-scheduler where PEERS names it
     crowd      2,000 pods on 500 hollow nodes, until all are ready
+    churn      the API server's memory over 15 minutes of steady churn; CHURN_MINUTES changes the length
     ingress    requests/s through the ingress beside a plain nginx before the same pods
     proxy      the service rules of 1,000 services
     chain      load, more pods, a further node, and back: the steps of `tests.spike --hpa`
@@ -40,7 +41,7 @@ from tests.bench.table import Table, machine
 NAMES = (
     *("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch"),
     *("store", "api", "api_costs", "api_only", "recording", "scheduler", "crowd"),
-    *("ingress", "proxy", "chain", "page"),
+    *("churn", "ingress", "proxy", "chain", "page"),
 )
 """In this order: the cluster is young for `idle`, and gone before `store` and what follows."""
 ON_THE_CLUSTER = ("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch")

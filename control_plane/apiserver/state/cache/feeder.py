@@ -29,6 +29,7 @@ from typing import Final, Protocol
 
 from argosy import background, logs
 from argosy.control_plane.apiserver.state.cache.entry import Entry
+from argosy.control_plane.apiserver.state.cache.history import Retention
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
 from argosy.control_plane.apiserver.state.cache.watch_keepalive import WatchKeepalive
 from argosy.control_plane.apiserver.state.storage.etcd import Compacted, WatchRequests, prefix_end
@@ -82,6 +83,7 @@ class Feeder:
     def __init__(self, store: Store) -> None:
         self._store = store
         self._caches: dict[str, ResourceCache] = {}
+        self._retention = Retention(lambda: (cache.history for cache in self._caches.values()))
         self._sets: dict[str, KeySet] = {}
         self._waiters: list[tuple[int, int, asyncio.Future[None]]] = []
         """A heap of (revision, number, whoever waits for it); the number is there because futures have no order."""
@@ -431,7 +433,7 @@ class Feeder:
         cache.unread.pop(short, None)
         if event.type == pb.Event.DELETE:
             self._store.forget(key)
-            cache.apply(short, None, revision)
+            self._change(cache, short, None, revision)
             return
         entry = self._take_own(key, revision)
         if entry is None:
@@ -443,13 +445,19 @@ class Feeder:
                 return
             entry = self._decode(cache, short, key, stored.value, revision)
         if entry is not None:
-            cache.apply(short, entry, revision)
+            self._change(cache, short, entry, revision)
+
+    def _change(self, cache: ResourceCache, key: str, entry: Entry | None, revision: int) -> None:
+        before = cache.history.size_bytes
+        cache.apply(key, entry, revision)
+        self._retention.grew(cache.history.size_bytes - before)
 
     def _reached(self, revision: int) -> None:
         if revision <= self.revision:
             return
         self.revision = revision
         self._behind_since = asyncio.get_running_loop().time()
+        self._retention.reached(revision, self._behind_since)
         while self._waiters and self._waiters[0][0] <= revision:
             future = heapq.heappop(self._waiters)[2]
             if not future.done():

@@ -6,24 +6,18 @@ of its values of the indexed fields (pods' spec.nodeName), before and after. The
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import Final
 
 from argosy.control_plane.apiserver.state.cache.entry import Entry
 from argosy.control_plane.apiserver.state.cache.events import Change
+from argosy.control_plane.apiserver.state.cache.history import History
 from argosy.control_plane.apiserver.state.cache.label_views import LabelViews
 from argosy.control_plane.apiserver.state.cache.ordered_entries import OrderedEntries
 from argosy.control_plane.apiserver.state.cache.watcher import Watcher
 from argosy.objects.selectors import Selector
 from argosy.objects.types import JsonObject
 
-RING_MIN_CHANGES: Final = 256
-RING_BYTES: Final = 4 << 20
-"""Changes beyond these are forgotten, but for so many,"""
-RING_MOST_BYTES: Final = 16 << 20
-"""of which large objects have fewer: in memory they take a multiple of their JSON."""
-RING_MAX_CHANGES: Final = 20_000
 ALL: Final = ""
 BY_NAMESPACE: Final = "metadata.namespace"
 BY_KEY: Final = "key"
@@ -55,11 +49,7 @@ class ResourceCache:
         self._views = LabelViews()
         self._by_field: dict[str, dict[str, dict[str, Entry]]] = {name: {} for name in self._indexed}
         """The objects by their values of the indexed fields, then by key."""
-        self._ring: deque[Change] = deque()
-        """The last changes, oldest first, for clients that come back after a while."""
-        self._ring_bytes = 0
-        self._oldest = 0
-        """Resuming strictly after any revision from here on misses nothing."""
+        self.history = History()
         self._watchers: dict[tuple[str, str], dict[int, Watcher]] = {}
         """By bucket, which is (indexed field, value); each stands in the narrowest that holds all it may see."""
         self._watcher_count = 0
@@ -78,7 +68,7 @@ class ResourceCache:
 
     @property
     def oldest(self) -> int:
-        return self._oldest
+        return self.history.oldest
 
     def get(self, key: str) -> Entry | None:
         return self._entries.get(key)
@@ -118,9 +108,7 @@ class ResourceCache:
         self._views.clear()
         for values in self._by_field.values():
             values.clear()
-        self._ring.clear()
-        self._ring_bytes = 0
-        self._oldest = revision
+        self.history.clear(revision)
         for entry in entries:
             self._put(entry, None)
             self.changed_revision = max(self.changed_revision, entry.revision)
@@ -130,9 +118,7 @@ class ResourceCache:
 
     def miss(self, revision: int) -> None:
         """A change could not be read: no watcher gets past it without listing anew."""
-        self._ring.clear()
-        self._ring_bytes = 0
-        self._oldest = revision
+        self.history.clear(revision)
         self.retire()
 
     def retire(self) -> None:
@@ -157,7 +143,7 @@ class ResourceCache:
         self._views.change(entry, old)
         self.changed_revision = revision
         change = Change(revision, entry, old)
-        self._remember(change)
+        self.history.add(change)
         for watcher in self._watchers_of(change):
             watcher.push(change)
 
@@ -176,17 +162,6 @@ class ResourceCache:
         del self._entries[key]
         for field, getter in self._indexed.items():
             _drop(self._by_field[field], getter(old.obj), key)
-
-    def _remember(self, change: Change) -> None:
-        self._ring.append(change)
-        self._ring_bytes += len(change.entry.raw)
-        while len(self._ring) > 1 and (
-            len(self._ring) > RING_MAX_CHANGES
-            or self._ring_bytes > (RING_BYTES if len(self._ring) > RING_MIN_CHANGES else RING_MOST_BYTES)
-        ):
-            dropped = self._ring.popleft()
-            self._ring_bytes -= len(dropped.entry.raw)
-            self._oldest = dropped.revision
 
     def _watchers_of(self, change: Change) -> list[Watcher]:
         if not self._watchers:
@@ -211,9 +186,9 @@ class ResourceCache:
     def watch(self, watcher: Watcher, bucket: tuple[str, str], since: int | None) -> None:
         """Register, after replaying changes since `since`; None: only what comes. Raises TooOld."""
         if since is not None:
-            if since < self._oldest:
-                raise TooOld(since, self._oldest)
-            for change in self._since(since):
+            if since < self.history.oldest:
+                raise TooOld(since, self.history.oldest)
+            for change in self.history.since(since):
                 watcher.push(change)
         watcher.bucket = bucket
         self._watchers.setdefault(bucket, {})[id(watcher)] = watcher
@@ -226,15 +201,6 @@ class ResourceCache:
             self._watcher_count -= 1
             if not bucket:
                 del self._watchers[watcher.bucket]
-
-    def _since(self, revision: int) -> list[Change]:
-        newer: list[Change] = []
-        for change in reversed(self._ring):
-            if change.revision <= revision:
-                break
-            newer.append(change)
-        newer.reverse()
-        return newer
 
     def bucket_for(self, namespace: str, name: str, pinned: Callable[[str], str | None]) -> tuple[str, str]:
         """The narrowest bucket that holds everything a watch of these selectors can see."""

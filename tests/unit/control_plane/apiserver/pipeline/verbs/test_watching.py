@@ -9,7 +9,7 @@ import pytest
 
 from argosy.client import EventType
 from argosy.control_plane.apiserver.pipeline.verbs import watching
-from argosy.control_plane.apiserver.state.cache import resource_cache as resource_cache
+from argosy.control_plane.apiserver.state.cache import history
 from argosy.control_plane.apiserver.state.request import ListOptions, Request, User
 from argosy.objects.errors import ApiError
 from tests.scene import scene
@@ -97,8 +97,9 @@ async def test_watch_of_a_nodes_pods_sees_them_come_by_binding(api) -> None:
 
 @scene("with_api")
 async def test_resuming_replays_what_was_missed_and_too_old_is_expired(api, *, monkeypatch):
-    monkeypatch.setattr(resource_cache, "RING_BYTES", 0)
-    monkeypatch.setattr(resource_cache, "RING_MIN_CHANGES", 5)
+    monkeypatch.setattr(history, "MAX_AGE_S", 0.0)
+    monkeypatch.setattr(history, "EXPIRE_EVERY_S", 0.0)
+    monkeypatch.setattr(history, "KEPT_CHANGES", 5)
     first = await api.configmaps.create(config_map(n="0"))
     for number in range(4):
         await api.configmaps.update(config_map(n=str(number + 1)))

@@ -7,7 +7,7 @@ from unittest import mock
 
 import pytest
 
-from argosy.control_plane.apiserver.state.cache import resource_cache as resource_cache
+from argosy.control_plane.apiserver.state.cache import history
 from argosy.control_plane.apiserver.state.cache.watcher import Watcher
 from argosy.objects.errors import ApiError
 from tests.scene import scene
@@ -37,7 +37,8 @@ async def test_a_watcher_that_falls_behind_is_cut_off_and_the_others_are_not(api
 async def test_large_changes_are_remembered_by_their_bytes(api, *, monkeypatch):
     from argosy.control_plane.apiserver.state.cache import watcher
 
-    monkeypatch.setattr(resource_cache, "RING_MOST_BYTES", 50_000)
+    monkeypatch.setattr(history, "MAX_TOTAL_BYTES", 50_000)
+    monkeypatch.setattr(history, "TRIM_STEP_BYTES", 1)
     monkeypatch.setattr(watcher, "CAPACITY_BYTES", 50_000)
     cache = api.server.parts.resources.require("", "configmaps").cache
     idle = watcher.Watcher(None)

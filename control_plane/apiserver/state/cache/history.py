@@ -1,0 +1,105 @@
+"""Keeps each resource's recent changes, so that a client can resume a watch from a resourceVersion.
+
+History is bounded twice. Like upstream's watch cache (`watch_cache.go`, `eventFreshDuration`), a resource keeps its
+changes for 75 seconds, and its newest 100 for longer. All resources also share one limit in bytes, so that memory
+does not grow with the number of busy resources.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterable
+from operator import attrgetter
+from typing import Final
+
+from argosy.control_plane.apiserver.state.cache.events import Change
+
+MAX_AGE_S: Final = 75.0
+KEPT_CHANGES: Final = 100
+"""A resource's newest changes do not expire by age."""
+EXPIRE_EVERY_S: Final = 5.0
+MAX_TOTAL_BYTES: Final = 6 << 20
+"""The limit for the JSON of all resources' changes. Decoded, they take about five times as much memory."""
+TRIM_STEP_BYTES: Final = 64 << 10
+"""The total is checked after this much growth, so that a single change does not have to visit every resource."""
+
+
+class History:
+    """The recent changes of one resource, oldest first."""
+
+    def __init__(self) -> None:
+        self._changes: deque[Change] = deque()
+        self.size_bytes = 0
+        self.oldest = 0
+        """A watch that resumes after this revision, or after a later one, misses nothing."""
+
+    def add(self, change: Change) -> None:
+        self._changes.append(change)
+        self.size_bytes += len(change.entry.raw)
+
+    def since(self, revision: int) -> list[Change]:
+        """Return the changes after `revision`, oldest first."""
+        newer: list[Change] = []
+        for change in reversed(self._changes):
+            if change.revision <= revision:
+                break
+            newer.append(change)
+        newer.reverse()
+        return newer
+
+    def clear(self, revision: int) -> None:
+        """Forget everything: no watch can resume from before `revision`."""
+        self._changes.clear()
+        self.size_bytes = 0
+        self.oldest = revision
+
+    def expire(self, revision: int) -> None:
+        """Forget the changes up to `revision`, except for the newest KEPT_CHANGES."""
+        while len(self._changes) > KEPT_CHANGES and self._changes[0].revision <= revision:
+            self._drop_oldest()
+
+    def shrink_to(self, size_bytes: int) -> None:
+        """Forget the oldest changes until the rest fit into `size_bytes`."""
+        while self._changes and self.size_bytes > size_bytes:
+            self._drop_oldest()
+
+    def _drop_oldest(self) -> None:
+        dropped = self._changes.popleft()
+        self.size_bytes -= len(dropped.entry.raw)
+        self.oldest = dropped.revision
+
+
+class Retention:
+    """Applies the limits of age and size to all histories.
+
+    It needs no timer: history grows only when changes arrive, and the limits are checked then.
+    """
+
+    def __init__(self, histories: Callable[[], Iterable[History]]) -> None:
+        self._histories = histories
+        self._unchecked_bytes = 0
+        self._marks: deque[tuple[float, int]] = deque()
+        """(time, revision), at least EXPIRE_EVERY_S apart. They spare every change its own timestamp."""
+
+    def grew(self, size_bytes: int) -> None:
+        """Count a new change, and shorten the largest histories if all of them together are over the limit."""
+        self._unchecked_bytes += size_bytes
+        if self._unchecked_bytes < TRIM_STEP_BYTES:
+            return
+        self._unchecked_bytes = 0
+        histories = list(self._histories())
+        while (excess := sum(history.size_bytes for history in histories) - MAX_TOTAL_BYTES) > 0:
+            largest = max(histories, key=attrgetter("size_bytes"))
+            largest.shrink_to(largest.size_bytes - min(excess, TRIM_STEP_BYTES))
+
+    def reached(self, revision: int, now_s: float) -> None:
+        """Note when the caches reached `revision`, and expire the changes that are too old by now."""
+        if self._marks and now_s - self._marks[-1][0] < EXPIRE_EVERY_S:
+            return
+        self._marks.append((now_s, revision))
+        expired = 0
+        while now_s - self._marks[0][0] > MAX_AGE_S:
+            expired = self._marks.popleft()[1]
+        if expired:
+            for history in self._histories():
+                history.expire(expired)
