@@ -73,7 +73,8 @@ class Aws:
         """It has not even tried yet."""
         self.noticed: set[str] = set()
         self._refusal: tuple[int, str, str] | None = None
-        self._activities: list[str] = []
+        self._activities: list[tuple[str, str, str]] = []
+        """Status code, description and message, oldest first."""
         self._turn = threading.Lock()
 
     @functools.cached_property
@@ -132,6 +133,16 @@ class Aws:
     def run_out(self, of: str) -> None:
         self.launch_error = {"quota": NO_QUOTA, "machines": NO_CAPACITY}[of]
 
+    def add_activity(self, status: str, description: str, message: str = "") -> None:
+        self._activities.append((status, description, message))
+
+    def set_lifecycle_state(self, group: str, state: str) -> None:
+        for instance in self._backend().autoscaling_groups[group].instance_states:
+            instance.lifecycle_state = state
+
+    def set_instance_state(self, instance: str, state: str) -> None:
+        self._backend().ec2_backend.get_instance(instance)._state.name = state
+
     def lose(self, instance: str) -> None:
         self.scaling.terminate_instance_in_auto_scaling_group(
             InstanceId=instance, ShouldDecrementDesiredCapacity=True
@@ -161,7 +172,7 @@ class Aws:
                 error = f"<Error><Type>Sender</Type><Code>{code}</Code><Message>{message}</Message></Error>"
                 return Response(f"<ErrorResponse>{error}</ErrorResponse>", status)
             if action == "DescribeScalingActivities":
-                return _result(action, f"<Activities>{''.join(self._activities[-1:])}</Activities>")
+                return _result(action, self._describe_activities(int(form.get("MaxRecords", 100))))
             if action == "SetDesiredCapacity" and self.launch_error:
                 self._fail_to_launch(form["AutoScalingGroupName"], int(form["DesiredCapacity"]))
                 return _result(action, "")
@@ -174,11 +185,19 @@ class Aws:
     def _fail_to_launch(self, name: str, size: int) -> None:
         group = self._backend().autoscaling_groups[name]
         if size > group.desired_capacity and not self.is_slow:
-            self._activities.append(
-                f"<member><ActivityId>{len(self._activities)}</ActivityId><StatusCode>Failed</StatusCode>"
-                f"<StatusMessage>{escape(self.launch_error)}</StatusMessage></member>"
-            )
+            self.add_activity("Failed", "Launching a new EC2 instance.", self.launch_error)
         group.desired_capacity = size
+
+    def _describe_activities(self, limit: int) -> str:
+        """List activities in AWS's order: those in progress first, and then the newest first."""
+        newest_first = reversed(list(enumerate(self._activities)))
+        ordered = sorted(newest_first, key=lambda item: item[1][0] in ("Successful", "Failed", "Cancelled"))
+        members = (
+            f"<member><ActivityId>{number}</ActivityId><StatusCode>{status}</StatusCode>"
+            f"<Description>{description}</Description><StatusMessage>{escape(message)}</StatusMessage></member>"
+            for number, (status, description, message) in ordered[:limit]
+        )
+        return f"<Activities>{''.join(members)}</Activities>"
 
     def _backend(self) -> Any:
         from moto.autoscaling.models import autoscaling_backends

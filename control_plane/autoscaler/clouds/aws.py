@@ -18,14 +18,19 @@ from argosy.instance_metadata import Placement, aws_provider_id
 from argosy.objects.types import JsonObject
 
 NAMES_AT_ONCE: Final = 50
+MAX_ACTIVITIES: Final = 500
 _STATES: Final = {
     "Pending": InstanceState.CREATING,
-    "InService": InstanceState.RUNNING,
-    "Quarantined": InstanceState.RUNNING,
     "Terminating": InstanceState.DELETING,
     "Terminated": InstanceState.DELETING,
 }
-"""By lifecycle state, up to its colon. Instances in the others, such as Standby, are not part of the target."""
+"""By lifecycle state, up to its colon. Any other state counts as running: an instance that seemed to be missing would
+let the group shrink without a drain."""
+_OUTSIDE: Final = ("EnteringStandby", "Standby", "Detaching", "Detached", "Warmed")
+"""Lifecycle states of instances that are not part of the desired capacity."""
+_FAILED: Final = ("Failed", "Cancelled")
+_NO_LAUNCH: Final = ("Terminating", "Detaching", "Moving")
+"""An activity has no type, so these first words of its description tell that it is not a launch."""
 _BUSY: Final = ("Throttling", "RequestLimitExceeded", "ScalingActivityInProgress", "ResourceContention")
 
 
@@ -53,8 +58,8 @@ class AutoScalingGroups:
         self._named = {group.name: group for group in named}
         self._tags = tags
         self._hardware: dict[str, Hardware] = {}
-        self._old_activity: dict[str, str] = {}
-        """By group, the last one before it was raised: a failure up to there says nothing about now."""
+        self._old_launch: dict[str, str] = {}
+        """By group, the id of the last launch before the latest scale-up. Its failure says nothing about now."""
 
     @functools.cached_property
     def _scaling(self) -> Any:
@@ -107,16 +112,20 @@ class AutoScalingGroups:
 
     def instances(self, group: Found) -> list[Instance]:
         return [
-            Instance(item["InstanceId"], state, aws_provider_id(item["AvailabilityZone"], item["InstanceId"]))
+            Instance(
+                item["InstanceId"],
+                _STATES.get(state, InstanceState.RUNNING),
+                aws_provider_id(item["AvailabilityZone"], item["InstanceId"]),
+            )
             for item in group.raw.get("Instances", ())
-            if (state := _STATES.get(item["LifecycleState"].partition(":")[0]))
+            if (state := item["LifecycleState"].partition(":")[0]) not in _OUTSIDE
         ]
 
     def failure(self, group: Found, missing: int) -> Failure | None:
-        last = self._last_activity(group) if missing > 0 else {}
-        if last.get("StatusCode") not in ("Failed", "Cancelled"):
+        last = self._last_launch(group) if missing > 0 else {}
+        if last.get("StatusCode") not in _FAILED:
             return None
-        if last["ActivityId"] == self._old_activity.get(group.name):
+        if last["ActivityId"] == self._old_launch.get(group.name):
             return None
         # An activity has words only, no code.
         message = last.get("StatusMessage") or last.get("Description", "")
@@ -126,9 +135,21 @@ class AutoScalingGroups:
             return Failure(ErrorClass.OUT_OF_RESOURCES, "InsufficientCapacity", message)
         return Failure(ErrorClass.OTHER, "LaunchFailed", message)
 
-    def _last_activity(self, group: Found) -> JsonObject:
-        answer = self._scaling.describe_scaling_activities(AutoScalingGroupName=group.name, MaxRecords=1)
-        return next(iter(answer["Activities"]), {})
+    def _last_launch(self, group: Found) -> JsonObject:
+        """Return the newest launch that has finished, or an empty dictionary.
+
+        AWS lists activities in progress first, and a large group can have more than a page of them.
+        """
+        pages = self._scaling.get_paginator("describe_scaling_activities").paginate(
+            AutoScalingGroupName=group.name, PaginationConfig={"MaxItems": MAX_ACTIVITIES}
+        )
+        launches = (
+            activity
+            for activity in pages.search("Activities[]")
+            if activity["StatusCode"] in (*_FAILED, "Successful")
+            and not activity.get("Description", "").startswith(_NO_LAUNCH)
+        )
+        return next(launches, {})
 
     def template(self, group: Found) -> Template:
         launch = next(iter(_overrides(group.raw)), {})
@@ -172,7 +193,7 @@ class AutoScalingGroups:
 
     def resize(self, group: Found, size: int) -> None:
         if size > group.target_size:
-            self._old_activity[group.name] = self._last_activity(group).get("ActivityId", "")
+            self._old_launch[group.name] = self._last_launch(group).get("ActivityId", "")
         self._scaling.set_desired_capacity(AutoScalingGroupName=group.name, DesiredCapacity=size, HonorCooldown=False)
 
     def delete(self, group: Found, instances: Sequence[Instance]) -> None:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, GroupOptions, ProviderError
+from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, GroupOptions, InstanceState, ProviderError
 from tests.clouds.aws import HINT, OURS, Aws
 from tests.clouds.scaler import Scaler
 
@@ -107,6 +107,56 @@ def test_an_instance_on_standby_is_neither_counted_nor_gone(amazon: Aws, scaler:
         AutoScalingGroupName="pool", InstanceIds=[first.name], ShouldDecrementDesiredCapacity=True
     )
     assert scaler.instances("pool") == (second,) and not scaler.is_gone(first.provider_id)
+
+
+@pytest.mark.parametrize(
+    ("status", "description"),
+    [
+        ("MidLifecycleAction", "Terminating EC2 instance: i-1"),
+        ("PreInService", "Launching a new EC2 instance: i-1"),
+        ("Successful", "Terminating EC2 instance: i-1"),
+    ],
+)
+def test_other_activities_do_not_hide_a_failed_launch(
+    amazon: Aws, scaler: Scaler, status: str, description: str
+) -> None:
+    amazon.add("pool")
+    amazon.run_out("machines")
+    scaler.increase("pool", 1)
+    amazon.add_activity(status, description)
+    assert [item.error_class for item in scaler.instances("pool")] == [ErrorClass.OUT_OF_RESOURCES]
+
+
+def test_a_failed_termination_is_not_a_failed_launch(amazon: Aws, scaler: Scaler) -> None:
+    amazon.add("pool")
+    amazon.launch_error, amazon.is_slow = "not tried yet", True
+    scaler.increase("pool", 1)
+    amazon.add_activity("Cancelled", "Terminating EC2 instance: i-1", "The instance is protected from scale in.")
+    assert scaler.instances("pool") == ()
+
+
+@pytest.mark.parametrize(
+    ("lifecycle_state", "counted"),
+    [
+        *((state, True) for state in ("ReplacingRootVolume:Wait", "RootVolumeReplaced", "AStateOfTheFuture")),
+        *((state, False) for state in ("EnteringStandby", "Detaching", "Detached", "Warmed:Running")),
+    ],
+)
+def test_an_instance_counts_unless_it_is_known_to_be_outside_the_group(
+    amazon: Aws, scaler: Scaler, lifecycle_state: str, counted: bool
+) -> None:
+    amazon.add("pool", 1)
+    amazon.set_lifecycle_state("pool", lifecycle_state)
+    assert [item.state for item in scaler.instances("pool")] == ([InstanceState.RUNNING] if counted else [])
+
+
+@pytest.mark.parametrize("state", ["pending", "stopping", "stopped", "shutting-down", "terminated"])
+def test_only_a_terminated_instance_is_gone(amazon: Aws, scaler: Scaler, state: str) -> None:
+    amazon.add("pool", 1)
+    [instance] = scaler.instances("pool")
+    amazon.lose(instance.name)
+    amazon.set_instance_state(instance.name, state)
+    assert scaler.is_gone(instance.provider_id) == (state == "terminated")
 
 
 def test_missing_credentials_are_looked_for_again(
