@@ -28,8 +28,9 @@ if ! is_installed; then
         echo "That needs root: run this with sudo." >&2
         exit 1
       fi
-      apt-get update -q
-      DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends python3-venv
+      # Another package manager may hold the lock of the lists; the install then waits for it.
+      apt-get update -q || true
+      DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=600 install -q -y --no-install-recommends python3-venv
     fi
     echo "== A virtual environment in .venv"
     "$python" -m venv .venv

@@ -20,13 +20,22 @@ PATH=$PATH:/usr/local/bin
 export HOME="${HOME:-/root}"
 """
 _INSTALL: Final = """\
+retry() {{
+    tries={tries}
+    until "$@"; do
+        tries=$((tries - 1))
+        [ "$tries" -gt 0 ] || exit 1
+        sleep {pause_s}
+    done
+}}
 if ! command -v argosy >/dev/null; then
     export DEBIAN_FRONTEND=noninteractive
-    apt-get update -q
-    apt-get -o DPkg::Lock::Timeout=300 install -qy git python3-venv
+    # During the first minutes, the network may be down and other jobs may hold apt's locks.
+    retry apt-get update -q
+    retry apt-get -o DPkg::Lock::Timeout=300 install -qy git python3-venv
     python3 -m venv /opt/argosy
-    /opt/argosy/bin/pip install {requirement}
-    /opt/argosy/bin/argosy setup --yes
+    retry /opt/argosy/bin/pip install {requirement}
+    retry /opt/argosy/bin/argosy setup --yes
     ln -s /opt/argosy/bin/argosy /usr/local/bin/
 fi
 """
@@ -59,7 +68,7 @@ fi
 def text(join: Sequence[Sequence[str]], install_from: str = "") -> str:
     """`join`: the arguments of `argosy join`, line by line. `install_from`: what pip takes after `argosy @`."""
     requirement = shlex.quote(f"argosy[cluster] @ {install_from}")
-    installing = _INSTALL.format(requirement=requirement) if install_from else _EXPECT
+    installing = _INSTALL.format(requirement=requirement, tries=TRIES, pause_s=PAUSE_S) if install_from else _EXPECT
     arguments = " \\\n        ".join(map(shlex.join, join))
     joining = _JOIN.format(tries=TRIES, pause_s=PAUSE_S, state=STATE_ROOT, default=DEFAULT_NAME, arguments=arguments)
     return _HEAD + installing + joining

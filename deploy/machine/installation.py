@@ -10,14 +10,19 @@ import glob
 import os
 import shutil
 import subprocess
+import sys
 from collections.abc import Collection, Iterator, Sequence
 from typing import Final
 
+from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.machine.packages import FAMILIES, SERVICES
 from argosy.errors import UserError
 
 POLICY: Final = "/usr/sbin/policy-rc.d"
 """Asked before a package starts a service (invoke-rc.d(8)); 101 forbids it."""
+POLICY_HEADER: Final = "#!/bin/sh\n# Temporary, written by `argosy setup`.\n"
+LOCK_WAIT_S: Final = 600.0
+LOCK_POLL_S: Final = 5.0
 BOOTED: Final = "/run/systemd/system"
 """There when systemd is the machine's init (sd_booted(3))."""
 GIVES_WAY: Final = {"busybox"}
@@ -53,13 +58,16 @@ def _check_removals(line: Sequence[str]) -> None:
 
 @contextlib.contextmanager
 def _not_started(services: Collection[str]) -> Iterator[None]:
-    """Where this machine has a policy of its own, that holds."""
+    """Keep packages from starting these services, unless the machine has a policy of its own."""
+    with contextlib.suppress(FileNotFoundError), open(POLICY, "rb") as existing:
+        if existing.read().startswith(POLICY_HEADER.encode()):
+            os.unlink(POLICY)  # An interrupted installation left it behind.
     if not services or os.path.lexists(POLICY):
         yield
         return
     names = "|".join(f"{name}|{name}.service" for name in services)
     with open(POLICY, "x", encoding="utf-8") as file:
-        file.write(f'#!/bin/sh\ncase "$1" in {names}) exit 101 ;; esac\n')
+        file.write(f'{POLICY_HEADER}case "$1" in {names}) exit 101 ;; esac\n')
     try:
         os.chmod(POLICY, 0o755)  # noqa: S103  # a program that dpkg runs
         yield
@@ -80,16 +88,44 @@ def _disable(service: str) -> None:
 
 
 def _run(line: Sequence[str], failure: str, *, quiet: bool = False) -> str:
-    """What it prints, if that is not for the user. Raises InstallationError."""
-    output = subprocess.PIPE if quiet else None
-    environment = {**os.environ, "DEBIAN_FRONTEND": "noninteractive", "LC_ALL": "C.UTF-8"}
+    """Run a command, and retry it while another package manager holds one of apt's locks.
+
+    With `quiet`, its output is returned instead of shown. Raises InstallationError.
+    """
+    # apt's own DPkg::Lock::Timeout does not cover the locks of the package lists and the download cache.
+    done = _attempt(line, failure, quiet)
+
+    def got_lock() -> bool:
+        nonlocal done
+        done = _attempt(line, failure, quiet)
+        return not _is_locked(done)
+
+    if _is_locked(done):
+        print(f"Waiting for another package manager to finish, for up to {LOCK_WAIT_S / 60:.0f} minutes.", flush=True)
+        wait_until(got_lock, LOCK_WAIT_S, LOCK_POLL_S)
+    if done.returncode != 0:
+        raise InstallationError(f"{failure}\n{done.stderr.strip()}")
+    if not quiet:
+        sys.stderr.write(done.stderr)
+    return done.stdout or ""
+
+
+def _attempt(line: Sequence[str], failure: str, quiet: bool) -> subprocess.CompletedProcess[str]:
+    environment = {**os.environ, "DEBIAN_FRONTEND": "noninteractive", "LC_ALL": "C.UTF-8", "LANGUAGE": ""}
     try:
-        done = subprocess.run(
-            line, env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output, text=True, check=False
+        return subprocess.run(
+            line,
+            env=environment,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE if quiet else None,
+            stderr=subprocess.PIPE,
+            text=True,
+            errors="replace",
+            check=False,
         )
     except OSError as error:
         raise InstallationError(f"{failure}: {line[0]}: {error.strerror}") from None
-    if done.returncode != 0:
-        said = f"\n{done.stderr.strip()}" if quiet else f"; {line[0]} says why above"
-        raise InstallationError(f"{failure}{said}")
-    return done.stdout or ""
+
+
+def _is_locked(done: subprocess.CompletedProcess[str]) -> bool:
+    return done.returncode != 0 and "Could not get lock" in done.stderr

@@ -77,3 +77,15 @@ def test_argosy_is_installed_where_the_image_lacks_it(machine: Machine) -> None:
         "argosy|setup|--yes",
         JOINED,
     ]
+
+
+@pytest.mark.parametrize("command", ["update", "install"])
+def test_a_held_apt_lock_is_waited_for(machine: Machine, command: str) -> None:
+    """cloud-init and unattended-upgrades hold apt's locks during a machine's first minutes."""
+    held = machine.root / "held"
+    machine.program(
+        "bin/apt-get", then=f'case "$*" in *{command}*) [ -e {held} ] || {{ :>{held}; exit 100; }} ;; esac'
+    )
+    done = machine.boot("git+https://git.example/argosy@v1")
+    assert held.exists()
+    assert done.returncode == 0 and JOINED in done.stdout.splitlines()

@@ -55,3 +55,39 @@ def test_no_package_is_pushed_out(apt: Path) -> None:
     with pytest.raises(installation.InstallationError, match=r"^containerd\.io would have to be removed"):
         installation.install(["containerd"])
     assert "apt-get -q -y" not in (apt / "calls").read_text()
+
+
+def hold_lock(apt: Path, command: str, times: int) -> None:
+    """Make apt-get fail so many times for this command, as it does while another process holds its lock."""
+    program = apt / "apt-get"
+    check = (
+        f'case "$*" in {command}*) echo >>{apt}/attempts; if [ "$(wc -l <{apt}/attempts)" -le {times} ]; then\n'
+        "echo 'E: Could not get lock /var/lib/apt/lists/lock. It is held by process 7 (apt-get)' >&2; exit 100\n"
+        "fi ;; esac\n"
+    )
+    program.write_text(program.read_text().replace("\n", f"\n{check}", 1))
+
+
+@pytest.mark.parametrize("command", ["update", "-q"])
+def test_a_held_apt_lock_is_waited_for(apt: Path, command: str, monkeypatch, capsys) -> None:
+    monkeypatch.setattr(installation, "LOCK_POLL_S", 0.001, raising=False)
+    hold_lock(apt, command, times=3)
+    installation.install(["crun"])
+    assert (apt / "calls").read_text().splitlines()[-1] == "apt-get -q -y install --no-install-recommends crun"
+    assert capsys.readouterr().out.count("Waiting for another package manager") == 1
+
+
+def test_a_lock_that_is_never_released_fails_and_names_its_holder(apt: Path, monkeypatch) -> None:
+    monkeypatch.setattr(installation, "LOCK_WAIT_S", 0.0, raising=False)
+    hold_lock(apt, "update", times=1000)
+    with pytest.raises(installation.InstallationError, match="held by process 7"):
+        installation.install(["crun"])
+
+
+def test_the_policy_of_an_interrupted_installation_is_removed(apt: Path) -> None:
+    program = apt / "apt-get"
+    program.write_text(program.read_text().replace("\n", f"\ncp {apt}/policy-rc.d {apt}/left 2>/dev/null\n", 1))
+    installation.install(["nginx-light"])
+    (apt / "left").rename(apt / "policy-rc.d")
+    installation.install(["crun"])
+    assert not (apt / "policy-rc.d").exists()
