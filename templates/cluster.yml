@@ -37,8 +37,8 @@ spec:
   before_script:
     - |
       if [ -n "$ARGOSY_REPOSITORY" ]; then
-        apt-get update -qq
-        apt-get install -qq --yes --no-install-recommends ca-certificates git python3-venv
+        apt-get update -qq || true  # Another package manager may hold the lock of the lists.
+        apt-get -o DPkg::Lock::Timeout=600 install -qq --yes --no-install-recommends ca-certificates git python3-venv
         python3 -m venv /opt/argosy
         /opt/argosy/bin/pip install --quiet "argosy[cluster] @ git+$ARGOSY_REPOSITORY${ARGOSY_VERSION:+@$ARGOSY_VERSION}"
         ln -sf /opt/argosy/bin/argosy /usr/local/bin/
@@ -57,6 +57,9 @@ spec:
         exit 1
       fi
       touch "${TMPDIR:-/tmp}/argosy-job-$CI_JOB_ID"
+      # The Docker executor stops the container, and so the cluster, before after_script: export the logs before that.
+      ARGOSY_LOGS="${CI_PROJECT_DIR:-$PWD}/argosy-logs"
+      trap '[ $? = 0 ] || { argosy export logs "$ARGOSY_LOGS" && touch "${TMPDIR:-/tmp}/argosy-logs-$CI_JOB_ID"; } || true' EXIT
     - |
       if [ -n "$ARGOSY_CONFIG" ]; then set -- "--config=$ARGOSY_CONFIG"; else set -- --like-kind; fi
       if [ "$ARGOSY_SKIP" = skip=true ]; then set -- "$@" --skip-unsupported; fi
@@ -64,7 +67,10 @@ spec:
   after_script:
     - |
       if rm "${TMPDIR:-/tmp}/argosy-job-$CI_JOB_ID" 2>/dev/null; then
-        if [ "$CI_JOB_STATUS" != success ]; then argosy export logs argosy-logs || true; fi
+        # A job that was cancelled, or that set an EXIT trap of its own, has not exported its logs yet.
+        if ! rm "${TMPDIR:-/tmp}/argosy-logs-$CI_JOB_ID" 2>/dev/null && [ "$CI_JOB_STATUS" != success ]; then
+          argosy export logs argosy-logs || true
+        fi
         argosy down
       fi
   artifacts:
