@@ -244,6 +244,14 @@ def test_backends_that_cannot_be_resolved(world: World, reference: JsonObject, r
     assert world.faults(route) == ({"ResolvedRefs": reason} if reason else {})
 
 
+def test_a_reference_grant_permits_only_the_kind_that_it_names(world: World) -> None:
+    world.gateway()
+    world.service("other/web")
+    world.grant("other", "HTTPRoute", "Secret")
+    route = world.route("a", {"backendRefs": [backend("web", namespace="other")]})
+    assert world.faults(route) == {"ResolvedRefs": "False RefNotPermitted"}
+
+
 @pytest.mark.parametrize(
     ("bad", "named"),
     [
