@@ -6,7 +6,7 @@ import os
 import signal
 import subprocess
 from collections.abc import Sequence
-from typing import NoReturn
+from typing import Final, NoReturn
 
 from argosy.deploy.lifecycle import cluster_nodes, launch
 from argosy.deploy.linux import cgroups, programs
@@ -14,6 +14,9 @@ from argosy.deploy.spec.cluster import current
 from argosy.deploy.spec.layout import Layout
 from argosy.errors import UserError
 from argosy.places import which
+
+_COPY: Final = ("cp", "--archive", "--no-preserve=ownership")
+"""Keeps holes, modes, times, links and extended attributes. As with `docker cp`, the copy belongs to root."""
 
 
 class NodeError(UserError):
@@ -33,7 +36,7 @@ def execute(layout: Layout, node: str, command: Sequence[str]) -> NoReturn:
 
 
 def copy(layout: Layout, node: str, *, here: str, there: str, inwards: bool) -> None:
-    """A file or folder between `here`, on this machine, and `there`, as `cp -R` does. Raises NodeError, OSError.
+    """A file or folder between `here`, on this machine, and `there`, as `cp -a` does. Raises NodeError, OSError.
 
     It is copied within the node, where the node's links lead to its own files; this machine's folder is handed in.
     """
@@ -42,7 +45,7 @@ def copy(layout: Layout, node: str, *, here: str, there: str, inwards: bool) -> 
     handed = f"/proc/self/fd/{fd}/"
     paths = [handed + name + ("/" if here.endswith("/") and not inwards else ""), os.path.join("/", there)]
     try:
-        line = _inside(layout, node, ["cp", "-RP", "--", *(paths if inwards else reversed(paths))])
+        line = _inside(layout, node, [*_COPY, "--", *(paths if inwards else reversed(paths))])
         done = subprocess.run(line, env=_environment(), pass_fds=[fd], capture_output=True, check=False)
     finally:
         os.close(fd)

@@ -18,6 +18,8 @@ from argosy.deploy.lifecycle.backup.errors import BackupError
 from argosy.deploy.lifecycle.backup.writer import CHUNK_BYTES
 
 _FILE_TYPES: Final = {kind: mode for mode, kind in tar_members.TYPES.items()}
+_PORTABLE: Final = ("user.", "trusted.", "security.capability", "system.posix_acl_")
+"""Extended attributes that must be restored. Others, such as SELinux labels, may mean nothing on this machine."""
 
 
 class Extraction:
@@ -99,6 +101,8 @@ def _set_attributes(member: tarfile.TarInfo, path: str) -> None:
         try:
             os.setxattr(path, name, value, follow_symlinks=False)
         except OSError as error:
+            if not name.startswith(_PORTABLE):
+                continue
             raise OSError(error.errno, f"cannot set the extended attribute {name}: {error.strerror}") from None
     if not member.issym():
         os.chmod(path, member.mode)

@@ -87,10 +87,17 @@ def test_files_are_copied_in_and_out(job: Job) -> None:
     here = job.workspace
     (here / "a b").mkdir()
     (here / "a b" / "-note").write_text("mine\n")
+    (here / "a b" / "second name").hardlink_to(here / "a b" / "-note")
+    (here / "a b" / "-note").chmod(0o666)
+    os.setxattr(here / "a b" / "-note", "trusted.note", b"\xff")
+    os.utime(here / "a b" / "-note", (1000, 1000))
     (here / "same").mkdir()
     printed(job, f"argosy node exec {NODE} -- sh -c 'mkdir -p {here}/same && ln -s {here}/same /run/link'")
     printed(job, f"argosy node cp 'a b' {NODE}:/run/link/ && argosy node cp '{NODE}:/run/link/a b' back")
     assert (here / "back" / "-note").read_text() == "mine\n"
+    copied = (here / "back" / "-note").stat()
+    assert (copied.st_mode & 0o777, copied.st_mtime, copied.st_nlink) == (0o666, 1000, 2)
+    assert os.getxattr(here / "back" / "-note", "trusted.note") == b"\xff"
     assert not list((here / "same").iterdir())
     assert "'back/nope': No such file" in job.run(f"argosy node cp back/nope {NODE}:/run").stdout
 

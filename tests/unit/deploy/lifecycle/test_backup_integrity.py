@@ -13,6 +13,7 @@ import tarfile
 from contextlib import closing
 from pathlib import Path
 
+import msgspec
 import pytest
 
 from argosy.deploy.lifecycle.backup import archive, cluster_files, tar_members
@@ -83,6 +84,18 @@ def test_holes_links_and_attributes_are_kept(tmp_path: Path) -> None:
         with open(tmp_path / copy / ODD_NAME, "rb") as file:
             assert [os.pread(file.fileno(), 6, offset - 1) for offset in (1 << 20, 9 << 30)] == [b"\0data\0"] * 2
             assert file.seek(0, os.SEEK_END) == 10 << 30
+
+
+def test_only_an_attribute_of_another_file_system_may_be_dropped(tmp_path: Path) -> None:
+    with open(tmp_path / "backup", "wb") as file:
+        archive.Writer(file).add(archive.ABOUT, msgspec.json.encode(ABOUT))
+        for name in ("btrfs.compression", "security.capability"):
+            file.write(tar_members.header(tar_members.describe(name, tmp_path.stat(), {name: b"zstd"})))
+        file.write(tar_members.header(tarfile.TarInfo(archive.END)) + bytes(1024))
+    with closing(Reader(str(tmp_path / "backup"))) as backup:
+        backup.extract(str(tmp_path), lambda name: name == "btrfs.compression")
+        with pytest.raises(OSError, match=r"cannot set the extended attribute security\.capability"):
+            backup.extract(str(tmp_path), lambda name: name == "security.capability")
 
 
 def test_a_sparse_file_may_have_more_than_8_gib_of_data(tmp_path: Path) -> None:
