@@ -58,12 +58,12 @@ def remove(
     node: Annotated[list[str] | None, typer.Option(help="Only from this node; may be repeated.")] = None,
 ) -> None:
     """Remove images from every node, and from what nodes that are added later get."""
-    from argosy.deploy.lifecycle import image_changes
+    from argosy.deploy.lifecycle.image_loading import changes
     from argosy.deploy.spec.layout import Layout
 
     _check_nodes(name)
     with Progress().step(f"{len(images)} image(s) removed"):
-        image_changes.remove(Layout(name), images, node or ())
+        changes.remove(Layout(name), images, node or ())
 
 
 def list_(
@@ -100,9 +100,9 @@ def list_(
 
 def _load(layout: Layout, source: str, label: str, nodes: Sequence[str] = ()) -> None:
     """Load one source, and print notes about its images under `label`."""
-    from argosy.deploy.lifecycle import image_changes
+    from argosy.deploy.lifecycle.image_loading import changes
 
-    image_changes.load(layout, source, nodes, lambda note: print(f"{label}: {note}", file=sys.stderr))
+    changes.load(layout, source, nodes, lambda note: print(f"{label}: {note}", file=sys.stderr))
 
 
 def _check_nodes(name: str) -> None:

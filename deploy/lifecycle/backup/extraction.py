@@ -12,7 +12,7 @@ import tarfile
 from collections.abc import Iterable, Iterator
 from typing import IO, Final
 
-from argosy import open_files
+from argosy.daemon import open_files
 from argosy.deploy.lifecycle.backup import tar_members
 from argosy.deploy.lifecycle.backup.errors import BackupError
 from argosy.deploy.lifecycle.backup.writer import CHUNK_BYTES

@@ -14,7 +14,8 @@ import os
 from collections.abc import Iterator
 from typing import IO, Final
 
-from argosy import atomic_file, open_files
+from argosy import atomic_file
+from argosy.daemon import open_files
 from argosy.deploy.lifecycle.backup.errors import BackupError
 from argosy.host import RealRng
 

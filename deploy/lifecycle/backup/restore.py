@@ -14,7 +14,8 @@ from contextlib import closing, contextmanager, suppress
 from dataclasses import replace
 from typing import Final
 
-from argosy import atomic_file, open_files
+from argosy import atomic_file
+from argosy.daemon import open_files
 from argosy.daemon.flags import parse
 from argosy.deploy.images import local_registry
 from argosy.deploy.join import discovery

@@ -9,7 +9,7 @@ import tarfile
 from collections.abc import Callable, Iterator
 from typing import IO, Final
 
-from argosy import open_files
+from argosy.daemon import open_files
 from argosy.deploy.lifecycle.backup import checksum, tar_members
 from argosy.deploy.lifecycle.backup.errors import BackupError
 

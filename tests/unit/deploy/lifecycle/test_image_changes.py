@@ -13,7 +13,8 @@ from pathlib import Path
 import pytest
 
 from argosy.deploy.images import archives, builtin, catalog, oci
-from argosy.deploy.lifecycle import image_changes, image_loading
+from argosy.deploy.lifecycle import image_loading
+from argosy.deploy.lifecycle.image_loading import changes
 from argosy.deploy.lifecycle.launch import LaunchError
 from argosy.deploy.linux import netns
 from argosy.deploy.linux.polling import wait_until
@@ -72,7 +73,7 @@ class Nodes:
         return str(path)
 
     def load(self, *images: oci.Image, nodes: Sequence[str] = ()) -> None:
-        image_changes.load(self.layout, self.archive(oci.archive(images)), nodes, print)
+        changes.load(self.layout, self.archive(oci.archive(images)), nodes, print)
 
     def content(self, number: int) -> dict[str, str]:
         """Return what each image of a node was built from, leaving out unchanged built-in images."""
@@ -118,16 +119,16 @@ def test_an_archive_is_kept_until_its_last_tag_is_gone(nodes: Nodes, form: str) 
     data = (
         oci.archive([both]) if form == "oci" else docker_archive(replace(both, names=["app:dev", OTHER, "third:1"]))
     )
-    image_changes.load(nodes.layout, nodes.archive(data), (), print)
+    changes.load(nodes.layout, nodes.archive(data), (), print)
     nodes.load(image("v2", APP))
-    image_changes.remove(nodes.layout, ["third:1"])
+    changes.remove(nodes.layout, ["third:1"])
     nodes.boot(1)
     assert (nodes.content(1), nodes.archives()) == ({APP: "v2", OTHER: "v1"}, 2)
     for _ in range(2):
-        image_changes.remove(nodes.layout, ["other:1"])
+        changes.remove(nodes.layout, ["other:1"])
     assert (nodes.content(1), nodes.archives()) == ({APP: "v2"}, 1)
     with pytest.raises(LaunchError, match=r"there is no image docker\.io/library/never:latest"):
-        image_changes.remove(nodes.layout, ["app:dev", "never"])
+        changes.remove(nodes.layout, ["app:dev", "never"])
     assert nodes.content(1) == {APP: "v2"}
 
 
@@ -136,13 +137,13 @@ def test_a_stopped_node_catches_up_and_a_builtin_image_can_be_replaced(nodes: No
     nodes.load(image("v1", APP, OTHER))
     nodes.running.clear()
     nodes.load(image("v2", APP, SHELL))
-    image_changes.remove(nodes.layout, [OTHER])
+    changes.remove(nodes.layout, [OTHER])
     for _ in range(2):
         nodes.boot(1)
         assert nodes.content(1) == {APP: "v2", SHELL: "v2"}
     with pytest.raises(LaunchError, match="comes with Argosy"):
-        image_changes.remove(nodes.layout, [builtin.PAUSE_IMAGE])
-    image_changes.remove(nodes.layout, ["busybox"])
+        changes.remove(nodes.layout, [builtin.PAUSE_IMAGE])
+    changes.remove(nodes.layout, ["busybox"])
     assert nodes.content(1) == {APP: "v2"}
     assert SHELL in image_loading.Ctr(nodes.socket(1)).names()
 
@@ -154,7 +155,7 @@ def test_an_image_for_one_node_follows_load_order_too(nodes: Nodes) -> None:
     nodes.boot(2)
     assert (nodes.content(1), nodes.content(2)) == ({APP: "v2", OTHER: "v2"}, {APP: "v1"})
     nodes.load(image("v1", APP))
-    image_changes.remove(nodes.layout, [APP], ["node-2"])
+    changes.remove(nodes.layout, [APP], ["node-2"])
     assert (nodes.content(1), nodes.content(2)) == ({APP: "v1", OTHER: "v2"}, {})
     image_loading.forget_node(nodes.layout, "node-1")
     assert (set(catalog.read(nodes.layout.loaded_images).for_node("node-1")), nodes.archives()) == ({APP}, 1)
@@ -165,7 +166,7 @@ def test_an_archive_that_containerd_rejects_changes_nothing(nodes: Nodes) -> Non
     nodes.load(image("v1", APP))
     damaged = nodes.archive(oci.archive([image("broken", APP, OTHER)]).replace(b"broken\0", b"kaputt\0"))
     with pytest.raises(LaunchError, match=f"node-1: cannot import .* from {damaged}"):
-        image_changes.load(nodes.layout, damaged, (), print)
+        changes.load(nodes.layout, damaged, (), print)
     assert (nodes.content(1), nodes.archives()) == ({APP: "v1"}, 1)
 
 
