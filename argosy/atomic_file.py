@@ -14,25 +14,29 @@ from typing import BinaryIO
 
 
 @contextlib.contextmanager
-def replacing(path: str, mode: int, *, suffix: str = ".new") -> Iterator[BinaryIO]:
-    """Yield a file that replaces `path` when the block ends without an error. Raises OSError."""
-    temporary = path + suffix
-    # Creating it exclusively means that a link which someone put there is never followed.
+def renamed(temporary: str, path: str) -> Iterator[None]:
+    """Rename the file that the block creates as `temporary` to `path`, or remove it after an error."""
     with contextlib.suppress(FileNotFoundError):
         os.unlink(temporary)
-    fd = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, mode)
     try:
-        with os.fdopen(fd, "wb") as file:
-            os.fchmod(fd, mode)
-            yield file
-            file.flush()
-            os.fsync(fd)
+        yield
+        _sync(temporary)
         os.rename(temporary, path)
     except BaseException:
         with contextlib.suppress(OSError):
             os.unlink(temporary)
         raise
     sync_parent(path)
+
+
+@contextlib.contextmanager
+def replacing(path: str, mode: int, *, suffix: str = ".new") -> Iterator[BinaryIO]:
+    """Yield a file that replaces `path` when the block ends without an error. Raises OSError."""
+    # Creating it exclusively means that a link which someone put there is never followed.
+    flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC
+    with renamed(path + suffix, path), open(os.open(path + suffix, flags, mode), "wb") as file:
+        os.fchmod(file.fileno(), mode)
+        yield file
 
 
 def write(path: str, data: bytes, mode: int) -> None:
@@ -56,8 +60,12 @@ def remove(path: str) -> None:
 def sync_parent(path: str) -> None:
     """Make the creation, renaming or removal of `path` durable, where its directory can be read and synced."""
     with contextlib.suppress(OSError):
-        fd = os.open(os.path.dirname(path) or ".", os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-        try:
-            os.fsync(fd)
-        finally:
-            os.close(fd)
+        _sync(os.path.dirname(path) or ".")
+
+
+def _sync(path: str) -> None:
+    fd = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
+    try:
+        os.fsync(fd)
+    finally:
+        os.close(fd)

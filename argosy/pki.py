@@ -17,6 +17,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from argosy import atomic_file
 from argosy.host import Host
 
 AUTHORITY_S = 3650 * 86400.0
@@ -47,12 +48,7 @@ class KeyPair:
 def write_file(path: str, data: bytes, mode: int) -> None:
     """Write a file whole or not at all; nobody without the right to read it ever can."""
     os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
-    temporary = path + ".new"
-    fd = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, mode)
-    with os.fdopen(fd, "wb") as file:
-        os.fchmod(fd, mode)
-        file.write(data)
-    os.rename(temporary, path)
+    atomic_file.write(path, data, mode)
 
 
 class Authority:

@@ -19,10 +19,13 @@ async def serve(
 ) -> asyncio.Server:
     """`save_store` writes a snapshot to a file that is there. Raises OSError."""
 
+    stopping = asyncio.Event()
+
     async def ping(_request: Mapping[str, Any]) -> control_socket.Answer:
-        return {"pid": os.getpid()}
+        return {"pid": os.getpid(), "stopping": stopping.is_set()}
 
     async def end(_request: Mapping[str, Any]) -> control_socket.Answer:
+        stopping.set()
         stop()
         return {"pid": os.getpid()}
 

@@ -10,6 +10,7 @@ from typing import Final
 
 import msgspec
 
+from argosy import atomic_file
 from argosy.recording.file import VERSION, RecordingError
 
 SETTINGS: Final = "recording.json"
@@ -61,6 +62,8 @@ def in_force(folder: str) -> Settings | None:
 def begin(folder: str, new: Settings) -> None:
     """In the place of the recording that is there. Raises OSError."""
     os.makedirs(folder, mode=0o700, exist_ok=True)
+    # The settings go first, so that a recording that has lost some of its segments cannot be saved.
+    atomic_file.remove(f"{folder}/{SETTINGS}")
     for part, numbers in segments(folder).items():
         for number in numbers:
             with contextlib.suppress(FileNotFoundError):
@@ -70,10 +73,7 @@ def begin(folder: str, new: Settings) -> None:
 
 def put(folder: str, new: Settings) -> None:
     """Raises OSError."""
-    path = f"{folder}/{SETTINGS}"
-    with open(os.open(f"{path}.new", os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600), "wb") as file:
-        file.write(msgspec.json.encode(new))
-    os.rename(f"{path}.new", path)
+    atomic_file.write(f"{folder}/{SETTINGS}", msgspec.json.encode(new), 0o600)
 
 
 def segments(folder: str) -> dict[str, list[int]]:

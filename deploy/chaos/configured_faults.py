@@ -13,6 +13,7 @@ import sys
 import threading
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any, Final
 
 from argosy import logs
@@ -20,6 +21,7 @@ from argosy.daemon.flags import option, parse
 from argosy.deploy.chaos import inject
 from argosy.deploy.chaos.fault import Fault, FaultError
 from argosy.deploy.linux import netns
+from argosy.deploy.linux.files import write_private
 from argosy.deploy.spec.layout import Layout
 from argosy.host import real_host
 
@@ -51,8 +53,7 @@ def begin(layout: Layout, steps: Sequence[Mapping[str, Any]]) -> None:
         except FaultError as error:
             raise FaultError(f"faults[{at}] {step['kind']}: {error}") from None
     path = f"{layout.run}/{LOG}.json"
-    with open(path, "w", encoding="utf-8") as file:
-        json.dump(sorted(steps, key=lambda step: float(step.get("at_s", 0))), file)
+    write_private(path, json.dumps(sorted(steps, key=lambda step: float(step.get("at_s", 0)))))
     line = ["--name", layout.name, "--steps", path, "--log-file", layout.log(LOG)]
     with open(layout.error_log(LOG), "ab") as output:
         subprocess.Popen(
@@ -71,6 +72,10 @@ def main() -> None:
     layout, clock = Layout(config.name), real_host().clock
     with open(config.steps, encoding="utf-8") as file:
         steps = json.load(file)
+    try:
+        Path(f"{config.steps}.begun").touch(exist_ok=False)
+    except FileExistsError:
+        return  # An `up` that was interrupted at its very end has started the schedule already.
     begun_s = clock.monotonic()
     for step in steps:
         threading.Event().wait(max(0.0, begun_s + step.get("at_s", 0.0) - clock.monotonic()))

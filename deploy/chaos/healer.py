@@ -33,8 +33,14 @@ def main() -> int:
     config = parse(Config, "argosy.deploy.chaos.healer", "Heals a fault when its time is over.")
     logs.setup(config.log_level, config.log_file)
     layout, clock = Layout(config.name), real_host().clock
-    until_s = next((item.until_s for item in journal.faults(layout) if item.id == config.fault), 0.0)
+
+    def end_s() -> float:
+        return next((item.until_s for item in journal.faults(layout) if item.id == config.fault), 0.0)
+
+    until_s = end_s()
     threading.Event().wait(max(0.0, until_s - clock.monotonic()))
+    if not until_s or end_s() != until_s:
+        return 0  # The fault was healed by an interrupted command, and its ID may be another's by now.
     try:
         for fault in inject.heal(inject.cluster_of(layout), [config.fault]):
             log.info("healed", fault=fault.id, kind=fault.kind)

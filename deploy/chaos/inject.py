@@ -19,12 +19,14 @@ from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError
 from argosy.deploy.chaos.kinds import kind_of
 from argosy.deploy.linux import children, netns
+from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.cluster import current
 from argosy.deploy.spec.layout import Layout
 from argosy.host import real_host
 
 FOREVER: Final = 0.0
 LONGEST_S: Final = 7 * 86400.0
+RESTART_S: Final = 30.0
 log = logs.get("deploy.chaos.inject")
 
 
@@ -56,6 +58,7 @@ def inject(cluster: LocalCluster, fault: Fault, for_s: float = FOREVER) -> Fault
     """
     kind = kind_of(fault.kind)
     with journal.lock(cluster.layout):
+        _undo_interrupted(cluster, fault)
         fault = check(cluster, fault, for_s)
         if not kind.lasts(fault):
             kind.apply(cluster, fault)
@@ -70,7 +73,24 @@ def inject(cluster: LocalCluster, fault: Fault, for_s: float = FOREVER) -> Fault
         except BaseException:
             _heal(cluster, fault)
             raise
+        journal.settle(cluster.layout, fault)
     return fault
+
+
+def _undo_interrupted(cluster: LocalCluster, wanted: Fault) -> None:
+    """Heal what an interrupted command has left of a fault of this kind, so that running it again adds no second."""
+
+    def is_possible() -> bool:
+        with contextlib.suppress(FaultError):
+            check(cluster, wanted)
+            return True
+        return False
+
+    for fault in journal.unsettled(cluster.layout):
+        if fault.kind == wanted.kind:
+            _heal(cluster, fault)
+            # A process that the fault kept down takes a moment to run again.
+            wait_until(is_possible, RESTART_S, poll_s=0.1)
 
 
 def heal(cluster: LocalCluster, ids: Sequence[str] = ()) -> list[Fault]:
@@ -118,10 +138,11 @@ def _heal(cluster: LocalCluster, fault: Fault) -> None:
     """With the journal held. A fault whose healing was cut off is healed again."""
     fault = next((item for item in journal.faults(cluster.layout) if item.id == fault.id), fault)
     journal.put(cluster.layout, replace(fault, healing=True))
+    journal.settle(cluster.layout, fault)
     kind_of(fault.kind).heal(cluster, fault)
-    journal.remove(cluster.layout, fault)
-    recorded.tell(cluster.layout, fault, "healed")
     _end_healer(cluster.layout, fault)
+    recorded.tell(cluster.layout, fault, "healed")
+    journal.remove(cluster.layout, fault)
 
 
 def _start_healer(layout: Layout, fault: Fault) -> None:

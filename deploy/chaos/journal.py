@@ -7,10 +7,12 @@ import json
 import os
 from collections.abc import Iterator
 from dataclasses import replace
+from pathlib import Path
 
 from argosy.deploy.chaos.fault import Fault, FaultError
 from argosy.deploy.linux import locks
 from argosy.deploy.spec.layout import Layout
+from argosy.places import which
 
 
 @contextlib.contextmanager
@@ -41,10 +43,34 @@ def in_force(layout: Layout) -> list[Fault]:
     return [fault for fault in faults(layout) if not fault.healing]
 
 
+def unsettled(layout: Layout) -> list[Fault]:
+    """Return the faults whose injection or healing has begun and has not finished. Raises FaultError."""
+    return [fault for fault in faults(layout) if fault.healing or os.path.exists(_injecting(layout, fault))]
+
+
+def check_settled(layout: Layout) -> None:
+    """Raise FaultError if a command that no longer runs has left a fault half injected or half healed."""
+    if not unsettled(layout):
+        return
+    with contextlib.suppress(BlockingIOError), locks.hold(f"{layout.run}/chaos.lock", wait=False):
+        for fault in unsettled(layout):
+            raise FaultError(
+                f"fault {fault.id} ({fault.kind}) is only partly in force, because a command was interrupted or "
+                f"failed; run that command again, or `argosy chaos heal {fault.id}{which(layout.name)}`"
+            )
+
+
+def settle(layout: Layout, fault: Fault) -> None:
+    """Record that a fault which `add` has recorded is no longer being injected."""
+    with contextlib.suppress(FileNotFoundError):
+        os.unlink(_injecting(layout, fault))
+
+
 def add(layout: Layout, fault: Fault) -> Fault:
-    """Write a new one down; gives it with its id."""
+    """Record a new fault as being injected, until `settle`, and return it with its ID."""
     numbers = [int(os.path.basename(path).partition(".")[0]) for path in _files(layout)]
     fault = replace(fault, id=str(max(numbers, default=0) + 1))
+    Path(_injecting(layout, fault)).touch()
     put(layout, fault)
     return fault
 
@@ -59,6 +85,10 @@ def put(layout: Layout, fault: Fault) -> None:
 def remove(layout: Layout, fault: Fault) -> None:
     with contextlib.suppress(FileNotFoundError):
         os.unlink(_path(layout, fault.id))
+
+
+def _injecting(layout: Layout, fault: Fault) -> str:
+    return f"{layout.chaos}/{fault.id}.injecting"
 
 
 def _path(layout: Layout, id_: str) -> str:

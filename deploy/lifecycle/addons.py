@@ -19,6 +19,7 @@ from argosy.client import Client
 from argosy.control_plane.ingress import nginx_modules, nginx_versions
 from argosy.deploy.images import local_registry
 from argosy.deploy.lifecycle import bring_up, control_socket, gateway_api, launch, registry_hosting
+from argosy.deploy.lifecycle.crash_safety import unfinished
 from argosy.deploy.lifecycle.host_access import published_ports
 from argosy.deploy.linux import netns, time_limits
 from argosy.deploy.linux.polling import wait_until
@@ -55,7 +56,7 @@ def check(addon: Addon, config: ClusterConfig) -> None:
         raise AddonError(f"add-on {addon.name}: {why}; install a newer nginx")
 
 
-def add(layout: Layout, wanted: Sequence[Addon]) -> ClusterConfig:
+def add(layout: Layout, wanted: Sequence[Addon], change: unfinished.Change) -> ClusterConfig:
     """Returns once they work; those that are there already are made whole. Raises AddonError, ConfigError,
     ControlError, NotUp, LaunchError."""
     config = before = _running(layout)
@@ -66,9 +67,10 @@ def add(layout: Layout, wanted: Sequence[Addon]) -> ClusterConfig:
     config = published_ports.with_ingress_port(config)
     if config != before:
         published_ports.check_change(before, config)
+    for item in wanted:
+        change.begin("addons add", item.name)
     asyncio.run(_make_objects(layout, config))
-    if config != before:
-        launch.reload(config, layout)
+    launch.reload(config, layout)
     asyncio.run(_await_kinds(layout, config, [kind for item in wanted for kind in item.kinds]))
     launch.await_well(layout)
     if REGISTRY in wanted:
@@ -87,11 +89,15 @@ def add(layout: Layout, wanted: Sequence[Addon]) -> ClusterConfig:
     return config
 
 
-def remove(layout: Layout, unwanted: Sequence[Addon]) -> list[str]:
+def remove(layout: Layout, unwanted: Sequence[Addon], change: unfinished.Change) -> list[str]:
     """Gives what stays, as it is the users' own. Raises ConfigError, ControlError, NotUp."""
     config = before = _running(layout)
-    gone = [item for item in unwanted if item.is_added(before)]
+    # An add-on that was half added or half removed is off in the configuration, but may still have objects.
+    begun = {record.subject for record in unfinished.left(layout, unfinished.ADDONS)}
+    gone = [item for item in unwanted if item.is_added(before) or item.name in begun]
     for item in gone:
+        change.begin("addons remove", item.name)
+        before = before if item.switch.is_on(before) else item.switch.turned(before, on=True)
         config = item.switch.turned(config, on=False)
     if not gone:
         return []

@@ -15,6 +15,7 @@ import sys
 from typing import Final
 
 from argosy.deploy.lifecycle import cleanup, launch
+from argosy.deploy.lifecycle.crash_safety import transitions
 from argosy.deploy.lifecycle.credentials import certificates
 from argosy.deploy.linux import netns, time_limits
 from argosy.deploy.machine import preflight
@@ -66,7 +67,7 @@ class Starting:
 
     def finish(self) -> None:
         """Let it go on, and wait until the API answers. Raises LaunchError with the end of its log."""
-        with self._link, self._listener:
+        with self._link, self._listener, transitions.starting(self._layout, self._process.pid):
             self._is_told = True
             with contextlib.suppress(BrokenPipeError):
                 socket.send_fds(self._link, [b"go"], [self._listener.fileno()])

@@ -11,7 +11,9 @@ import json
 import os
 import shutil
 import signal
+from collections.abc import Callable
 
+from argosy import atomic_file
 from argosy.deploy.linux import cgroups, children, netns
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.network.network import every_network
@@ -37,7 +39,7 @@ def processes(layout: Layout) -> list[int]:
     for path in _namespaces(layout):
         with contextlib.suppress(OSError):
             namespaces.add(os.stat(path).st_ino)
-    found = set(cgroups.pids(layout.cgroup)) | _written_down(layout)
+    found = set(cgroups.pids(layout.cgroup)) | recorded_children(layout)
     for entry in os.listdir("/proc"):
         if entry.isdigit() and _belongs(int(entry), layout, namespaces):
             found.add(int(entry))
@@ -45,13 +47,14 @@ def processes(layout: Layout) -> list[int]:
     return sorted(found)
 
 
-def remove(layout: Layout) -> None:
-    """Kill what runs, then remove namespaces, control groups, mounts and files. Raises CleanupError.
+def disown(layout: Layout) -> None:
+    """Remove the configuration. Every removal begins so: if it is interrupted, it leaves leftovers, not a cluster."""
+    atomic_file.remove(layout.config_file)
 
-    The configuration goes first: what an interrupted removal leaves is leftovers, not a cluster.
-    """
-    with contextlib.suppress(FileNotFoundError):
-        os.unlink(layout.config_file)
+
+def remove(layout: Layout) -> None:
+    """Kill what runs, then remove namespaces, control groups, mounts and files. Raises CleanupError."""
+    disown(layout)
 
     def gone() -> bool:
         left = processes(layout)
@@ -65,13 +68,25 @@ def remove(layout: Layout) -> None:
         raise CleanupError(f"processes do not end: {', '.join(str(pid) for pid in processes(layout))}")
     if os.geteuid() == 0:
         _remove_surroundings(layout)
+    _mark_logs(layout)
     for folder in (layout.run, layout.state):
         shutil.rmtree(folder, ignore_errors=True)
         if os.path.exists(folder):
             raise CleanupError(f"{folder} cannot be removed")
         with contextlib.suppress(OSError):
             os.rmdir(os.path.dirname(folder))
-    with contextlib.suppress(FileNotFoundError), open(f"{layout.logs}/{REMOVED}", "w"):
+    _mark_logs(layout)  # Again, in case the disk was full.
+
+
+def remove_leftovers(layout: Layout, say: Callable[[str], contextlib.AbstractContextManager[object]]) -> None:
+    """Remove what an interrupted removal or first start has left of a cluster that has no configuration."""
+    if exists(layout):
+        with say("leftovers are removed"):
+            remove(layout)
+
+
+def _mark_logs(layout: Layout) -> None:
+    with contextlib.suppress(OSError), open(f"{layout.logs}/{REMOVED}", "a"):
         pass
 
 
@@ -128,8 +143,8 @@ def mounts_below(folders: tuple[str, ...]) -> list[str]:
     return sorted(found, reverse=True)
 
 
-def _written_down(layout: Layout) -> set[int]:
-    """Children that a supervisor noted and that are still the same processes."""
+def recorded_children(layout: Layout) -> set[int]:
+    """Return the children that a supervisor recorded and that still run."""
     try:
         with open(layout.children_file, encoding="utf-8") as file:
             read = json.load(file)

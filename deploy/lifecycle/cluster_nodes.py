@@ -12,7 +12,7 @@ from typing import Final
 
 from argosy.deploy.lifecycle.launch import LaunchError, reload, tail
 from argosy.deploy.linux.polling import wait_until
-from argosy.deploy.spec.cluster import ConfigError, current
+from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, NodeConfig, current
 from argosy.deploy.spec.layout import Layout
 
 REMOVED_S: Final = 60.0
@@ -31,21 +31,28 @@ def start_node(layout: Layout, name: str) -> None:
 def add_node(
     layout: Layout, name: str, *, cpus: float, memory_bytes: int, disk_bytes: int = 0, flags: tuple[str, ...] = ()
 ) -> str:
-    """Gives the new node's name; `flags` are its agent's. Raises ConfigError where nodes are machines."""
+    """Add a node whose kubelet has these `flags`, and return its name. Raises ConfigError."""
     config = current(layout)
-    if config.api_only:
-        raise ConfigError(f"cluster {layout.name!r} is an API only (`up --api-only`): it has no nodes of its own")
-    if not config.is_on_lan:
-        raise ConfigError(f"the nodes of cluster {layout.name!r} are machines: `argosy join` on a machine adds it")
-    node = config.next_node(name, cpus=cpus, memory_bytes=memory_bytes, disk_bytes=disk_bytes)
+    node = new_node(config, name, cpus=cpus, memory_bytes=memory_bytes, disk_bytes=disk_bytes)
     reload(config.with_node(replace(node, flags=flags)), layout)
     return node.name
+
+
+def new_node(config: ClusterConfig, name: str, *, cpus: float, memory_bytes: int, disk_bytes: int) -> NodeConfig:
+    """Return the node that would be added. Raises ConfigError if the cluster cannot have it."""
+    if config.api_only:
+        raise ConfigError(f"cluster {config.name!r} is an API only (`up --api-only`): it has no nodes of its own")
+    if not config.is_on_lan:
+        raise ConfigError(f"the nodes of cluster {config.name!r} are machines: `argosy join` on a machine adds it")
+    return config.next_node(name, cpus=cpus, memory_bytes=memory_bytes, disk_bytes=disk_bytes)
 
 
 def remove_node(layout: Layout, name: str) -> None:
     """Have a node leave for good, which the supervisor sees to. Raises ConfigError, ControlError."""
     config = current(layout)
-    reload(config.with_node(replace(config.node(name), leaving=True)), layout)
+    if any(node.name == name for node in config.nodes):  # An earlier request may have been carried out by now.
+        config = config.with_node(replace(config.node(name), leaving=True))
+    reload(config, layout)
 
 
 def await_removed(layout: Layout, name: str) -> None:

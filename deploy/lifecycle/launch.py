@@ -175,6 +175,7 @@ def stop(layout: Layout) -> None:
         from argosy.deploy.chaos import inject
 
         inject.heal_leftovers(layout)
+    cleanup.disown(layout)
     with contextlib.suppress(control_socket.ControlError):
         _end_supervisor(layout, remove=True)
     cleanup.remove(layout)

@@ -31,6 +31,7 @@ def start(layout: Layout, limit_bytes: int = DEFAULT_LIMIT_BYTES) -> bool:
     if not config.has_control_plane:
         raise RecordingError("this machine is only a node: record on one that has an API server")
     if is_on(layout):
+        switch.call_all(layout.recording)  # An interrupted start may not have told the processes.
         return False
     if not _api_servers(switch.call_all(layout.recording)):
         raise RecordingError(
@@ -50,6 +51,7 @@ def stop(layout: Layout) -> bool:
     cluster.current(layout)
     settings = folder.in_force(layout.recording)
     if settings is None:
+        switch.call_all(layout.recording)  # An interrupted stop may not have told the processes.
         return False
     # The first call has all written that happened so far; a follower is done soon after it sees the end.
     missing_s = _missing_since(layout)

@@ -20,7 +20,7 @@ from argosy.deploy.spec.layout import Layout
 
 
 def renew(layout: Layout, config: ClusterConfig) -> None:
-    """Raises OSError, ConfigError."""
+    """Give the running nodes the registries of the configuration. Raises OSError, ConfigError."""
     pids = cluster_nodes.node_pids(layout)
     for node in config.nodes:
         if node.name in pids:
@@ -43,16 +43,20 @@ def _renew_node(pid: int, files: dict[str, str], mounts: Sequence[Mount]) -> Non
     root = f"/proc/{pid}/root"
     for folder in (CERTS, loopback_registries.FOLDER):
         _forget(root, folder, mounts)
-    is_same = _read(root + containerd.CONFIG) == files[containerd.CONFIG]
+    # The mark outlives a command that is killed after it has written the file and before containerd has read it.
+    mark = f"{root}{containerd.CONFIG}.unread"
+    if _read(root + containerd.CONFIG) != files[containerd.CONFIG]:
+        write_private(mark, "")
     for path, text in files.items():
         write_private(root + path, text)
-    if is_same:
+    if not os.path.exists(mark):
         return
     outer = host_pids(pid)
     for service in services(root):
         if service["name"] == "containerd" and service["pid"] in outer:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(outer[service["pid"]], signal.SIGTERM)
+    os.unlink(mark)
 
 
 def _read(path: str) -> str:

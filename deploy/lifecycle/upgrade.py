@@ -28,11 +28,12 @@ def end_former_supervisor(layout: Layout) -> bool:
     pid = supervisor_pid(layout)
     if FORMER_SUPERVISOR not in children.command_line(pid):
         return False
+    # The supervisor goes last: as long as it runs, the next `up` repeats these steps.
+    _show_nodes_what_changed()
+    _exchange_agents(layout)
     with contextlib.suppress(ProcessLookupError):
         os.kill(pid, signal.SIGKILL)
     wait_until(lambda: children.start_ticks(pid) == 0, time_limits.step_s(END_S))
-    _show_nodes_what_changed()
-    _exchange_agents(layout)
     return True
 
 

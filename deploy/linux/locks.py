@@ -51,12 +51,10 @@ def hold_by_presence(path: str, patience_s: float) -> Iterator[None]:
     def make() -> bool:
         nonlocal held
         try:
-            held = os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
+            held = _create_marked(path)
         except FileExistsError:
             _remove_left_behind(path)
             return False
-        fcntl.flock(held, fcntl.LOCK_EX)
-        os.write(held, OURS)
         return True
 
     if not wait_until(make, patience_s):
@@ -67,6 +65,33 @@ def hold_by_presence(path: str, patience_s: float) -> Iterator[None]:
         with contextlib.suppress(FileNotFoundError):
             os.unlink(path)
         os.close(held)
+
+
+def _create_marked(path: str) -> int:
+    """Create a lock file that is locked and marked as ours, and return its descriptor. Raises FileExistsError.
+
+    The file gets its name last: an empty one left by a killed process could not be told from kubectl's.
+    """
+    with contextlib.ExitStack() as opened:
+        try:
+            directory = os.open(os.path.dirname(path) or ".", os.O_PATH | os.O_CLOEXEC)
+            opened.callback(os.close, directory)
+            fd = os.open(".", os.O_RDWR | os.O_TMPFILE | os.O_CLOEXEC, 0o600, dir_fd=directory)
+            opened.callback(os.close, fd)
+            _mark(fd)
+            os.link(f"/proc/self/fd/{fd}", os.path.basename(path), dst_dir_fd=directory)
+        except FileExistsError:
+            raise
+        except OSError:  # The file system has no unnamed files.
+            fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
+            opened.callback(os.close, fd)
+            _mark(fd)
+        return os.dup(fd)
+
+
+def _mark(fd: int) -> None:
+    fcntl.flock(fd, fcntl.LOCK_EX)
+    os.write(fd, OURS)
 
 
 def _remove_left_behind(path: str) -> None:

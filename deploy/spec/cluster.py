@@ -14,6 +14,7 @@ from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any, Final
 
+from argosy import atomic_file
 from argosy.deploy.spec import restore_marker
 from argosy.deploy.spec.layout import (
     CLUSTER_CIDR,
@@ -350,22 +351,17 @@ def save(config: ClusterConfig, layout: Layout) -> None:
             del written[name]  # an older release reads the rest
     if not config.kubelet:
         del written["kubelet"]
-    temporary = layout.config_file + ".new"
-    with open(temporary, "w", encoding="utf-8") as file:
-        json.dump(written, file, indent=1)
-        file.flush()
-        os.fsync(file.fileno())
-    os.rename(temporary, layout.config_file)
+    atomic_file.write(layout.config_file, json.dumps(written, indent=1).encode(), 0o644)
 
 
 def load(layout: Layout) -> ClusterConfig | None:
     """What `save` wrote; None when there is none. Raises ConfigError when it cannot be read."""
     try:
         if (marker := restore_marker.abandoned(layout)) and not marker.has_all_files:
-            name = which(layout.name)
             raise ConfigError(
-                f"the restore of cluster {layout.name!r} was interrupted; run `argosy restore {marker.file}{name}` "
-                f"again to finish it, or `argosy down{name}` to remove the cluster"
+                f"the restore of cluster {layout.name!r} was interrupted; "
+                f"run `argosy restore {marker.file}{which(layout.name)}` again to finish it, "
+                f"or `argosy down{which(layout.name)}` to remove the cluster"
             )
         with open(layout.config_file, "rb") as file:
             return parse(file.read())

@@ -219,6 +219,11 @@ class Layout:
         return f"{self.run}/supervisor.pid"
 
     @property
+    def starting_file(self) -> str:
+        """Names the supervisor from when it is told to start until it listens."""
+        return f"{self.run}/starting.json"
+
+    @property
     def control_socket(self) -> str:
         return f"{self.run}/control.sock"
 

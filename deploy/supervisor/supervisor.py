@@ -181,7 +181,7 @@ class Supervisor:
     # ---- requests
 
     async def _ping(self, request: Mapping[str, Any]) -> control_socket.Answer:
-        return {"pid": os.getpid(), "steps": self.steps}
+        return {"pid": os.getpid(), "steps": self.steps, "stopping": self._stopping.is_set()}
 
     async def _status(self, request: Mapping[str, Any]) -> control_socket.Answer:
         from argosy.deploy.supervisor.status import brief, report

@@ -27,6 +27,7 @@ def backup(
     cluster's keys and Secrets."""
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.backup import create
+    from argosy.deploy.lifecycle.crash_safety import transitions
     from argosy.deploy.spec.layout import Layout
 
     *names, file = words
@@ -34,7 +35,7 @@ def backup(
         raise ValueError(f"one file is written, not {', '.join(words)}")
     name = names[0] if names else name
     layout = Layout(name)
-    with launch.changing(layout):
+    with transitions.changing(layout):
         config = launch.current(layout)
         create.check(config, with_disks=with_disks)
         with Progress().step(f"cluster {name!r} is saved"):

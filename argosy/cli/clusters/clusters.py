@@ -36,7 +36,8 @@ def clusters(output: Annotated[str, typer.Option("-o", "--output", help="text, j
 def _describe(name: str) -> dict[str, str | int]:
     """`leftovers` are what is left of one that was not removed to its end."""
     from argosy.deploy.lifecycle import launch
-    from argosy.deploy.spec import cluster
+    from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
+    from argosy.deploy.spec import cluster, restore_marker
     from argosy.deploy.spec.layout import Layout
 
     layout = Layout(name)
@@ -44,6 +45,13 @@ def _describe(name: str) -> dict[str, str | int]:
         config = cluster.load(layout)
     except cluster.ConfigError:
         config = None
-    state = "running" if launch.is_running(layout) else "stopped" if config is not None else "leftovers"
+    if config is None:
+        state = "leftovers"
+    elif unfinished.interrupted(layout) or restore_marker.abandoned(layout):
+        state = "interrupted"
+    elif not launch.is_running(layout):
+        state = "stopped"
+    else:
+        state = "stopping" if transitions.is_stopping(layout) else "running"
     nodes, stores = (len(config.nodes) + config.hollow_nodes, config.stores) if config is not None else (0, 0)
     return {"name": name, "state": state, "nodes": nodes, "stores": stores, "context": context_name(name)}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 from typing import TYPE_CHECKING, Annotated
 
@@ -28,22 +29,30 @@ def down(
 ) -> None:
     """Stop a cluster and remove everything of it but its logs, whatever state it is in."""
     from argosy.deploy.lifecycle import cleanup, launch, systemd
+    from argosy.deploy.lifecycle.crash_safety import unfinished
     from argosy.deploy.lifecycle.credentials import user_kubeconfigs
     from argosy.deploy.spec.layout import Layout
 
     layout = Layout(name)
     is_root = os.geteuid() == 0
-    if is_root:
-        _leave_others(layout, force=force)
-        systemd.remove(layout)
-    if not cleanup.exists(layout):
-        user_kubeconfigs.remove(os.environ, name)
-        print(f"There is no cluster {name!r}." if is_root else f"You have no cluster {name!r}; root may: try sudo.")
-        return
-    progress = Progress()
-    with launch.changing(layout), progress.step(f"cluster {name!r} is removed"):
-        launch.stop(layout)
-    print(f"Its logs are in {layout.logs}.")
+    with unfinished.Change(layout) as change:
+        if os.path.exists(layout.config_file):
+            with contextlib.suppress(OSError):  # A full disk must not keep a cluster from being removed.
+                change.begin("down")
+        if is_root:
+            _leave_others(layout, force=force)
+            systemd.remove(layout)
+        if cleanup.exists(layout):
+            with launch.changing(layout), Progress().step(f"cluster {name!r} is removed"):
+                launch.stop(layout)
+            print(f"Its logs are in {layout.logs}.")
+        else:
+            if os.path.exists(layout.lock_file) or os.path.exists(layout.renewal_lock_file):
+                with launch.changing(layout):  # Releasing the lock removes the files that a killed command has left.
+                    pass
+            print(
+                f"There is no cluster {name!r}." if is_root else f"You have no cluster {name!r}; root may: try sudo."
+            )
     # What a kubeconfig is like does not change that the cluster is gone.
     user_kubeconfigs.remove(os.environ, name)
 

@@ -16,7 +16,8 @@ def register(app: typer.Typer) -> None:
 
 def stop(name: NameOption = DEFAULT_NAME) -> None:
     """Stop a cluster and keep all that it has: objects, volumes, images. Pods have up to 30 s to end."""
-    from argosy.deploy.lifecycle import launch, systemd
+    from argosy.deploy.lifecycle import cleanup, launch, systemd
+    from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.spec.layout import Layout
     from argosy.places import which
 
@@ -26,8 +27,11 @@ def stop(name: NameOption = DEFAULT_NAME) -> None:
         # Before the lock is taken, because a start by the unit holds it.
         with Progress().step(f"{systemd.unit_name(layout)} is stopped"):
             systemd.stop(layout)
-    with launch.changing(layout):
+    with transitions.changing(layout, unfinished.FINISHED_BY_UP):
         config = launch.current(layout)
+        if not launch.is_running(layout) and cleanup.recorded_children(layout):
+            # The supervisor was killed, and its children live on. A new one adopts them and stops them in order.
+            transitions.start_supervisor(layout)
         if launch.is_running(layout):
             with Progress().step(f"cluster {name!r} is stopped"):
                 launch.halt(layout)

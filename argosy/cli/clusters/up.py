@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 import os
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from dataclasses import asdict, replace
 from typing import TYPE_CHECKING, Any
 
 import typer
@@ -20,6 +20,7 @@ from argosy.cli.options import DEFAULT_NAME, command_of, own_name
 from argosy.cli.progress import Progress
 
 if TYPE_CHECKING:
+    from argosy.cli.startup.resume import Plan
     from argosy.deploy.config.file_settings import FileSettings
     from argosy.deploy.lifecycle.head_start import HeadStart
     from argosy.deploy.lifecycle.manifests import Manifest
@@ -52,8 +53,8 @@ def _head_start(options: Options) -> contextlib.AbstractContextManager[HeadStart
 
 def _up(options: Options, begun: HeadStart | None) -> None:
     from argosy.cli.cluster_config import changes
-    from argosy.cli.startup import manifests, other_cni, processes
-    from argosy.deploy.lifecycle import launch
+    from argosy.cli.startup import manifests, other_cni, resume
+    from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.machine import preflight
     from argosy.deploy.spec import cluster, external_store, restore_marker
     from argosy.deploy.spec.layout import Layout
@@ -71,33 +72,29 @@ def _up(options: Options, begun: HeadStart | None) -> None:
     if options.in_memory:
         raise ValueError("--in-memory: only with --api-only")
     files = external_store.Files(options.etcd_ca, options.etcd_certificate, options.etcd_key)
-    with launch.changing(layout) if os.geteuid() == 0 else progress.step("check"):
-        existing = cluster.load(layout) if os.geteuid() == 0 else None
+    if os.geteuid() != 0:
+        with progress.step("check"):
+            preflight.check_root()
+    with transitions.changing(layout, unfinished.FINISHED_BY_UP) as change:
+        existing = cluster.load(layout)
         uplink = options.uplink if options.uplink is not None else preflight.has_default_route()
         if existing is None or existing.nodes or existing.is_on_lan:
             preflight.check(uplink=uplink and (existing is None or existing.is_on_lan))
         else:
             preflight.check_server()
+        plan = resume.Plan(asdict(files), registries, wanted.storage_class, options.stores)
         if existing is None:
             config = _new_cluster(layout, options, wanted, files, progress, uplink=uplink)
+            plan = resume.begin(layout, change, "up", replace(plan, faults=list(wanted.faults)))
+            config = _save_new(layout, config, options)
             _say_notes(wanted)
         else:
             config = changes.applied(existing, layout, options, wanted)
             objects = objects or manifests.read_again(existing)
-        is_changed = _keep_registries(layout, registries) or config != existing
-        processes.start(layout, config, progress, files, is_changed=is_changed, begun=begun)
-        processes.wait(layout, config, progress)
-        if wanted.storage_class:
-            _ensure_class(layout, config, wanted.storage_class)
-        manifests.apply(layout, config, objects, progress)
-        if options.stores is not None and config.stores and config.stores != options.stores:
-            from argosy.deploy.lifecycle.store import store_members
-
-            store_members.resize(layout, options.stores, progress.step)
-    if wanted.faults and existing is None:
-        from argosy.deploy.chaos import configured_faults
-
-        configured_faults.begin(layout, wanted.faults)
+            plan = replace(plan, is_changed=config != existing or _are_other_registries(layout, registries))
+            plan = resume.begin(layout, change, "up", plan)
+        _carry_out(layout, config, plan, objects, progress, begun)
+    resume.finish_others(layout)
     other_cni.say_what_is_left(config)
     if options.demo:
         from argosy.cli.startup import demo
@@ -107,6 +104,37 @@ def _up(options: Options, begun: HeadStart | None) -> None:
         _say_what_to_try(layout, progress)
     else:
         print(f"This machine is node {config.nodes[0].name!r} again after {progress.total_s():.1f} s.")
+
+
+def _carry_out(
+    layout: Layout,
+    config: ClusterConfig,
+    plan: Plan,
+    objects: Sequence[Manifest],
+    progress: Progress,
+    begun: HeadStart | None,
+) -> None:
+    """Start the cluster and apply the plan. Every step can be repeated."""
+    from argosy.cli.startup import manifests, processes, resume
+
+    if plan.registries is not None:
+        from argosy.deploy.config import registry_hosts
+
+        registry_hosts.save(layout, plan.registries)
+    processes.start(layout, config, progress, plan.etcd_files, is_changed=plan.is_changed, begun=begun)
+    config = resume.finish_members(layout, config, progress)
+    processes.wait(layout, config, progress)
+    if plan.storage_class:
+        _ensure_class(layout, config, plan.storage_class)
+    manifests.apply(layout, config, objects, progress)
+    if plan.stores is not None and config.stores:
+        from argosy.deploy.lifecycle.store import store_members
+
+        store_members.resize(layout, plan.stores, progress.step)
+    if plan.faults:
+        from argosy.deploy.chaos import configured_faults
+
+        configured_faults.begin(layout, plan.faults)
 
 
 def _say_version(options: Options) -> None:
@@ -145,15 +173,26 @@ def _up_api_only(
 ) -> None:
     """Raises ValueError naming what is for clusters with nodes only."""
     from argosy.cli.cluster_config import address_ranges
-    from argosy.cli.startup import api_only, manifests
-    from argosy.deploy.lifecycle import launch
+    from argosy.cli.startup import api_only, manifests, resume
+    from argosy.deploy.lifecycle import cleanup, launch
+    from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.spec import cluster
 
     if wanted.nodes or wanted.cluster.keys() - address_ranges.FIELDS.keys() or wanted.registries or wanted.faults:
         raise ValueError(f"{wanted.file}: asks for nodes, or for what only those have, and --api-only is without")
     plain = replace(options, config="", skip_unsupported=False, manifests=None)
-    with launch.changing(layout):
-        api_only.up(layout, plain, known, DEFAULT_PORT, wanted.cluster)
+    paths = [os.path.abspath(path) for path in options.manifests or ()]
+    with transitions.changing(layout, unfinished.STARTS) as change:
+        is_resumed = bool(unfinished.left(layout, unfinished.STARTS))
+        if known is None:
+            cleanup.remove_leftovers(layout, Progress().step)
+        config = api_only.configured(layout, plain, known, wanted.cluster)
+        plan = resume.begin(layout, change, "up", resume.Plan(manifests=paths))
+        if known is not None and launch.is_running(layout):
+            api_only.await_running(layout, config, is_resumed=is_resumed)
+        else:
+            api_only.start(layout, config, plain if known is None else None, DEFAULT_PORT)
+        objects = objects or manifests.read(plan.manifests)
         manifests.apply(layout, cluster.current(layout), objects, Progress())
 
 
@@ -197,22 +236,18 @@ def _registries(options: Options, wanted: FileSettings) -> dict[str, Any] | None
     return registries.files(document, registries.read(document))
 
 
-def _keep_registries(layout: Layout, given: dict[str, Any] | None) -> bool:
-    """Whether they are others than before."""
+def _are_other_registries(layout: Layout, given: dict[str, Any] | None) -> bool:
     from argosy.deploy.config import registry_hosts
 
-    if given is None or given == registry_hosts.load(layout):
-        return False
-    registry_hosts.save(layout, given)
-    return True
+    return given is not None and given != registry_hosts.load(layout)
 
 
 def _new_cluster(
     layout: Layout, options: Options, wanted: FileSettings, files: Files, progress: Progress, *, uplink: bool
 ) -> ClusterConfig:
-    """Writes down what the cluster is to be. Raises ValueError naming the flag that cannot be, NotReady."""
-    from argosy.cli.cluster_config import new_cluster, scheduler_file
-    from argosy.deploy.lifecycle import audit, cleanup, launch
+    """Return a new cluster's configuration. Raises ValueError naming the flag that cannot be, NotReady."""
+    from argosy.cli.cluster_config import new_cluster
+    from argosy.deploy.lifecycle import cleanup
     from argosy.deploy.machine import preflight
     from argosy.deploy.spec import external_store
 
@@ -222,10 +257,15 @@ def _new_cluster(
     preflight.check_tunnel(config)
     preflight.check_families(config)
     external_store.check(config.etcd_servers, files, uplink=uplink)
-    if cleanup.exists(layout):
-        # Of a cluster whose removal, or whose first start, was cut off: nothing says what it was to be.
-        with progress.step("leftovers are removed"):
-            cleanup.remove(layout)
+    cleanup.remove_leftovers(layout, progress.step)
+    return config
+
+
+def _save_new(layout: Layout, config: ClusterConfig, options: Options) -> ClusterConfig:
+    """Save a new cluster's files. The configuration comes last, as it makes the cluster exist."""
+    from argosy.cli.cluster_config import scheduler_file
+    from argosy.deploy.lifecycle import audit, launch
+
     config = scheduler_file.install(options.scheduler_config, layout, config)
     config = audit.install(options.audit_policy, layout, config)
     return launch.reserve_port(config, layout, options.port, DEFAULT_PORT)

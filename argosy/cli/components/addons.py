@@ -46,14 +46,18 @@ def list_(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> Non
 
 def add(names: NamesArgument, name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
     """Add them, and wait until they work. One that is there already is fine."""
-    from argosy.deploy.lifecycle import addons, launch
+    from argosy.deploy.lifecycle import addons
+    from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.lifecycle.host_access import reachability
     from argosy.deploy.spec.addon_list import INGRESS, REGISTRY, named
     from argosy.deploy.spec.layout import Layout
 
     wanted, layout, progress = named(names), Layout(name), Progress()
-    with launch.changing(layout), progress.step(f"{', '.join(item.name for item in wanted)} added"):
-        config = addons.add(layout, wanted)
+    with (
+        transitions.changing(layout, unfinished.ADDONS) as change,
+        progress.step(f"{', '.join(item.name for item in wanted)} added"),
+    ):
+        config = addons.add(layout, wanted, change)
     if INGRESS in wanted or REGISTRY in wanted:
         reachability.tell(layout, config)
     _say_others(layout)
@@ -63,13 +67,17 @@ def remove(names: NamesArgument, name: NameOption = DEFAULT_NAME, wait: WaitOpti
     """Remove them with all that they brought. What is yours stays, and is named."""
     from argosy.cli.startup.processes import api_url
     from argosy.deploy.lifecycle import addons, launch
+    from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.lifecycle.credentials import user_kubeconfigs
     from argosy.deploy.spec.addon_list import named
     from argosy.deploy.spec.layout import Layout
 
     unwanted, layout, progress = named(names), Layout(name), Progress()
-    with launch.changing(layout), progress.step(f"{', '.join(item.name for item in unwanted)} removed"):
-        stays = addons.remove(layout, unwanted)
+    with (
+        transitions.changing(layout, unfinished.ADDONS) as change,
+        progress.step(f"{', '.join(item.name for item in unwanted)} removed"),
+    ):
+        stays = addons.remove(layout, unwanted, change)
         user_kubeconfigs.forget_kinds(os.environ, api_url(launch.current(layout)))
     if stays:
         print(f"What is yours stays, though Argosy does not serve it now: {', '.join(stays)}.")

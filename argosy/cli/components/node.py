@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterator
+from dataclasses import replace
 from typing import TYPE_CHECKING, Annotated, Any, TypeVar
 
 import typer
@@ -51,23 +53,28 @@ def add(
 ) -> None:
     """Add a node and wait until it is Ready."""
     from argosy.cli.cluster_config.flag_values import disk_size, node_size
-    from argosy.deploy.lifecycle import cluster_nodes, image_loading, launch
+    from argosy.deploy.lifecycle import cluster_nodes, launch
+    from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.spec.cluster import NodeConfig
     from argosy.deploy.spec.layout import Layout
 
-    layout, progress = Layout(name), Progress()
-    with launch.changing(layout):
+    layout = Layout(name)
+    with transitions.changing(layout, ["node add"]) as change:
         config = launch.current(layout)
         cpus, memory_bytes = node_size(node_cpus, node_memory, len(config.nodes) + 1)
         disk_bytes = disk_size(node_disk, "--node-disk")
         flags = kubelet_file.read(kubelet_config)
         kubelet_file.check(config, NodeConfig(node or "the new node", 0, cpus, memory_bytes, flags=flags))
-        node = cluster_nodes.add_node(
-            layout, node, cpus=cpus, memory_bytes=memory_bytes, disk_bytes=disk_bytes, flags=flags
-        )
-        image_loading.converge(layout, [node])
-        with progress.step(f"node {node} is {_awaited(layout)}"):
-            _wait_ready(layout, node)
+        # Without a name, running the command again must finish the node that it began, and not add another.
+        begun = {record.subject for record in unfinished.interrupted(layout, ["node add"])}
+        node = node or min(begun, default="")
+        if node not in begun or all(item.name != node for item in config.nodes):
+            new = cluster_nodes.new_node(config, node, cpus=cpus, memory_bytes=memory_bytes, disk_bytes=disk_bytes)
+            node, config = new.name, config.with_node(replace(new, flags=flags))
+        transitions.check_running(layout)
+        change.begin("node add", node)
+        launch.reload(config, layout)
+        _wait_ready(layout, node)
 
 
 def remove(
@@ -80,22 +87,32 @@ def remove(
     object. A node that cannot be drained in time stays."""
     from argosy.cli.options import seconds
     from argosy.deploy.lifecycle import bring_up, cluster_nodes, launch
+    from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.spec.layout import Layout
 
     layout, progress, timeout_s = Layout(name), Progress(), seconds(timeout, "--timeout")
     config = launch.current(layout)
     if not config.has_control_plane:
         raise ValueError(f"`argosy down{which(name)}` makes this machine leave the cluster")
-    if not force and not (config.is_on_lan and config.node(node).crashed):
-        with progress.step(f"node {node} is drained"):
-            _drain(layout, node, timeout_s)
-    with progress.step(f"node {node} is removed"):
-        if config.is_on_lan:
-            with launch.changing(layout):
-                cluster_nodes.remove_node(layout, node)
-            cluster_nodes.await_removed(layout, node)
-        else:
-            _with_api(layout, lambda api: bring_up.delete_node(api, node))
+    unfinished.check(layout, (*unfinished.NODE_STATES, "node remove"))
+    is_begun = any(record.subject == node for record in unfinished.left(layout))
+    own = next((item for item in config.nodes if item.name == node), None)
+    if config.is_on_lan and not is_begun:
+        config.node(node)
+    transitions.check_running(layout)
+    # The lock is not held throughout: a drain can take minutes, and the supervisor needs it to forget the node.
+    with unfinished.Change(layout) as change:
+        change.begin("node remove", node, flags=["--force"] if force else ["--timeout", timeout])
+        if not force and (own.is_wanted if own else not config.is_on_lan):
+            with progress.step(f"node {node} is drained"):
+                _drain(layout, node, timeout_s)
+        with progress.step(f"node {node} is removed"):
+            if config.is_on_lan:
+                with launch.changing(layout):
+                    cluster_nodes.remove_node(layout, node)
+                cluster_nodes.await_removed(layout, node)
+            else:
+                _with_api(layout, lambda api: bring_up.delete_node(api, node))
 
 
 def _drain(layout: Layout, node: str, timeout_s: float) -> None:
@@ -109,25 +126,36 @@ def _drain(layout: Layout, node: str, timeout_s: float) -> None:
 
 def crash(node: NodeArgument, name: NameOption = DEFAULT_NAME) -> None:
     """Cut a node's power: everything on it is gone at once, its disk stays."""
-    from argosy.deploy.lifecycle import cluster_nodes, launch
+    from argosy.deploy.lifecycle import cluster_nodes
     from argosy.deploy.spec.layout import Layout
 
-    layout, progress = Layout(name), Progress()
-    with launch.changing(layout), progress.step(f"node {node} crashed"):
+    layout = Layout(name)
+    with _switching(layout, "node crash", node), Progress().step(f"node {node} crashed"):
         cluster_nodes.crash_node(layout, node)
 
 
 def start(node: NodeArgument, name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
     """Switch a crashed node on again and wait until it is Ready."""
-    from argosy.deploy.lifecycle import cluster_nodes, image_loading, launch
+    from argosy.deploy.lifecycle import cluster_nodes
     from argosy.deploy.spec.layout import Layout
 
-    layout, progress = Layout(name), Progress()
-    with launch.changing(layout):
+    layout = Layout(name)
+    with _switching(layout, "node start", node):
         cluster_nodes.start_node(layout, node)
-        image_loading.converge(layout, [node])
-        with progress.step(f"node {node} is {_awaited(layout)}"):
-            _wait_ready(layout, node)
+        _wait_ready(layout, node)
+
+
+@contextlib.contextmanager
+def _switching(layout: Layout, command: str, node: str) -> Iterator[None]:
+    """Lock the cluster and record that a node is being switched on or off. Raises ConfigError, NotRunning."""
+    from argosy.deploy.lifecycle import launch
+    from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
+
+    with transitions.changing(layout, unfinished.NODE_STATES) as change:
+        launch.current(layout).node(node)
+        transitions.check_running(layout)
+        change.begin(command, node)
+        yield
 
 
 def exec_(
@@ -169,15 +197,18 @@ def _awaited(layout: Layout) -> str:
 
 
 def _wait_ready(layout: Layout, node: str) -> None:
-    """Wait until the node is Ready in its current boot, and its pods run again."""
+    """Wait until the node has its images and is Ready in its current boot, and its pods run again."""
     from argosy.cli.startup import processes
-    from argosy.deploy.lifecycle import launch, node_boots
+    from argosy.deploy.lifecycle import image_loading, launch
+    from argosy.deploy.lifecycle.crash_safety import node_boots
 
     async def wait(api: Client) -> None:
         await node_boots.wait_ready(api, layout, launch.current(layout), [node], READY_TIMEOUT_S)
         await processes.wait_pods(api, layout, [node])
 
-    _with_api(layout, wait)
+    with Progress().step(f"node {node} is {_awaited(layout)}"):
+        image_loading.converge(layout, [node])
+        _with_api(layout, wait)
 
 
 def _with_api(layout: Layout, ask: Callable[[Client], Coroutine[Any, Any, T]]) -> T:

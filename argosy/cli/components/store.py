@@ -25,45 +25,47 @@ def register(app: typer.Typer) -> None:
 
 def add(name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
     """Add a member. It counts once it has all data."""
-    from argosy.deploy.lifecycle import launch
-    from argosy.deploy.lifecycle.store import store_members
-    from argosy.deploy.spec.layout import Layout
-
-    check_root()
-    layout, progress = Layout(name), Progress()
-    with launch.changing(layout), progress.step("a store member is added"):
-        member = store_members.add(layout)
+    layout, member = _change(name, "store add", "", "a store member is added")
     _say(layout, f"{member} is a member of the store")
 
 
 def remove(member: MemberArgument, name: NameOption = DEFAULT_NAME) -> None:
     """Remove a member and its data. The last one stays. Of several control planes: forget one that is gone."""
-    from argosy.deploy.lifecycle import launch
-    from argosy.deploy.lifecycle.store import planes, store_members
-    from argosy.deploy.spec.layout import Layout
-
-    check_root()
-    layout, progress = Layout(name), Progress()
-    with launch.changing(layout), progress.step(f"store member {member} is removed"):
-        config = launch.current(layout)
-        if config.endpoint is None:
-            store_members.remove(layout, member)
-        else:
-            planes.forget(layout, config, member)
+    layout, _ = _change(name, "store remove", member, f"store member {member} is removed")
     _say(layout, f"{member} is gone")
 
 
-def replace(member: MemberArgument, name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
+def replace(member: MemberArgument, name: NameOption = DEFAULT_NAME) -> None:
     """Put a new member in the place of one that lost its data, or is to begin anew."""
+    layout, _ = _change(name, "store replace", member, f"store member {member} is replaced")
+    _say(layout, f"{member} has all data again")
+
+
+def _change(name: str, command: str, member: str, step: str) -> tuple[Layout, str]:
+    """Make a change of the members, or finish it if it was begun before. Return the cluster and the member."""
     from argosy.deploy.lifecycle import launch
-    from argosy.deploy.lifecycle.store import store_members
-    from argosy.deploy.spec.layout import Layout
+    from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
+    from argosy.deploy.lifecycle.store import planes, store_members
+    from argosy.deploy.spec.layout import Layout, store_name
 
     check_root()
-    layout, progress = Layout(name), Progress()
-    with launch.changing(layout), progress.step(f"store member {member} is replaced"):
-        store_members.replace_member(layout, member)
-    _say(layout, f"{member} has all data again")
+    layout = Layout(name)
+    finishes = [command] if command == "store add" else unfinished.STORE
+    with transitions.changing(layout, finishes) as change, Progress().step(step):
+        config = launch.current(layout)
+        if config.endpoint is not None and command == "store remove":
+            planes.forget(layout, config, member)  # This is a single write to etcd.
+            return layout, member
+        store_members.check(config)
+        if not member:
+            begun = unfinished.interrupted(layout, [command])
+            member = begun[0].subject if begun else store_name(store_members.next_number(config))
+        elif not unfinished.find(layout, command, member):
+            store_members.check_removable(config, member)
+        transitions.check_running(layout)
+        change.begin(command, member)
+        store_members.finish(layout, command, member)
+    return layout, member
 
 
 def _say(layout: Layout, done: str) -> None:

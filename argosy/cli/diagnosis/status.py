@@ -10,6 +10,7 @@ import typer
 
 from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, check_output
 from argosy.cli.table import table
+from argosy.places import which
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -33,6 +34,7 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
     from argosy.cli.faults.report import as_report, show
     from argosy.deploy.chaos import journal
     from argosy.deploy.lifecycle import launch
+    from argosy.deploy.lifecycle.crash_safety import unfinished
     from argosy.deploy.lifecycle.credentials import certificates
     from argosy.deploy.lifecycle.store import store_health
     from argosy.deploy.spec.layout import Layout
@@ -42,6 +44,8 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
     as_json = check_output(output)
     layout = Layout(name)
     config = launch.current(layout)
+    if not launch.is_running(layout):
+        unfinished.check(layout)
     report = launch.status(layout)
     faults = journal.in_force(layout)
     report["faults"] = [as_report(fault) for fault in faults]
@@ -50,6 +54,7 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
     _add_store(report, store_health.problems(layout, config))
     if config.endpoint is not None:
         from argosy.deploy.lifecycle import plane_states
+        from argosy.deploy.lifecycle.crash_safety import transitions
 
         report["endpoint"] = str(config.endpoint)
         report["control_planes"] = [asdict(item) for item in plane_states.find(layout, config)]
@@ -64,6 +69,10 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
         if faults:
             print()
             show(faults, name)
+    unfinished.check(layout)
+    journal.check_settled(layout)
+    if transitions.is_stopping(layout):
+        raise launch.LaunchError(f"cluster {name!r} is stopping; `argosy stop{which(name)}` waits until it has")
 
 
 def _add_store(report: dict[str, Any], problems: Sequence[Problem]) -> None:

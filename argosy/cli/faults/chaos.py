@@ -234,7 +234,7 @@ def _step(step: Step) -> dict[str, Any]:
 
 def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> None:
     """Show the faults that are in force."""
-    from argosy.deploy.chaos import inject
+    from argosy.deploy.chaos import inject, journal
     from argosy.deploy.spec.layout import Layout
 
     as_json = check_output(output)
@@ -245,6 +245,7 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
         show(found, name)
     else:
         print("No fault is in force.")
+    journal.check_settled(Layout(name))
 
 
 def heal(

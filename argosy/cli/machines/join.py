@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from argosy.deploy.join.bootstrap import Identity
     from argosy.deploy.join.cluster_info import ClusterInfo
     from argosy.deploy.join.tokens import JoinToken
+    from argosy.deploy.lifecycle.crash_safety.unfinished import Change
     from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
     from argosy.deploy.spec.layout import Layout
 
@@ -53,7 +54,8 @@ def join(
     from argosy.cli.cluster_config import process_flags
     from argosy.cli.startup import other_cni, processes
     from argosy.deploy.join import bootstrap, tokens
-    from argosy.deploy.lifecycle import cleanup, launch
+    from argosy.deploy.lifecycle import cleanup
+    from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.machine import preflight
     from argosy.deploy.network import own_addresses
     from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
@@ -74,10 +76,10 @@ def join(
     alone = ClusterConfig(name, stores=0, apiservers=0, nodes=(own,), proxy_mode=proxy_mode, registries=registries)
     alone = replace(alone, flags=further, kubelet=kubelet_file.read(kubelet_config))
     kubelet_file.check(alone, own)
-    with launch.changing(layout):
-        if _follows(layout, address, parsed, progress):
+    with transitions.changing(layout, unfinished.STARTS) as change:
+        if _follows(layout, address, parsed, progress, change):
             return
-        _check_new(layout)
+        _make_room(layout, progress)
         preflight.check(uplink=False)
         preflight.check_file_system(alone)
         ips = own_addresses.known(node_ip, "--node-ip", towards=address[0])
@@ -88,6 +90,7 @@ def join(
         try:
             preflight.check_tunnel(config)
             preflight.check_firewall(config, is_ignored=ignore_firewall)
+            change.begin("join")
             bootstrap.write(layout, own.name, identity)
             processes.start(layout, config, progress)
         except BaseException:
@@ -138,15 +141,15 @@ def _in_cloud(node: NodeConfig, cloud: str, url: str) -> NodeConfig:
     )
 
 
-def _follows(layout: Layout, server: tuple[str, int], token: JoinToken, progress: Progress) -> bool:
-    """Whether this machine is a node of that cluster, which has another address by now; it uses that from now on.
+def _follows(layout: Layout, server: tuple[str, int], token: JoinToken, progress: Progress, change: Change) -> bool:
+    """Finish an interrupted join of that cluster, or follow it to its new address. Return whether either applied.
 
     Raises JoinError, DiscoveryError.
     """
     import asyncio
     from pathlib import Path
 
-    from argosy.cli.startup import processes
+    from argosy.cli.startup import processes, resume
     from argosy.deploy.join import bootstrap, tokens
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.spec import cluster
@@ -156,31 +159,37 @@ def _follows(layout: Layout, server: tuple[str, int], token: JoinToken, progress
     if existing is None or existing.has_control_plane:
         return False
     node = existing.nodes[0].name
-    if tokens.pin_of(Path(f"{layout.node(node)}/pki/ca.crt").read_bytes()) != token.pin:
+    ca_file = f"{layout.node(node)}/pki/ca.crt"
+    if tokens.pin_of(Path(ca_file).read_bytes()) != token.pin:
         return False
     info = asyncio.run(bootstrap.ask_info(StreamHttp(), server, token))
-    if info.grpc_servers == existing.api_servers:
+    has_moved = info.grpc_servers != existing.api_servers
+    if not has_moved and not resume.is_joining(layout, ca_file, token):
         return False
+    change.begin("join")
     config = replace(existing, api_servers=info.grpc_servers)
-    if launch.is_running(layout):
+    if has_moved and launch.is_running(layout):
         with progress.step(f"node {node} stops"):
             launch.halt(layout)
     processes.start(layout, config, progress)
     processes.wait(layout, config, progress)
-    print(f"Node {node!r} finds its cluster at {info.server.removeprefix('https://')} now; all else is as it was.")
+    if has_moved:
+        address = info.server.removeprefix("https://")
+        print(f"Node {node!r} finds its cluster at {address} now; all else is as it was.")
+    else:
+        _say_joined(layout.name, node, progress)
     return True
 
 
-def _check_new(layout: Layout) -> None:
-    """Raises ValueError when this machine has something of that name."""
+def _make_room(layout: Layout, progress: Progress) -> None:
+    """Remove leftovers of that name. Raises ValueError if this machine has a cluster of that name."""
     from argosy.deploy.lifecycle import cleanup, launch
     from argosy.deploy.spec import cluster
 
     existing = cluster.load(layout)
     which = places.which(layout.name)
     if existing is None:
-        if cleanup.exists(layout):
-            raise ValueError(f"there are remains of a cluster {layout.name!r}; `argosy down{which}` removes them")
+        cleanup.remove_leftovers(layout, progress.step)
         return
     if existing.has_control_plane:
         raise ValueError(f"this machine has a control plane called {layout.name!r}; give the node another --name")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, fields, replace
+from dataclasses import asdict, dataclass, fields, replace
 from typing import TYPE_CHECKING, Annotated
 
 import typer
@@ -16,6 +16,7 @@ from argosy.cli.progress import Progress
 from argosy.places import anew, which
 
 if TYPE_CHECKING:
+    from argosy.deploy.lifecycle.crash_safety.unfinished import Change
     from argosy.deploy.spec.cluster import ClusterConfig
     from argosy.deploy.spec.layout import Layout
 
@@ -65,7 +66,7 @@ def register(app: typer.Typer) -> None:
 def server(options: Options) -> None:
     """Start a control plane on this machine, and say how other machines join it."""
     from argosy.cli.machines.token import join_command, make
-    from argosy.deploy.lifecycle import launch
+    from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.machine import preflight
     from argosy.deploy.spec.layout import Layout
     from argosy.instance_metadata import CLOUDS
@@ -76,8 +77,8 @@ def server(options: Options) -> None:
     if options.join or options.token:
         _join(layout, options, progress)
         return
-    with launch.changing(layout):
-        config = _start(layout, options, progress)
+    with transitions.changing(layout, unfinished.STARTS) as change:
+        config = _start(layout, options, progress, change)
     print(f"Cluster {name!r} has its control plane on this machine. On each machine that is to be a node:")
     print(f"    {join_command(config, make(layout, config))}")
     print(f"The token ends after a day; `argosy token create{which(name)}` makes another.")
@@ -89,11 +90,11 @@ def server(options: Options) -> None:
         print(f"`argosy token create --server{which(name)}` says how a machine becomes a further control plane.")
 
 
-def _start(layout: Layout, options: Options, progress: Progress) -> ClusterConfig:
+def _start(layout: Layout, options: Options, progress: Progress, change: Change) -> ClusterConfig:
     """A new control plane, or the one that is there."""
     from argosy.cli.cluster_config import endpoint_flags, process_flags
-    from argosy.cli.startup import processes
-    from argosy.deploy.lifecycle import launch
+    from argosy.cli.startup import processes, resume
+    from argosy.deploy.lifecycle import cleanup, launch
     from argosy.deploy.machine import preflight
     from argosy.deploy.spec import cluster, external_store
 
@@ -121,6 +122,7 @@ def _start(layout: Layout, options: Options, progress: Progress) -> ClusterConfi
     config = endpoint_flags.with_endpoint(config, options.virtual_ip, options.endpoint)
     is_opened = existing is not None and existing.endpoint != config.endpoint
     if existing is None:
+        cleanup.remove_leftovers(layout, progress.step)
         preflight.check_server_ports(config)
     elif is_opened:
         preflight.check_store_ports(config)
@@ -132,10 +134,11 @@ def _start(layout: Layout, options: Options, progress: Progress) -> ClusterConfi
             with progress.step("the control plane stops for the change"):
                 launch.halt(layout)
 
+    plan = resume.begin(layout, change, "server", resume.Plan(asdict(files)))
     config = scheduler_file.install(options.scheduler_config, layout, config, stop)
     if config != existing:
         stop()
-    processes.start(layout, config, progress, files)
+    processes.start(layout, config, progress, plan.etcd_files)
     processes.wait(layout, config, progress)
     if is_opened:
         print("Note: nodes that have joined know this machine alone, until the line below is typed on them, too.")

@@ -197,6 +197,7 @@ def join_command(config: ClusterConfig, token: JoinToken) -> str:
 def _server(name: str) -> tuple[Layout, ClusterConfig]:
     """Raises ValueError where machines cannot join."""
     from argosy.deploy.lifecycle import launch
+    from argosy.deploy.lifecycle.crash_safety import unfinished
     from argosy.deploy.spec.layout import Layout
 
     layout = Layout(name)
@@ -205,6 +206,7 @@ def _server(name: str) -> tuple[Layout, ClusterConfig]:
         raise ValueError(f"cluster {name!r} is within this machine: machines join one that `argosy server` started")
     if not config.has_control_plane:
         raise ValueError(f"this machine is a node of {name!r}: tokens are made on the machine of the control plane")
+    unfinished.check(layout, ("node remove", *unfinished.STORE, *unfinished.ADDONS))
     return layout, config
 
 

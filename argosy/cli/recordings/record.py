@@ -26,10 +26,17 @@ def start(
 ) -> None:
     """Begin a recording, in the place of one that was stopped. It goes on when the cluster is started again."""
     from argosy.cli.cluster_config.flag_values import size
-    from argosy.deploy.lifecycle import recording
+    from argosy.deploy.lifecycle import launch, recording
+    from argosy.deploy.lifecycle.crash_safety import unfinished
     from argosy.deploy.spec.layout import Layout
 
-    if not recording.start(Layout(name), size(limit, "--limit")):
+    layout, limit_bytes = Layout(name), size(limit, "--limit")
+    launch.current(layout)
+    with unfinished.Change(layout) as change:
+        is_resumed = bool(unfinished.interrupted(layout, ["record start"]))
+        change.begin("record start")
+        is_begun = recording.start(layout, limit_bytes) or is_resumed
+    if not is_begun:
         raise ValueError(
             f"cluster {name!r} is being recorded already; `{own_name()} record stop{which(name)}` ends that"
         )
@@ -39,9 +46,12 @@ def start(
 def stop(name: NameOption = DEFAULT_NAME) -> None:
     """End the recording. It can be saved until the next one begins."""
     from argosy.deploy.lifecycle import recording
+    from argosy.deploy.lifecycle.crash_safety import unfinished
     from argosy.deploy.spec.layout import Layout
 
-    if recording.stop(Layout(name)):
+    was_on = recording.stop(Layout(name))
+    unfinished.discard(Layout(name), ["record start"])
+    if was_on:
         print(f"The recording has ended. `{own_name()} record save FILE{which(name)}` writes it.")
     else:
         print(f"Cluster {name!r} is not being recorded.")
@@ -52,11 +62,15 @@ def save(
     name: NameOption = DEFAULT_NAME,
 ) -> None:
     """Write what is recorded so far, of a stopped or broken cluster too, without Secrets' data and tokens."""
+    from argosy import atomic_file
     from argosy.deploy.lifecycle import export, recording
     from argosy.deploy.spec.layout import Layout
 
     if os.path.lexists(file):
         raise ValueError(f"{file} is there already: give another name")
-    recording.save(Layout(name), file)
-    export.give(file, os.environ)
+    # The temporary name ends like the final one, which says whether to compress.
+    partial = os.path.join(os.path.dirname(file), f".partial-{os.path.basename(file)}")
+    with atomic_file.renamed(partial, file):
+        recording.save(Layout(name), partial)
+        export.give(partial, os.environ)
     print(f"{file} is written. `{own_name()} recording show {shlex.quote(file)}` tells what is in it.")

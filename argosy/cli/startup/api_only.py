@@ -35,38 +35,45 @@ TAKEN: Final = {
 """Flags of `argosy up` that mean something here."""
 
 
-def up(
-    layout: Layout, options: Options, existing: ClusterConfig | None, default_port: int, ranges: Mapping[str, Any]
-) -> None:
-    """`ranges` are those of a configuration file. Raises ValueError naming the flag that cannot be, LaunchError."""
+def configured(
+    layout: Layout, options: Options, existing: ClusterConfig | None, ranges: Mapping[str, Any]
+) -> ClusterConfig:
+    """Return the configuration to start. `ranges` come from a configuration file. Raises ValueError."""
+    extra.check()
+    if existing is None:
+        return scheduler_file.install(options.scheduler_config, layout, _new_config(options, ranges))
+    _check_same(existing, options, ranges)
+    scheduler_file.check_same(options.scheduler_config, layout, existing)
+    return existing
+
+
+def await_running(layout: Layout, config: ClusterConfig, *, is_resumed: bool) -> None:
+    """Report that the cluster runs; after an interrupted start, only once it is ready. Raises NotUp."""
+    if is_resumed:
+        _await_ready(layout, config)
+    print(f"Cluster {layout.name!r} runs.")
+
+
+def start(layout: Layout, config: ClusterConfig, new: Options | None, default_port: int) -> None:
+    """Start the cluster's process. `new` has the flags if the cluster is new. Raises ValueError, LaunchError."""
     from argosy.deploy.lifecycle import audit, cleanup, launch
     from argosy.deploy.lifecycle.api_only import Starting
     from argosy.deploy.lifecycle.credentials import kubeconfig, user_kubeconfigs
 
-    extra.check()
     progress = Progress()
-    if existing is None:
-        config = scheduler_file.install(options.scheduler_config, layout, _new_config(options, ranges))
-    else:
-        _check_same(existing, options, ranges)
-        scheduler_file.check_same(options.scheduler_config, layout, existing)
-        config = existing
-        if launch.is_running(layout):
-            print(f"Cluster {layout.name!r} runs.")
-            return
     starting = Starting(layout)
     try:
         with progress.step("certificates and configuration"):
-            if existing is None:
-                config = audit.install(options.audit_policy, layout, config)
-                config = launch.reserve_port(config, layout, options.port, default_port)
+            if new is not None:
+                config = audit.install(new.audit_policy, layout, config)
+                config = launch.reserve_port(config, layout, new.port, default_port)
             starting.prepare(config)
             user_kubeconfigs.publish(os.environ, layout, f"https://127.0.0.1:{config.port}")
         with progress.step("the API server answers"):
             starting.finish()
         if config.hollow_nodes:
             with progress.step(f"{config.hollow_nodes} hollow nodes are Ready"):
-                _await_nodes(layout, config)
+                _await_ready(layout, config)
     except BaseException:
         starting.cancel()
         if not os.path.exists(layout.config_file):
@@ -96,15 +103,17 @@ def _check_same(existing: ClusterConfig, options: Options, ranges: Mapping[str, 
     )
 
 
-def _await_nodes(layout: Layout, config: ClusterConfig) -> None:
-    """Raises NotUp."""
+def _await_ready(layout: Layout, config: ClusterConfig) -> None:
+    """Wait for the API server and the hollow nodes. Raises NotUp."""
     import asyncio
 
     from argosy.deploy.lifecycle import bring_up
 
     async def wait() -> None:
         async with bring_up.client(layout, config) as api:
-            await bring_up.wait_hollow_nodes(api, config.hollow_nodes, processes.HOLLOW_TIMEOUT_S)
+            await bring_up.wait_api(api, layout.api_sockets(1), processes.READY_TIMEOUT_S)
+            if config.hollow_nodes:
+                await bring_up.wait_hollow_nodes(api, config.hollow_nodes, processes.HOLLOW_TIMEOUT_S)
 
     asyncio.run(wait())
 

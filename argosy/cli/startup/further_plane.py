@@ -15,16 +15,18 @@ from dataclasses import dataclass, replace
 
 from argosy.cli.cluster_config import process_flags
 from argosy.cli.progress import Progress
-from argosy.cli.startup import processes
+from argosy.cli.startup import processes, resume
 from argosy.deploy.join import bootstrap
 from argosy.deploy.join.server_tokens import Bundle, ServerToken
 from argosy.deploy.lifecycle import cleanup, launch
+from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
 from argosy.deploy.lifecycle.credentials import certificates, handover, user_kubeconfigs
 from argosy.deploy.lifecycle.store import planes, store_members
 from argosy.deploy.machine import preflight
 from argosy.deploy.network import own_addresses
 from argosy.deploy.network.network import topology_of
 from argosy.deploy.network.virtual_ip import VirtualIp
+from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.errors import UserError
@@ -50,27 +52,36 @@ class Wanted:
 
 def join(layout: Layout, wanted: Wanted, progress: Progress) -> None:
     """Raises UserError, ValueError, OSError."""
-    host, port = wanted.server
-    with launch.changing(layout):
-        if cleanup.exists(layout):
+    with transitions.changing(layout, unfinished.STARTS) as change:
+        config = cluster.load(layout)
+        if config is None:
+            config = _new_plane(layout, wanted, progress)
+        elif not config.store_peers or not resume.is_joining(layout, f"{layout.pki}/ca.crt", wanted.token.token):
             its_flag = which(layout.name)
             raise ValueError(
                 f"this machine has a cluster {layout.name!r}: `argosy start{its_flag}` starts it, "
                 f"`argosy down{its_flag}` removes it, and another --name is for a control plane beside it"
             )
-        preflight.check_server()
-        addresses = own_addresses.known(wanted.address, "--advertise-address", towards=host)
-        with progress.step(f"{host_port(host, port)} hands over the cluster's keys"):
-            bundle = asyncio.run(bootstrap.ask_bundle(StreamHttp(), wanted.server, wanted.token))
-        try:
-            config = _configuration(layout, bundle, addresses, wanted)
-        except BaseException:
-            cleanup.remove(layout)
-            raise
+        change.begin("server")
         _start(layout, config, progress)
         count = len(planes.current(layout, config))
     print(f"This machine is a control plane after {progress.total_s():.1f} s.")
     print(f"The cluster has {store_members.tolerance(count)}.")
+
+
+def _new_plane(layout: Layout, wanted: Wanted, progress: Progress) -> ClusterConfig:
+    """Fetch the cluster's keys and return this machine's configuration, which is not saved yet."""
+    host, port = wanted.server
+    preflight.check_server()
+    addresses = own_addresses.known(wanted.address, "--advertise-address", towards=host)
+    cleanup.remove_leftovers(layout, progress.step)
+    with progress.step(f"{host_port(host, port)} hands over the cluster's keys"):
+        bundle = asyncio.run(bootstrap.ask_bundle(StreamHttp(), wanted.server, wanted.token))
+    try:
+        return _configuration(layout, bundle, addresses, wanted)
+    except BaseException:
+        cleanup.remove(layout)
+        raise
 
 
 def _configuration(layout: Layout, bundle: Bundle, addresses: Sequence[str], wanted: Wanted) -> ClusterConfig:
@@ -93,7 +104,7 @@ def _start(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
         launch.prepare(config, layout)
         with progress.step(f"the store expects {topology_of(layout, config).stores[0].name}"):
             planes.announce(layout, config)
-        processes.start(layout, config, progress)
+        processes.start(layout, config, progress, is_changed=True)
         processes.wait(layout, config, progress)
     except (UserError, OSError):
         # One that counts and cannot leave stays: the others may have no majority without it.

@@ -45,6 +45,7 @@ def start(
     `files` are those of an external store; `begun` becomes the supervisor, if one is needed.
     """
     from argosy.deploy.lifecycle import image_loading, launch, upgrade
+    from argosy.deploy.lifecycle.crash_safety import transitions
     from argosy.deploy.lifecycle.credentials import user_kubeconfigs
     from argosy.deploy.lifecycle.host_access import published_ports
     from argosy.deploy.nodes import node
@@ -60,7 +61,7 @@ def start(
     if not running:
         published_ports.check_start(layout, config)
         with progress.step(f"{_parts(config)} start"):
-            launch.start_supervisor(layout, begun)
+            transitions.start_supervisor(layout, begun)
     elif is_changed:
         from argosy.deploy.lifecycle import registry_update
 
@@ -170,7 +171,8 @@ async def _wait_supervised(layout: Layout, config: ClusterConfig, progress: Prog
 
 
 async def _wait_ready(layout: Layout, config: ClusterConfig, progress: Progress, ready_s: float) -> None:
-    from argosy.deploy.lifecycle import addons, bring_up, node_boots
+    from argosy.deploy.lifecycle import addons, bring_up
+    from argosy.deploy.lifecycle.crash_safety import node_boots
 
     names = _own_nodes(config)
     api = bring_up.client(layout, config)
@@ -198,7 +200,7 @@ async def _wait_ready(layout: Layout, config: ClusterConfig, progress: Progress,
 
 async def wait_pods(api: Client, layout: Layout, names: Sequence[str]) -> None:
     """Wait until the pods of nodes that have booted run again, and name those that take too long."""
-    from argosy.deploy.lifecycle import node_boots
+    from argosy.deploy.lifecycle.crash_safety import node_boots
 
     if late := await node_boots.wait_pods(api, layout, names):
         shown = ", ".join(late[:3]) + (" and others" if late[3:] else "")

@@ -20,6 +20,7 @@ from typing import Final
 
 from argosy.client import Client
 from argosy.deploy.lifecycle import control_socket, launch
+from argosy.deploy.lifecycle.crash_safety import unfinished
 from argosy.deploy.lifecycle.store.cluster_service import RETRY_S, Store, StoreError, peer_url
 from argosy.deploy.linux import netns, time_limits
 from argosy.deploy.network.network import topology_of
@@ -54,6 +55,46 @@ def check(config: ClusterConfig) -> None:
         )
 
 
+def next_number(config: ClusterConfig) -> int:
+    """Return the number of the member that `add` adds or goes on adding. Raises ConfigError."""
+    members = config.members_of_store
+    coming = [item.number for item in members if _is_coming(item)]
+    free = sorted(set(range(1, MOST + 1)) - {item.number for item in members})
+    if not coming and not free:
+        raise ConfigError(f"a store has at most {MOST} members")
+    return (coming or free)[0]
+
+
+def finish(layout: Layout, command: str, name: str) -> None:
+    """Carry out `store add`, `store remove` or `store replace` from wherever it stands. Raises as these do."""
+    control_socket.call(layout, "reload", timeout_s=time_limits.step_s(control_socket.CALL_TIMEOUT_S))
+    members = launch.current(layout).members_of_store
+    member = next((item for item in members if store_name(item.number) == name), None)
+    if member is None and command == "store remove":
+        _delete_data(layout, name)
+    elif member is None or (_is_coming(member) and command != "store remove"):
+        add(layout, int(name.rpartition("-")[2]))
+    elif command == "store add":
+        _be_followed(layout)
+    elif command == "store remove":
+        remove(layout, name)
+    else:
+        replace_member(layout, name)
+
+
+def check_removable(config: ClusterConfig, name: str) -> StoreConfig:
+    """Return the member of that name. Raises ConfigError if there is none or it cannot be removed."""
+    check(config)
+    members = config.members_of_store
+    old = next((item for item in members if store_name(item.number) == name), None)
+    if old is None:
+        names = ", ".join(store_name(item.number) for item in members)
+        raise ConfigError(f"cluster {config.name!r} has no store member {name!r}; its members: {names}")
+    if not any(item.serves for item in members if item != old):
+        raise ConfigError(f"{name} is the store's last member: the cluster's data is there")
+    return old
+
+
 def add(layout: Layout, number: int = 0) -> str:
     """Add a member, or go on with one that was begun. Raises ConfigError, StoreError, ControlError."""
     former = config = launch.current(layout)
@@ -61,10 +102,9 @@ def add(layout: Layout, number: int = 0) -> str:
     members = config.members_of_store
     begun = next((item for item in members if _is_coming(item)), None)
     if begun is None:
-        if len(members) >= MOST:
-            raise ConfigError(f"a store has at most {MOST} members")
         taken = [item.number for item in members]
-        number = number or next(one for one in range(1, MOST + 1) if one not in taken)
+        number = number or next_number(config)
+        _delete_data(layout, store_name(number))
         begun = StoreConfig(number, tuple(sorted((*taken, number))), joins=True, serves=False)
         config = config.with_stores((*members, begun))
     launch.prepare(config, layout)
@@ -86,15 +126,8 @@ def add(layout: Layout, number: int = 0) -> str:
 def remove(layout: Layout, name: str) -> None:
     """Remove a member, its process and its data. Raises ConfigError, StoreError, ControlError."""
     config = launch.current(layout)
-    check(config)
-    members = config.members_of_store
-    old = next((item for item in members if store_name(item.number) == name), None)
-    if old is None:
-        names = ", ".join(store_name(item.number) for item in members)
-        raise ConfigError(f"cluster {config.name!r} has no store member {name!r}; its members: {names}")
-    others = [item for item in members if item != old]
-    if not any(item.serves for item in others):
-        raise ConfigError(f"{name} is the store's last member: the cluster's data is there")
+    old = check_removable(config, name)
+    others = [item for item in config.members_of_store if item != old]
     if old.serves:
         config = config.with_stores((*others, replace(old, serves=False, leaving=True)))
         launch.reload(config, layout)
@@ -103,6 +136,10 @@ def remove(layout: Layout, name: str) -> None:
     _ask(layout, topology, lambda store: store.remove(peer_url(gone)))
     _be_followed(layout)
     launch.reload(config.with_stores(others), layout)
+    _delete_data(layout, name)
+
+
+def _delete_data(layout: Layout, name: str) -> None:
     folder = disks.of_store(layout, name)
     disks.release(folder)
     shutil.rmtree(folder, ignore_errors=True)
@@ -117,18 +154,22 @@ def replace_member(layout: Layout, name: str) -> None:
 
 
 def resize(layout: Layout, count: int, say: Callable[[str], contextlib.AbstractContextManager[object]]) -> None:
-    """As many members as that, one change after the other; the newest go first. Raises as the others."""
+    """Add or remove members one at a time until there are `count`; the newest go first. Raises as the others."""
     while True:
-        members = launch.current(layout).members_of_store
+        config = launch.current(layout)
+        members = config.members_of_store
         if len(members) == count and all(item.serves for item in members):
             return
+        check(config)
         leaving = [item for item in members if item.leaving]
         if leaving or len(members) > count:
             name = store_name((leaving or members)[-1].number)
-            with say(f"store member {name} is removed"):
+            with say(f"store member {name} is removed"), unfinished.Change(layout) as change:
+                change.begin("store remove", name)
                 remove(layout, name)
         else:
-            with say(f"store member {len(members) + 1} of {count} is there"):
+            with say(f"store member {len(members) + 1} of {count} is there"), unfinished.Change(layout) as change:
+                change.begin("store add", store_name(next_number(config)))
                 add(layout)
 
 

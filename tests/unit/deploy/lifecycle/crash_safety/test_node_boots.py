@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.deploy.lifecycle.node_boots import is_restarting
+from argosy.deploy.lifecycle.crash_safety.node_boots import is_restarting
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 

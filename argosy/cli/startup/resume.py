@@ -1,0 +1,87 @@
+"""Lets `argosy up` and `argosy start` finish whatever an interrupted command has left.
+
+They must not refuse a half-changed cluster as other commands do, because systemd runs `up` at boot.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from dataclasses import asdict, dataclass, field, replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from argosy.deploy.lifecycle import control_socket, launch
+from argosy.deploy.lifecycle.crash_safety import unfinished
+from argosy.deploy.spec.external_store import Files
+
+if TYPE_CHECKING:
+    from argosy.cli.progress import Progress
+    from argosy.deploy.join.tokens import JoinToken
+    from argosy.deploy.spec.cluster import ClusterConfig
+    from argosy.deploy.spec.layout import Layout
+
+
+@dataclass(frozen=True)
+class Plan:
+    """What a start has to do that the saved configuration does not say. A later start without flags inherits it."""
+
+    files: dict[str, str] = field(default_factory=dict)
+    """The paths of an external etcd's certificates."""
+    registries: dict[str, Any] | None = None
+    storage_class: str = ""
+    stores: int | None = None
+    faults: list[Any] = field(default_factory=list)
+    manifests: list[str] = field(default_factory=list)
+    """The paths of an API-only cluster's manifests, which its configuration does not keep."""
+    is_changed: bool = False
+    """A running cluster has to be brought to the configuration."""
+
+    @property
+    def etcd_files(self) -> Files:
+        return Files(**self.files)
+
+
+def begin(layout: Layout, change: unfinished.Change, command: str, plan: Plan) -> Plan:
+    """Record the start, and return its plan completed with what an earlier start has left to do."""
+    plan = replace(plan, files={key: os.path.abspath(path) for key, path in plan.files.items() if path})
+    unset = asdict(Plan())
+    for record in unfinished.left(layout, unfinished.STARTS):
+        # What made a start fail is not inherited, as it would make every later one fail.
+        earlier = {"is_changed": record.details.get("is_changed", False)} if record.failed else record.details
+        plan = replace(plan, **{key: value for key, value in earlier.items() if getattr(plan, key) == unset[key]})
+    change.begin(command, **asdict(plan))
+    return plan
+
+
+def is_joining(layout: Layout, ca_file: str, token: JoinToken) -> bool:
+    """Return whether this machine has an unfinished start in the cluster that the token is for."""
+    from argosy.deploy.join import tokens
+
+    return bool(unfinished.left(layout, unfinished.STARTS)) and tokens.pin_of(Path(ca_file).read_bytes()) == token.pin
+
+
+def finish_members(layout: Layout, config: ClusterConfig, progress: Progress) -> ClusterConfig:
+    """Finish the changes of nodes and etcd members that a start would wait for in vain. Return the result."""
+    if unfinished.interrupted(layout, (*unfinished.NODE_STATES, "node remove")):
+        control_socket.call(layout, "reload")
+    for record in unfinished.interrupted(layout, unfinished.STORE):
+        from argosy.deploy.lifecycle.store import store_members
+
+        with progress.step(f"the interrupted `{record}` is finished"), unfinished.Change(layout) as change:
+            change.begin(record.command, record.subject)
+            store_members.finish(layout, record.command, record.subject)
+        config = launch.current(layout)
+    return config
+
+
+def finish_others(layout: Layout) -> None:
+    """Run the other interrupted commands again. The cluster is up, and the caller no longer holds its lock."""
+    for record in unfinished.interrupted(layout, ("node remove", *unfinished.ADDONS)):
+        print(f"Finishing the interrupted `{record}`.", flush=True)
+        words = [*record.command.split(), record.subject, *record.details.get("flags", ()), "--name", layout.name]
+        if subprocess.run([sys.executable, "-m", "argosy.cli", *words], check=False).returncode:
+            raise launch.LaunchError(f"cluster {layout.name!r} is up, but `{record}` has failed; run it again")
+    # The configuration says all that these commands do, and the start has waited until it is true.
+    unfinished.discard(layout, unfinished.NODE_STATES)

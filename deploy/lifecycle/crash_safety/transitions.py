@@ -1,0 +1,75 @@
+"""Lets a command change a cluster only from a settled state.
+
+The supervisor carries on with a start or a stop when the command that asked for it is killed. The next command must
+wait for that, and must not build on a change that another command has left unfinished (`unfinished`).
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+from collections.abc import Collection, Iterator
+
+from argosy.deploy.lifecycle import control_socket, launch
+from argosy.deploy.lifecycle.crash_safety import unfinished
+from argosy.deploy.lifecycle.head_start import HeadStart
+from argosy.deploy.linux import children, time_limits
+from argosy.deploy.linux.files import write_private
+from argosy.deploy.linux.polling import wait_until
+from argosy.deploy.spec.layout import Layout
+
+
+@contextlib.contextmanager
+def changing(layout: Layout, finishes: Collection[str] = ()) -> Iterator[unfinished.Change]:
+    """Lock the cluster, wait until it has settled, and yield the object that records this command's change.
+
+    Raises LaunchError if another command holds the lock, and UnfinishedError if one was interrupted that the caller
+    does not name in `finishes`.
+    """
+    with unfinished.Change(layout) as change, launch.changing(layout):
+        unfinished.check(layout, finishes)
+        _await_supervisor(layout)
+        yield change
+
+
+def start_supervisor(layout: Layout, begun: HeadStart | None = None) -> None:
+    """Start the supervisor so that the next command finds it even before it listens. Raises LaunchError."""
+    with begun or HeadStart() as head_start, starting(layout, head_start.process.pid):
+        launch.start_supervisor(layout, head_start)
+
+
+@contextlib.contextmanager
+def starting(layout: Layout, pid: int) -> Iterator[None]:
+    """Record the process that the block tells to serve the cluster, as it goes on if this command is killed."""
+    write_private(layout.starting_file, json.dumps([pid, children.start_ticks(pid)]))
+    yield
+    with contextlib.suppress(FileNotFoundError):
+        os.unlink(layout.starting_file)
+
+
+def is_stopping(layout: Layout) -> bool:
+    """Return whether the supervisor is shutting the cluster down."""
+    try:
+        return bool(control_socket.call(layout, "ping", timeout_s=launch.PING_S).get("stopping"))
+    except control_socket.ControlError:
+        return False
+
+
+def check_running(layout: Layout) -> None:
+    """Raise NotRunning unless a supervisor listens, so that a change which needs one is not even begun."""
+    with contextlib.suppress(control_socket.Silent):
+        control_socket.call(layout, "ping", timeout_s=launch.PING_S)
+
+
+def _await_supervisor(layout: Layout) -> None:
+    """Wait until no supervisor is about to listen or about to exit. Raises LaunchError."""
+    with contextlib.suppress(FileNotFoundError, ValueError):
+        with open(layout.starting_file, "rb") as file:
+            pid, ticks = json.load(file)
+        limit_s = time_limits.step_s(launch.WELL_S)
+        wait_until(lambda: not ticks or children.start_ticks(pid) != ticks or launch.is_running(layout), limit_s)
+        os.unlink(layout.starting_file)
+    if os.path.exists(layout.config_file) and is_stopping(layout):
+        with contextlib.suppress(control_socket.ControlError):
+            launch.halt(layout)

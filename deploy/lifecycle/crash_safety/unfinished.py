@@ -1,0 +1,152 @@
+"""Records which commands have begun to change a cluster and have not finished.
+
+A command that needs several steps writes a record before its first step and removes it after its last. If the command
+is killed, the record tells its next run what to finish, and tells other commands that the cluster is half changed.
+See docs/internals/crash-safety.md.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import glob
+import json
+import os
+from collections.abc import Collection
+from dataclasses import asdict, dataclass, field, replace
+from typing import Any, Final
+from urllib.parse import quote
+
+from argosy import atomic_file
+from argosy.deploy.linux import children
+from argosy.deploy.spec import restore_marker
+from argosy.deploy.spec.layout import Layout
+from argosy.errors import UserError
+from argosy.places import which
+
+STARTS: Final = ("up", "server", "join")
+"""Commands that start a cluster. They share one record, because each can finish the others' work."""
+NODE_STATES: Final = ("node add", "node start", "node crash")
+STORE: Final = ("store add", "store remove", "store replace")
+ADDONS: Final = ("addons add", "addons remove")
+FINISHED_BY_UP: Final = (*STARTS, *NODE_STATES, "node remove", *STORE, *ADDONS)
+ANY: Final = (*FINISHED_BY_UP, "down")
+"""The commands whose interruption keeps others from changing the cluster."""
+
+
+class UnfinishedError(UserError):
+    """An interrupted command has left the cluster half changed."""
+
+
+@dataclass(frozen=True)
+class Record:
+    """One change that has begun."""
+
+    command: str
+    """The command without arguments, such as `node add`."""
+    subject: str = ""
+    """The node, etcd member or add-on that it changes. A later change of the same subject replaces the record."""
+    details: dict[str, Any] = field(default_factory=dict)
+    """What the next run needs and cannot read from the cluster."""
+    pid: int = 0
+    ticks: int = 0
+    """The process that makes the change, and its start time."""
+    failed: bool = False
+    """The command reported an error. Its next run resumes, but others are allowed, as they may fix the cause."""
+
+    def __str__(self) -> str:
+        return f"argosy {self.command} {self.subject}".rstrip()
+
+
+class Change:
+    """The records of one run of a command. They are removed when its block ends normally."""
+
+    def __init__(self, layout: Layout) -> None:
+        self._layout = layout
+        self._begun: dict[str, Record] = {}
+
+    def __enter__(self) -> Change:
+        return self
+
+    def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
+        if error is not None and (not isinstance(error, Exception) or isinstance(error.__cause__, KeyboardInterrupt)):
+            return
+        for path, record in self._begun.items():
+            if _read(path) != record:
+                continue  # The cluster is gone, or another command has taken over.
+            if not os.path.exists(self._layout.config_file):
+                with contextlib.suppress(OSError):
+                    os.unlink(path)
+                    os.rmdir(self._layout.state)
+                    os.rmdir(os.path.dirname(self._layout.state))
+            elif error is None:
+                atomic_file.remove(path)
+            else:
+                with contextlib.suppress(OSError):
+                    _write(path, replace(record, failed=True))
+
+    def begin(self, command: str, subject: str = "", **details: Any) -> None:
+        """Record a change, after its arguments have been validated and before its first step. Raises OSError."""
+        record = Record(command, subject, details, os.getpid(), children.start_ticks(os.getpid()))
+        path = _path(self._layout, record)
+        os.makedirs(self._layout.state, mode=0o700, exist_ok=True)
+        _write(path, record)
+        self._begun[path] = replace(record, details=json.loads(json.dumps(details)))
+
+
+def left(layout: Layout, commands: Collection[str] = ANY) -> list[Record]:
+    """Return the records of these commands whose processes were interrupted or have failed."""
+    if not os.path.exists(layout.config_file):
+        return []
+    found = map(_read, sorted(glob.glob(f"{glob.escape(layout.state)}/unfinished-*.json")))
+    return [record for record in found if record and record.command in commands and not _is_running(record)]
+
+
+def find(layout: Layout, command: str, subject: str = "") -> Record | None:
+    """Return what an earlier run of a command has left unfinished: of this subject if one is given, else of any."""
+    return next((record for record in left(layout, (command,)) if subject in ("", record.subject)), None)
+
+
+def interrupted(layout: Layout, commands: Collection[str] = ANY) -> list[Record]:
+    """Return the records of these commands whose processes ended without reporting a result."""
+    return [record for record in left(layout, commands) if not record.failed]
+
+
+def discard(layout: Layout, commands: Collection[str]) -> None:
+    """Remove the records that these commands have left, once their changes are finished or undone."""
+    for record in left(layout, commands):
+        atomic_file.remove(_path(layout, record))
+
+
+def check(layout: Layout, finishes: Collection[str] = ()) -> None:
+    """Raise UnfinishedError if a command was interrupted, unless the caller `finishes` or undoes such commands."""
+    records = interrupted(layout, ["down"]) or interrupted(layout)
+    if not records and "up" not in finishes and restore_marker.abandoned(layout):
+        records = [Record("restore")]
+    if records and not any(record.command in finishes for record in records):
+        record = records[0]
+        other = "" if record.command == "down" else f", or `argosy start{which(layout.name)}`,"
+        raise UnfinishedError(
+            f"`{record}` was interrupted and has left cluster {layout.name!r} half changed; "
+            f"run that command again{other} to finish it"
+        )
+
+
+def _path(layout: Layout, record: Record) -> str:
+    group = "up" if record.command in STARTS else record.command.partition(" ")[0]
+    return f"{layout.state}/unfinished-{group}-{quote(record.subject, safe='')}.json"
+
+
+def _is_running(record: Record) -> bool:
+    return not record.failed and record.pid != os.getpid() and children.start_ticks(record.pid) == record.ticks
+
+
+def _write(path: str, record: Record) -> None:
+    atomic_file.write(path, json.dumps(asdict(record)).encode(), 0o600)
+
+
+def _read(path: str) -> Record | None:
+    try:
+        with open(path, "rb") as file:
+            return Record(**json.load(file))
+    except (OSError, ValueError, TypeError):
+        return None
