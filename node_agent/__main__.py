@@ -45,6 +45,7 @@ from argosy.node_agent.resource_managers import metrics as manager_metrics
 from argosy.node_agent.resource_managers import policies
 from argosy.node_agent.resource_managers.managers import ResourceManagers
 from argosy.node_agent.resource_managers.pod_resources_server import PodResourcesServer
+from argosy.node_agent.runtime import sandbox_check
 from argosy.node_agent.runtime.agent_metrics import AgentMetrics
 from argosy.node_agent.runtime.cri import CriRuntime
 from argosy.node_agent.runtime.instrumented import instrumented
@@ -54,18 +55,28 @@ from argosy.node_agent.volumes.csi.source import CsiOnDemand
 from argosy.node_agent.volumes.node_volumes import NodeVolumes
 from argosy.wire.http import StreamHttp
 from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import Tls
+from argosy.wire.rpc import Channel, Tls
 
 log = logs.get("node_agent")
+
+
+def _runtime(config: Config, plain: Channel, measured: Channel, cgroups: NodeCgroups) -> CriRuntime:
+    """Return the runtime. The sandbox check uses the `plain` channel, so that it does not count in the metrics."""
+    if not config.sandbox_check_file:
+        return CriRuntime(measured, cgroups.container_files())
+    settings = sandbox_check.Settings(
+        config.sandbox_check_file, config.sandbox_image, config.cgroup_root or "/", config.fallback_runtime_handler
+    )
+    check = sandbox_check.SandboxCheck(CriRuntime(plain), settings)
+    return sandbox_check.CheckedRuntime(measured, cgroups.container_files(), check)
 
 
 def real_machine(config: Config, host: Host, network: Http2Network) -> tuple[Machine, CriRuntime, NodeCgroups]:
     """Raises OSError, and ValueError for impossible flags."""
     http, metrics = StreamHttp(), AgentMetrics()
     cgroups = NodeCgroups(config.cgroup_root, timed=lambda work: metrics.cgroups.timed(host.clock, work))
-    runtime = CriRuntime(
-        instrumented(network.dial(config.runtime_endpoint), host.clock, metrics), cgroups.container_files()
-    )
+    channel = network.dial(config.runtime_endpoint)
+    runtime = _runtime(config, channel, instrumented(channel, host.clock, metrics), cgroups)
     plugins = PluginRegistry(config.root_dir, network)
     machine = Machine(
         runtime=runtime,
@@ -122,6 +133,8 @@ async def main(config: Config) -> None:
     agent = NodeAgent(config, host, client, replace(machine, assignments=managers))
     pod_resources = PodResourcesServer(managers, agent.context.claims, agent.pods.active)
     jobs = [agent.run(), pod_resources.run(config.root_dir, network)]
+    if isinstance(runtime, sandbox_check.CheckedRuntime):
+        jobs.append(runtime.check.run())
     certificates: NodeCertificates | None = None
     if config.rotate_certificates:
         certificates = NodeCertificates(config, host, client, agent.registration.registered)

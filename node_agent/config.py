@@ -97,6 +97,11 @@ class Config:
     user_namespaces_handler: str = option(
         "", "the runtime's handler for those of them that name no RuntimeClass, if it is able; empty: the default"
     )
+    sandbox_check_file: str = option("", "be Ready only once a sandbox has started; record it here; empty: no check")
+    sandbox_image: str = option(
+        "registry.k8s.io/pause:3.9", "the runtime's sandbox image, which that check waits for"
+    )
+    fallback_runtime_handler: str = option("", "the handler to use if that check fails with the default one")
     pod_manifest_path: str = option("", "a folder of static pods' manifests, or one such file; empty: none")
     file_check_frequency: float = option(20.0, "how often those are read though nothing told of it", read=seconds)
     manifest_url: str = option("", "an http or https address that answers with static pods")

@@ -44,6 +44,7 @@ NETWORK_PROBLEM_FILE: Final = ("--network-problem-file", "/run/argosy/network-pr
 """The proxy writes this file and the kubelet reads it."""
 CONTROLS_IN_NODE: Final = "/run/argosy/controls"
 SERVICES_FILE: Final = "/etc/argosy/services.json"
+SANDBOX_CHECK_FILE: Final = "/run/argosy/sandbox-check.json"
 BOOT_TIMEOUT_S: Final = 20.0
 CONTROLLED: Final = ("agent", "proxy")
 """Services whose clock faults can set off."""
@@ -149,6 +150,8 @@ def _agent_flags(config: ClusterConfig, node: NodeConfig, place: NodePlace, secr
         *(("--provider-id", node.provider_id) if node.provider_id else ()),
         *(node_stop.FLAG, node_stop.GRACE, *(() if config.has_control_plane else ("--shutdown-hands-over",))),
         *("--user-namespaces-handler", containerd.user_namespaces_handler(config)),
+        *("--sandbox-check-file", SANDBOX_CHECK_FILE, "--sandbox-image", builtin_images.PAUSE_IMAGE),
+        *("--fallback-runtime-handler", containerd.user_namespaces_handler(config)),
         *("--pod-manifest-path", MANIFESTS_IN_NODE, *NETWORK_PROBLEM_FILE),
         *("--pinned-images", ",".join(builtin_images.names())),
         *(SHARED_DISK if config.is_on_lan and not node.disk_bytes else ()),

@@ -219,7 +219,9 @@ class Registration:
                 await self._update()
                 pause_s = RETRY_MIN_S
                 if not self.ready:
-                    is_late = self._config.other_cni and self._host.clock.monotonic() - self._begun_s > LOADING_S
+                    is_broken = self._runtime_health is not None and self._runtime_health.sandbox_problem
+                    may_last = self._config.other_cni or is_broken
+                    is_late = may_last and self._host.clock.monotonic() - self._begun_s > LOADING_S
                     is_told = not self._config.other_cni and self._network_problem()  # by the Node's next change
                     wait_s = min(wait_s, CNI_POLL_S if is_late or is_told else NOT_READY_POLL_S)
             except ApiError as error:
@@ -296,9 +298,8 @@ class Registration:
         if self.shutting_down:
             return False, "node is shutting down"
         try:
-            if not self._version:
-                name, version = await self._runtime.version()
-                self._version = f"{name}://{version}"
+            name, version = await self._runtime.version()  # It may be upgraded while the kubelet runs.
+            self._version = f"{name}://{version}"
             health = self._runtime_health = await self._runtime.health()
             now = self._host.clock.monotonic()
             if self._images_at is None or now - self._images_at > IMAGES_PERIOD_S or self._missing_parts():
@@ -313,9 +314,9 @@ class Registration:
         unready = "" if health.network_ready else f"container runtime network not ready: {health.message}"
         self.runtime_network_problem = unready
         if self._config.other_cni:  # told last, as whoever starts the node waits for all else
-            problem = self._missing_parts() or unready
+            problem = self._missing_parts() or health.sandbox_problem or unready
         else:
-            problem = unready or self._network_problem() or self._missing_parts()
+            problem = unready or self._network_problem() or self._missing_parts() or health.sandbox_problem
         return not problem, problem
 
     async def wait_for_images(self) -> None:

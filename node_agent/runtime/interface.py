@@ -325,6 +325,8 @@ class RuntimeHealth:
     """containerd tells of them from 2.0 on."""
     strict_groups: bool | None = None
     """Whether it knows `supplementalGroupsPolicy`; None where it tells of no features."""
+    sandbox_problem: str = ""
+    """Why no sandbox starts, whatever the runtime says of itself; see sandbox_check.py."""
 
 
 @dataclass(frozen=True)

@@ -17,6 +17,7 @@ from argosy.client import Client
 from argosy.deploy.lifecycle import bring_up, cluster_nodes
 from argosy.deploy.linux import children, netns, time_limits
 from argosy.deploy.network.network import topology_of
+from argosy.deploy.nodes import sandbox_proof
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import AGENT_PORT, Layout
 from argosy.host import RealClock
@@ -45,6 +46,7 @@ async def wait_ready(
         return await asyncio.to_thread(netns.accepts, places[name].namespace, places[name].ip, AGENT_PORT) or None
 
     # The first wait is a watch, which costs nothing while new nodes boot. The second sees only fresh conditions.
+    await sandbox_proof.wait(layout, names, lambda: cluster_nodes.running_pids(layout), timeout_s)
     await bring_up.wait_nodes(api, names, timeout_s, own_cni=config.has_own_cni)
     for name in names:
         await bring_up.until(partial(has_reported, name), f"the kubelet of node {name} does not respond", timeout_s)

@@ -1,0 +1,72 @@
+"""Waits until nodes have really started a sandbox, which each kubelet tries when its node boots.
+
+The outcome is read from the node, not from the API: after a reboot the Node is still Ready from the boot before.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+from typing import Any, Final
+
+from argosy.deploy.linux import time_limits, versions
+from argosy.deploy.nodes import node, oci_runtime
+from argosy.deploy.spec.layout import Layout
+from argosy.errors import UserError
+from argosy.places import which
+
+POLL_S: Final = 0.02
+
+
+class NoSandbox(UserError):
+    """A node starts no pod; the message says why and what to do."""
+
+
+async def wait(layout: Layout, names: Sequence[str], pids: Callable[[], Mapping[str, int]], timeout_s: float) -> None:
+    """Return once each node has started a sandbox. `pids` returns each running node's PID 1. Raises NoSandbox."""
+    timeout_s = time_limits.step_s(timeout_s)
+    waiting = list(names)
+    first_failures: dict[str, int] = {}
+    try:
+        async with asyncio.timeout(timeout_s):
+            while waiting:
+                running = pids()
+                for name in [name for name in waiting if name in running]:
+                    found = outcome(f"/proc/{running[name]}/root")
+                    if found is None:
+                        continue
+                    if not found["problem"]:
+                        waiting.remove(name)
+                    # The first failure that is seen may be from before the user's fix.
+                    elif first_failures.setdefault(name, found["failures"]) != found["failures"]:
+                        raise NoSandbox(_explain(layout, name, found["problem"]))
+                await asyncio.sleep(POLL_S if waiting else 0)
+    except TimeoutError:
+        raise NoSandbox(
+            f"{', '.join(waiting)} started no sandbox within {timeout_s:.0f} s; "
+            f"`argosy logs {waiting[0]}/agent{which(layout.name)}` may say why, and --wait allows more time"
+        ) from None
+
+
+def outcome(root: str) -> dict[str, Any] | None:
+    """Return what the kubelet of the node with this root has found, or None if it has no outcome yet."""
+    with contextlib.suppress(OSError, ValueError):
+        found: dict[str, Any] = json.loads(Path(root + node.SANDBOX_CHECK_FILE).read_bytes())
+        return found
+    with contextlib.suppress(OSError):
+        if node.SANDBOX_CHECK_FILE not in Path(root + node.SERVICES_FILE).read_text("utf-8"):
+            return {"problem": ""}  # An earlier release booted it, and its kubelet does not check.
+    return None
+
+
+def _explain(layout: Layout, name: str, problem: str) -> str:
+    its_flag = which(layout.name)
+    return (
+        f"node {name} can run no pod: {problem}\n"
+        f"This machine has {oci_runtime.installed()}. Install a working runc, or crun "
+        f"{versions.text(oci_runtime.CRUN_FOR_ANY_SPEC)} or newer; `argosy doctor` checks the rest of the host. "
+        f"Then run `argosy stop{its_flag}` and `argosy start{its_flag}`."
+    )

@@ -1,0 +1,185 @@
+"""Proves that the runtime can start a sandbox, so that a node which can run no pod is not Ready.
+
+containerd reports RuntimeReady without ever having run its OCI runtime, and upstream's kubelet believes it. This
+kubelet starts and removes a sandbox of its own: when the node boots, when containerd's version changes, and after a
+pod's sandbox has failed in the OCI runtime. That sandbox has no pod and no address, and the rest of the kubelet does
+not see it. The outcome is written to a file, where the command that starts the node waits for it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+import os
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Final
+
+from argosy import logs
+from argosy.node_agent.runtime import interface as rt
+from argosy.node_agent.runtime.cri import CriRuntime
+from argosy.wire.rpc import Channel
+
+log = logs.get("node_agent.runtime.sandbox_check")
+
+UID: Final = "argosy-sandbox-check"
+POLL_S: Final = 0.05
+FIRST_RETRY_S: Final = 0.25
+MAX_RETRY_S: Final = 10.0
+"""Also the least time between two checks of a runtime that works."""
+PENDING: Final = "container runtime not ready: it has not started a sandbox yet"
+
+_OF_OCI_RUNTIME: Final = re.compile(r"OCI runtime|failed to (create|start) (shim|containerd task)|shim binary")
+_SHORTAGE: Final = re.compile(
+    r"no space left|quota exceeded|cannot allocate memory|temporarily unavailable|too many open files", re.IGNORECASE
+)
+
+
+@dataclass(frozen=True)
+class Settings:
+    """What the check needs to know about its node."""
+
+    file: str
+    """Where the outcome is kept. It must be gone after a reboot."""
+    image: str
+    """The sandbox image, which is waited for: it is loaded, and containerd would try to pull it."""
+    cgroup_parent: str = "/"
+    fallback_handler: str = ""
+    """Runs the pods that name no RuntimeClass, if it works and the default handler does not."""
+
+
+def _is_broken(failure: rt.RuntimeFailure) -> bool:
+    """Return whether the OCI runtime is at fault. A shortage must not take a node's running pods out of service."""
+    message = failure.message
+    return not failure.reason and bool(_OF_OCI_RUNTIME.search(message)) and not _SHORTAGE.search(message)
+
+
+class SandboxCheck:
+    """`run` keeps `problem` and `handler` up to date."""
+
+    def __init__(self, runtime: rt.Runtime, settings: Settings) -> None:
+        self.problem = PENDING
+        """Why the node is not Ready; empty if sandboxes start."""
+        self.handler = ""
+        """The handler that works; empty for the default one."""
+        self._runtime = runtime
+        self._settings = settings
+        self._has_passed = False
+        self._failures = 0
+        self._is_suspect = True
+        self._version: tuple[str, str] | None = None
+        # A kubelet that restarts must not make its node NotReady for a moment.
+        with contextlib.suppress(OSError, ValueError, KeyError):
+            kept = json.loads(Path(settings.file).read_text("utf-8"))
+            self.problem, self.handler, self._failures = kept["problem"], kept["handler"], kept["failures"]
+            self._has_passed = not self.problem
+
+    def note(self, failure: rt.RuntimeFailure) -> None:
+        """Have the runtime checked again if it may be why a pod's sandbox failed."""
+        self._is_suspect = self._is_suspect or _is_broken(failure)
+
+    async def run(self) -> None:
+        """Check whenever there is a reason to, until cancelled."""
+        retry_s = FIRST_RETRY_S
+        while True:
+            try:
+                is_tried = await self.sync()
+            except (rt.RuntimeFailure, OSError) as error:
+                log.debug("the sandbox check will be retried", error=error)
+                is_tried = self.problem != PENDING
+            if is_tried:
+                await asyncio.sleep(retry_s if self.problem else MAX_RETRY_S)
+                retry_s = min(2 * retry_s, MAX_RETRY_S)
+            else:
+                await asyncio.sleep(POLL_S if self.problem == PENDING else MAX_RETRY_S)
+
+    async def sync(self) -> bool:
+        """Start a sandbox if one is due, and return whether it was tried. Raises RuntimeFailure, OSError."""
+        version = await self._runtime.version()
+        if version == self._version and not self._is_suspect:
+            return False
+        if await self._runtime.image_status(self._settings.image) is None:
+            return False
+        self._is_suspect = True
+        await self._remove_sandboxes()
+        self.handler, failure = await self._try_handlers()
+        if failure is None:
+            self.problem, self._has_passed = "", True
+        elif _is_broken(failure) or not self._has_passed:
+            if failure.reason:  # containerd was slow or away, which proves nothing
+                raise failure
+            self.problem = f"container runtime cannot start a sandbox: {failure.message}"
+            self._failures += 1
+            log.error("no sandbox starts", error=failure.message)
+        try:
+            self._write()
+        finally:
+            await self._remove_sandboxes()
+        self._version, self._is_suspect = version, failure is not None
+        return True
+
+    async def _try_handlers(self) -> tuple[str, rt.RuntimeFailure | None]:
+        """Return the handler for pods to use, and the default handler's failure if none works."""
+        failure = await self._start("", 0)
+        if failure is None:
+            return "", None
+        fallback = self._settings.fallback_handler
+        if fallback and _is_broken(failure) and await self._start(fallback, 1) is None:
+            log.warning("the default runtime starts no sandbox", using=fallback, error=failure.message)
+            return fallback, None
+        return self.handler, failure
+
+    async def _start(self, handler: str, attempt: int) -> rt.RuntimeFailure | None:
+        config = rt.SandboxConfig(
+            name=UID,
+            namespace="kube-system",
+            uid=UID,
+            attempt=attempt,
+            hostname="",
+            log_directory="",
+            cgroup_parent=self._settings.cgroup_parent,
+            dns=None,
+            labels={rt.POD_UID_LABEL: UID},
+            security=rt.Security(network=rt.Namespace.NODE),
+            handler=handler,
+        )
+        try:
+            await self._runtime.run_sandbox(config)
+        except rt.RuntimeFailure as failure:
+            return failure
+        return None
+
+    async def _remove_sandboxes(self) -> None:
+        for sandbox in await self._runtime.list_sandboxes(UID):
+            await self._runtime.stop_sandbox(sandbox.id)
+            await self._runtime.remove_sandbox(sandbox.id)
+
+    def _write(self) -> None:
+        new = Path(f"{self._settings.file}.new")
+        outcome = {"problem": self.problem, "handler": self.handler, "failures": self._failures}
+        new.write_text(json.dumps(outcome), "utf-8")
+        os.rename(new, self._settings.file)
+
+
+class CheckedRuntime(CriRuntime):
+    """The runtime as the rest of the kubelet sees it: with the check's outcome, and without the check's sandbox."""
+
+    def __init__(self, channel: Channel, group_files: Mapping[str, str], check: SandboxCheck) -> None:
+        super().__init__(channel, group_files)
+        self.check = check
+
+    async def health(self) -> rt.RuntimeHealth:
+        return replace(await super().health(), sandbox_problem=self.check.problem)
+
+    async def list_sandboxes(self, pod_uid: str = "") -> list[rt.Sandbox]:
+        return [sandbox for sandbox in await super().list_sandboxes(pod_uid) if sandbox.uid != UID]
+
+    async def run_sandbox(self, config: rt.SandboxConfig) -> str:
+        try:
+            return await super().run_sandbox(replace(config, handler=config.handler or self.check.handler))
+        except rt.RuntimeFailure as failure:
+            self.check.note(failure)
+            raise

@@ -1,0 +1,105 @@
+"""A node is Ready only while its runtime can start a sandbox."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+
+import pytest
+
+from argosy.node_agent.runtime import interface as rt
+from argosy.node_agent.runtime.fake import FakeRuntime
+from argosy.node_agent.runtime.sandbox_check import PENDING, SandboxCheck, Settings
+from tests.sim import virtual
+
+IMAGE = "registry.k8s.io/pause:3.9"
+CLASH = rt.RuntimeFailure("failed to create shim task: OCI runtime create failed: unknown version specified")
+
+
+class Runtime(FakeRuntime):
+    """Fails the sandboxes of some handlers."""
+
+    def __init__(self) -> None:
+        super().__init__(virtual.virtual_host(asyncio.get_running_loop(), 1), images=[IMAGE])
+        self.failures: dict[str, rt.RuntimeFailure] = {}
+        self.release = "1.6.20"
+
+    async def version(self) -> tuple[str, str]:
+        return "containerd", self.release
+
+    async def run_sandbox(self, config: rt.SandboxConfig) -> str:
+        if config.handler in self.failures:
+            raise self.failures[config.handler]
+        return await super().run_sandbox(config)
+
+
+def play(body: Callable[[Runtime, SandboxCheck], Awaitable[None]], settings: Settings) -> None:
+    async def main() -> None:
+        runtime = Runtime()
+        await body(runtime, SandboxCheck(runtime, settings))
+        assert runtime.sandboxes() == []
+
+    virtual.run(main())
+
+
+@pytest.fixture
+def settings(tmp_path: Path) -> Settings:
+    return Settings(f"{tmp_path}/outcome.json", IMAGE, fallback_handler="runc")
+
+
+def test_it_passes_once_and_a_restarted_kubelet_remembers(settings: Settings) -> None:
+    async def body(runtime: Runtime, check: SandboxCheck) -> None:
+        assert check.problem == PENDING
+        assert [await check.sync(), await check.sync()] == [True, False]
+        assert check.problem == SandboxCheck(runtime, settings).problem == ""
+
+    play(body, settings)
+
+
+def test_it_waits_for_the_image_instead_of_having_it_pulled(settings: Settings) -> None:
+    async def body(_runtime: Runtime, check: SandboxCheck) -> None:
+        assert (await check.sync(), check.problem) == (False, PENDING)
+
+    play(body, Settings(settings.file, "example.test/absent:1"))
+
+
+def test_a_broken_runtime_is_a_problem_until_it_is_fixed(settings: Settings) -> None:
+    async def body(runtime: Runtime, check: SandboxCheck) -> None:
+        runtime.failures = {"": CLASH, "runc": rt.RuntimeFailure("runc: executable file not found")}
+        running = asyncio.create_task(check.run())
+        await asyncio.sleep(60)
+        assert check.problem == f"container runtime cannot start a sandbox: {CLASH.message}"
+        runtime.failures = {}
+        await asyncio.sleep(15)
+        assert (check.problem, check.handler) == ("", "")
+        running.cancel()
+
+    play(body, settings)
+
+
+def test_after_an_upgrade_of_containerd_pods_fall_back_to_runc(settings: Settings) -> None:
+    async def body(runtime: Runtime, check: SandboxCheck) -> None:
+        await check.sync()
+        runtime.release, runtime.failures = "2.1.9", {"": CLASH}
+        await check.sync()
+        assert (check.problem, check.handler) == ("", "runc")
+
+    play(body, settings)
+
+
+@pytest.mark.parametrize(
+    ("message", "is_problem"),
+    [(CLASH.message, True), ("OCI runtime create failed: no space left on device", False), ("no network", False)],
+)
+def test_only_a_broken_runtime_takes_a_working_node_out_of_service(
+    message: str, is_problem: bool, settings: Settings
+) -> None:
+    async def body(runtime: Runtime, check: SandboxCheck) -> None:
+        await check.sync()
+        runtime.failures = dict.fromkeys(("", "runc"), rt.RuntimeFailure(message))
+        check.note(CLASH)
+        await check.sync()
+        assert bool(check.problem) == is_problem
+
+    play(body, settings)
