@@ -34,7 +34,7 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
     from argosy.cli.faults.report import as_report, show
     from argosy.deploy.chaos import journal
     from argosy.deploy.lifecycle import launch
-    from argosy.deploy.lifecycle.crash_safety import unfinished
+    from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.lifecycle.credentials import certificates
     from argosy.deploy.lifecycle.store import store_health
     from argosy.deploy.spec.layout import Layout
@@ -54,7 +54,6 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
     _add_store(report, store_health.problems(layout, config))
     if config.endpoint is not None:
         from argosy.deploy.lifecycle import plane_states
-        from argosy.deploy.lifecycle.crash_safety import transitions
 
         report["endpoint"] = str(config.endpoint)
         report["control_planes"] = [asdict(item) for item in plane_states.find(layout, config)]
