@@ -14,6 +14,7 @@ import sys
 from pathlib import Path
 from typing import Final
 
+from argosy import atomic_file
 from argosy.deploy.lifecycle import control_socket
 from argosy.deploy.machine.installation import BOOTED
 from argosy.deploy.spec import cluster, node_stop
@@ -119,7 +120,8 @@ def install(layout: Layout, kubeconfig: str) -> str:
             # SIGTERM would stop the cluster. After SIGKILL, the next supervisor adopts its processes.
             os.kill(pid, signal.SIGKILL)
         _systemctl("stop", unit_name(layout))
-    Path(unit_path(layout)).write_text(text, encoding="utf-8")
+    atomic_file.write(unit_path(layout), text.encode(), 0o644)
+    atomic_file.remove(_removed_path(layout))
     _systemctl("daemon-reload")
     _systemctl("enable", unit_name(layout))
     _systemctl("start", unit_name(layout))
@@ -128,21 +130,28 @@ def install(layout: Layout, kubeconfig: str) -> str:
 
 def remove(layout: Layout) -> bool:
     """Remove the unit but leave the cluster running. Return whether there was one. Raises SystemdError, OSError."""
-    if not os.path.exists(unit_path(layout)):
+    is_booted, removed = os.path.isdir(BOOTED), Path(_removed_path(layout))
+    if os.path.exists(unit_path(layout)):
+        if is_booted:
+            _systemctl("disable", unit_name(layout))
+        # The main process leaves the cluster alone when it finds its unit file gone.
+        os.rename(unit_path(layout), removed)
+    if not removed.exists():
         return False
-    if not os.path.isdir(BOOTED):
-        os.unlink(unit_path(layout))
-        return True
-    would_stop_cluster = _is_forking(layout) and _supervisor_as_main_process(layout)
-    _systemctl("disable", unit_name(layout))
-    # The main process leaves the cluster alone when it finds its unit file gone.
-    os.unlink(unit_path(layout))
-    # Both fail if systemd has already unloaded the unit, which it does when it is neither running nor failed.
-    for verb in () if would_stop_cluster else ("stop", "reset-failed"):
-        with contextlib.suppress(SystemdError):
-            _systemctl(verb, unit_name(layout))
-    _systemctl("daemon-reload")
+    if is_booted:
+        would_stop_cluster = b"Type=forking" in removed.read_bytes() and _supervisor_as_main_process(layout)
+        # Both fail if systemd has already unloaded the unit, which it does when it is neither running nor failed.
+        for verb in () if would_stop_cluster else ("stop", "reset-failed"):
+            with contextlib.suppress(SystemdError):
+                _systemctl(verb, unit_name(layout))
+        _systemctl("daemon-reload")
+    removed.unlink()
     return True
+
+
+def _removed_path(layout: Layout) -> str:
+    """Return where the unit file is while it is being removed, so that an interrupted removal can be finished."""
+    return f"{FOLDER}/.{unit_name(layout)}.removed"
 
 
 def keeps(layout: Layout) -> bool:

@@ -124,12 +124,14 @@ def install(name: NameOption = DEFAULT_NAME) -> None:
     """Hand what `up`, `server` or `join` started on this machine to systemd; it runs on, and comes back at boot."""
     from argosy import places
     from argosy.deploy.lifecycle import launch, systemd
+    from argosy.deploy.lifecycle.crash_safety import unfinished
     from argosy.deploy.machine import preflight
     from argosy.deploy.spec.layout import Layout
 
     preflight.check_root()
     layout = Layout(name)
     launch.current(layout)
+    unfinished.check(layout, unfinished.FINISHED_BY_UP)  # The unit runs `up`.
     with Progress().step(f"systemd keeps cluster {name!r}"):
         path = systemd.install(layout, places.kubeconfig(os.environ))
     print(f"Its unit is {path}.")
