@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 import os
 import sys
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from argosy.cli.progress import Progress
 from argosy.cli.startup import other_cni
@@ -19,6 +19,7 @@ from argosy.places import which as which
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
+    from concurrent.futures import Future
 
     from argosy.client import Client
     from argosy.deploy.lifecycle.head_start import HeadStart
@@ -114,7 +115,7 @@ def wait(layout: Layout, config: ClusterConfig, progress: Progress, ready_s: flo
     with ThreadPoolExecutor(max_workers=1) as pool:
         loading = pool.submit(image_loading.converge, layout, _own_nodes(config), failed.is_set)
         try:
-            asyncio.run(_wait_supervised(layout, config, progress, ready_s))
+            asyncio.run(_wait_supervised(layout, config, progress, ready_s, loading))
         except BaseException:
             failed.set()
             raise
@@ -149,15 +150,20 @@ def _await_endpoint(layout: Layout, endpoint: Endpoint, progress: Progress) -> N
         print(f"Note: {endpoint} and the port after it are to lead to the control planes, and do not yet.")
 
 
-async def _wait_supervised(layout: Layout, config: ClusterConfig, progress: Progress, ready_s: float) -> None:
+async def _wait_supervised(
+    layout: Layout, config: ClusterConfig, progress: Progress, ready_s: float, loading: Future[Any]
+) -> None:
     import asyncio
 
-    from argosy.deploy.lifecycle import launch
+    from argosy.deploy.lifecycle import image_loading, launch
 
     async def supervised() -> None:
         while True:
             await asyncio.sleep(SUPERVISED_S)
             await asyncio.to_thread(launch.check_supervised, layout)
+            if loading.done():  # Without the built-in images no sandbox starts.
+                with contextlib.suppress(image_loading.LoadedImagesFailed):
+                    loading.result()
 
     tasks = [asyncio.create_task(_wait_ready(layout, config, progress, ready_s)), asyncio.create_task(supervised())]
     try:
