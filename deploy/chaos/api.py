@@ -116,7 +116,9 @@ class Chaos:
 
     def plan(self, *, seed: int, duration_s: float = 60.0, **options: Any) -> list[Step]:
         """The schedule of `random`; options are those of `argosy.deploy.chaos.schedule.Options`."""
-        return schedule.plan(seed, list(self._cluster().components.values()), Options(duration_s, **options))
+        cluster = self._cluster()
+        cluster.check_supports_faults()
+        return schedule.plan(seed, list(cluster.components.values()), Options(duration_s, **options))
 
     @contextmanager
     def random(self, *, seed: int, duration_s: float = 60.0, **options: Any) -> Iterator[list[Step]]:

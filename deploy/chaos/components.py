@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import os
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -17,6 +18,7 @@ from argosy.deploy.nodes.services import host_pids, services
 from argosy.deploy.spec import processes
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
+from argosy.places import which
 
 SUPERVISOR: Final = "supervisor"
 SERVICES: Final = ("agent", "containerd", "proxy")
@@ -56,6 +58,25 @@ class LocalCluster:
     def of(layout: Layout, config: ClusterConfig) -> LocalCluster:
         return LocalCluster(layout, config, {item.name: item for item in _components(layout, config)})
 
+    def check_supports_faults(self) -> None:
+        """Raise FaultError for an API-only cluster, which is one process that reads no fault controls."""
+        if self.config.api_only:
+            raise FaultError(
+                f"cluster {self.config.name!r} was started with --api-only, so it has no separate processes, disks "
+                "or links to break; start a full cluster with `sudo argosy up`"
+            )
+
+    def check_running(self) -> None:
+        """Raise FaultError unless the cluster has processes or links that a fault can act on."""
+        name = self.config.name
+        # Processes and links outlive a supervisor that was killed.
+        if not (
+            supervisor_pid(self.layout)
+            or any(_child(self.layout, component) for component in self.components)
+            or os.path.exists(self.layout.namespace_path("lan"))
+        ):
+            raise FaultError(f"cluster {name!r} is not running; start it with `argosy start{which(name)}`")
+
     def component(self, name: str) -> Component:
         """Raises FaultError naming those that there are."""
         found = self.components.get(_ALIASES.get(name, name))
@@ -65,6 +86,12 @@ class LocalCluster:
                 f"cluster {self.config.name!r} has no component {name!r} on this machine; it has: {names}"
             )
         return found
+
+    def names(self, targets: Sequence[str]) -> tuple[str, ...]:
+        """Return the full names of a fault's targets. Raises FaultError if there is none, or one is unknown."""
+        if not targets:
+            raise FaultError("name at least one component, such as etcd-1 or node-1")
+        return tuple(self.component(target).name for target in targets)
 
     def members(self) -> list[str]:
         """What is on the LAN, in a fixed order: store members, control-plane groups, nodes."""

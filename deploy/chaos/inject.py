@@ -42,7 +42,9 @@ def check(cluster: LocalCluster, fault: Fault, for_s: float = FOREVER) -> Fault:
     if for_s < 0 or for_s > LONGEST_S:
         raise FaultError(f"for {for_s:g} s: up to a week")
     until_s = real_host().clock.monotonic() + for_s if for_s else FOREVER
+    cluster.check_supports_faults()
     fault = kind_of(fault.kind).check(cluster, replace(fault, until_s=until_s))
+    cluster.check_running()
     return replace(fault, begun_s=real_host().clock.now())
 
 

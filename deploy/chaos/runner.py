@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import threading
 from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 
 from argosy.deploy.chaos import inject
 from argosy.deploy.chaos.components import LocalCluster
@@ -34,11 +35,12 @@ def _text(value: object) -> str:
 def run(cluster: LocalCluster, steps: Sequence[Step], say: Say, stop: threading.Event | None = None) -> None:
     """Until the last one is healed, or `stop`. A step whose target is not there at its time is said and left out.
 
-    Raises FaultError when something cannot be healed.
+    Raises FaultError if every step that was due failed, because the schedule then tested nothing.
     """
     clock, stop = real_host().clock, stop or threading.Event()
     begun_s = clock.monotonic()
     done: list[Fault] = []
+    problems: list[str] = []
 
     def wait_until(at_s: float) -> bool:
         return stop.wait(max(0.0, begun_s + at_s - clock.monotonic()))
@@ -46,16 +48,18 @@ def run(cluster: LocalCluster, steps: Sequence[Step], say: Say, stop: threading.
     try:
         for step in steps:
             if wait_until(step.at_s):
-                return
+                break
             try:
                 # Its healer ends it in time whatever becomes of this process.
                 fault = inject.inject(cluster, step.fault, step.for_s)
             except (FaultError, netns.CommandError, OSError) as error:
                 say(f"{step.at_s:7.2f} s  not {step.fault.kind} {' '.join(step.fault.targets)}: {error}")
+                problems.append(str(error))
                 continue
             say(f"{step.at_s:7.2f} s  {kind_of(fault.kind).describe(fault)}")
-            if fault.id:
-                done.append(fault)
+            done.append(fault)
+        if problems and not done:
+            raise FaultError(f"none of the scheduled faults could be injected: {problems[0]}")
         wait_until(max((step.end_s for step in steps), default=0.0))
     finally:
         left = {fault.id for fault in inject.active(cluster.layout)}
@@ -67,12 +71,12 @@ def run(cluster: LocalCluster, steps: Sequence[Step], say: Say, stop: threading.
 
 @contextlib.contextmanager
 def beside(cluster: LocalCluster, steps: Sequence[Step], say: Say) -> Iterator[None]:
-    """The schedule runs while the block does; what is left of it is healed when the block ends."""
+    """Run the schedule while the block runs, and heal what is left when it ends. Raises what `run` raises."""
     stop = threading.Event()
-    thread = threading.Thread(target=run, args=(cluster, steps, say, stop), name="chaos")
-    thread.start()
-    try:
-        yield
-    finally:
-        stop.set()
-        thread.join()
+    with ThreadPoolExecutor(1, thread_name_prefix="chaos") as pool:
+        running = pool.submit(run, cluster, steps, say, stop)
+        try:
+            yield
+        finally:
+            stop.set()
+    running.result()

@@ -108,6 +108,11 @@ def plan(seed: int, components: Sequence[Component], options: Options) -> list[S
             if step is not None and ground.may(step, step.fault.targets):
                 ground.steps.append(step)
                 break
+    if not ground.steps:
+        raise FaultError(
+            f"no fault of the kinds {', '.join(options.kinds)} is possible in this cluster; "
+            "choose other --kinds, exclude less, or pass --allow-quorum-loss"
+        )
     return sorted(ground.steps, key=lambda step: step.at_s)
 
 

@@ -198,6 +198,7 @@ def random(
 
     as_json = check_output(output)
     cluster = inject.cluster_of(Layout(name))
+    cluster.check_supports_faults()
     options = schedule.Options(
         seconds(duration, "--duration"),
         faults,

@@ -53,6 +53,9 @@ class FillDisk:
                 controlled.append(found.name)
         if not filled and not controlled:
             raise FaultError("whose disk is to be full?")
+        for folder in filled:
+            if percent < 100 and not room(folder, percent):
+                raise FaultError(f"the disk at {folder} is already more than {percent:g} % full; raise --percent")
         return replace(fault, settings={"percent": percent, "filled": filled, "controlled": controlled})
 
     def lasts(self, fault: Fault) -> bool:

@@ -26,7 +26,7 @@ class Kill:
     name = "kill"
 
     def check(self, cluster: LocalCluster, fault: Fault) -> Fault:
-        names = tuple(cluster.component(target).name for target in fault.targets)
+        names = cluster.names(fault.targets)
         for name in names:
             cluster.process(name)
         hold = bool(fault.settings.get(HOLD)) or bool(fault.until_s)

@@ -28,7 +28,7 @@ class Pause:
     name = "pause"
 
     def check(self, cluster: LocalCluster, fault: Fault) -> Fault:
-        names = tuple(cluster.component(target).name for target in fault.targets)
+        names = cluster.names(fault.targets)
         stopped = sorted({item for name in names for item in cluster.all_processes(name)})
         return replace(fault, targets=names, settings={"stopped": [list(item) for item in stopped]})
 

@@ -7,19 +7,30 @@ import os
 import signal
 from dataclasses import replace
 
-from argosy.deploy.chaos.components import SUPERVISOR, LocalCluster
+from argosy.deploy.chaos import journal
+from argosy.deploy.chaos.components import SERVICE, SUPERVISOR, LocalCluster, supervisor_pid
 from argosy.deploy.chaos.fault import Fault, FaultError, words
+from argosy.deploy.chaos.kinds.pause import Pause
+from argosy.places import which
 
 
 class Restart:
     name = "restart"
 
     def check(self, cluster: LocalCluster, fault: Fault) -> Fault:
-        names = tuple(cluster.component(target).name for target in fault.targets)
+        names = cluster.names(fault.targets)
         if SUPERVISOR in names:
             raise FaultError("the supervisor ends the whole cluster in order when it is told to end; kill it instead")
+        faults = journal.in_force(cluster.layout)
+        paused = {tuple(item) for other in faults if other.kind == Pause.name for item in other.settings["stopped"]}
         for name in names:
-            cluster.process(name)
+            if cluster.process(name) in paused:
+                raise FaultError(f"{name} is paused, so it would not act on SIGTERM; heal it first, or kill it")
+            if cluster.component(name).make != SERVICE and not supervisor_pid(cluster.layout):
+                raise FaultError(
+                    f"the supervisor is not running, so {name} would not be started again; "
+                    f"run `argosy start{which(cluster.config.name)}` first"
+                )
         return replace(fault, targets=names)
 
     def lasts(self, fault: Fault) -> bool:

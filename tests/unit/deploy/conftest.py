@@ -18,6 +18,7 @@ from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
+from argosy.deploy.spec.processes import SUPERVISOR
 from argosy.host import RealRng
 from tests.unit.deploy.occupied_machine import Machine
 
@@ -54,6 +55,15 @@ def process(layout: Layout, config: ClusterConfig) -> Iterator[subprocess.Popen[
         assert wait_until(lambda: len(LocalCluster.of(layout, config).all_processes("etcd-1")) == 2, 5)
         yield popen
         os.killpg(popen.pid, signal.SIGKILL)
+
+
+@pytest.fixture
+def supervisor(layout: Layout) -> Iterator[None]:
+    """Run a process that passes for the cluster's supervisor, and does nothing."""
+    with subprocess.Popen(["sh", "-c", "read _", SUPERVISOR, "--name", layout.name], stdin=subprocess.PIPE) as popen:
+        with open(layout.supervisor_lock, "w", encoding="ascii") as file:
+            file.write(str(popen.pid))
+        yield
 
 
 @pytest.fixture

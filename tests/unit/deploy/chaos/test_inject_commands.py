@@ -144,6 +144,7 @@ def files(layout: Layout) -> list[str]:
 )
 def test_a_dry_run_says_what_would_be_and_does_nothing(
     layout: Layout,
+    supervisor: None,
     lan: str,
     process: subprocess.Popen[bytes],
     capsys: pytest.CaptureFixture[str],

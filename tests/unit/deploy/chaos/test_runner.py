@@ -26,7 +26,7 @@ def stopped(process: subprocess.Popen[bytes]) -> bool:
 
 
 def threads() -> list[str]:
-    return [thread.name for thread in threading.enumerate() if thread.name == "chaos"]
+    return [thread.name for thread in threading.enumerate() if thread.name.startswith("chaos")]
 
 
 def test_a_plan_is_that_of_the_command_for_the_same_seed_and_options(layout: Layout, config: ClusterConfig) -> None:
