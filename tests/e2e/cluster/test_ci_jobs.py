@@ -135,19 +135,23 @@ def test_a_failed_gitlab_job_has_the_logs_and_leaves_nothing(tmp_path: Path) -> 
     (tmp_path / file).write_text("{apiVersion: argosy.dev/v1, kind: Cluster, apiOnly: true}")
     made = component(cluster_name=name, config=file)
     variables = {**os.environ, **made["variables"], "CI_JOB_STATUS": "failed", "TMPDIR": str(tmp_path)}
+    variables["CI_PROJECT_DIR"] = str(tmp_path)
     variables |= {"KUBECONFIG": str(tmp_path / "k"), "PATH": f"{sysconfig.get_path('scripts')}:{os.environ['PATH']}"}
 
     def run(job_id: str, *scripts: str) -> subprocess.CompletedProcess[str]:
         line, own = ["sh", "-e", "-c", "\n".join(scripts)], {**variables, "CI_JOB_ID": job_id}
         return subprocess.run(line, cwd=tmp_path, env=own, capture_output=True, text=True, check=False)
 
+    logs = tmp_path / made["artifacts"]["paths"][0]
     try:
-        done = run("1", *made["before_script"], "kubectl get namespace default")
-        assert done.returncode == 0, done.stderr
+        done = run("1", *made["before_script"], "kubectl get namespace default", "cd /", "exit 7")
+        assert done.returncode == 7, done.stderr
+        # The Docker executor stops the container before after_script, so the logs must exist by now.
+        assert any(logs.glob("objects/*"))
         assert "already" in run("2", *made["before_script"]).stderr
         assert run("2", *made["after_script"]).returncode == 0 and cleanup.exists(Layout(name))
     finally:
         done = run("1", *made["after_script"])
     assert done.returncode == 0, done.stderr
-    assert (tmp_path / made["artifacts"]["paths"][0] / "status.txt").is_file()
+    assert (logs / "status.txt").is_file()
     assert not cleanup.exists(Layout(name)) and not (tmp_path / "x").exists()
