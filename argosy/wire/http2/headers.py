@@ -75,6 +75,9 @@ class Head(NamedTuple):
 class Decoder(hpack.Decoder):
     """The library's tables, read without its copies of what is left of a block at every field."""
 
+    changes = 0
+    """Grows whenever the dynamic table may have changed, and with it the meaning of a header block."""
+
     def fields(self, data: bytes) -> list[Field]:
         """What `decode` gives, as bytes. Raises hpack.HPACKError."""
         try:
@@ -98,20 +101,30 @@ class Decoder(hpack.Decoder):
                 field = self.header_table.get_by_index(index)
             elif first >= _WITH_INDEXING:
                 field, at = self._literal(data, at, 6)
+                had_entries = bool(dynamic)
                 self.header_table.add(*field)
+                self.changes += had_entries or bool(dynamic)  # A table of size 0 stays empty.
             elif first < _SIZE_UPDATE:
                 field, at = self._literal(data, at, 4)
             elif fields:
                 raise hpack.HPACKDecodingError("a table size update within a head")
             else:
-                at += self._update_encoding_context(data[at:])
+                at = self._resize(data, at)
                 continue
             size += _FIELD_BYTES + len(field[0]) + len(field[1])
             if size > self.max_header_list_size:
                 raise hpack.OversizedHeaderListError("too many headers")
             fields.append(field)
-        self._assert_valid_table_size()
         return fields
+
+    def _resize(self, data: bytes, at: int) -> int:
+        """Apply a dynamic table size update (RFC 7541, 6.3), and return where it ends."""
+        size, at = _number(data, at, 5)
+        if size > self.max_allowed_table_size:
+            raise hpack.InvalidTableSizeError("a table size above the allowed one")
+        self.changes += size != self.header_table_size
+        self.header_table_size = size
+        return at
 
     def _literal(self, data: bytes, at: int, bits: int) -> tuple[Field, int]:
         """A field that is spelled out, its name perhaps by an index of `bits`; and where it ends."""
@@ -159,8 +172,7 @@ class HeadDecoder(Generic[H]):
         head = self._kept.get(block)
         if head is not None:
             return head
-        table = self._decoder.header_table
-        before = (table._current_size, len(table.dynamic_entries), next(iter(table.dynamic_entries), None))
+        before = self._decoder.changes
         try:
             fields = self._decoder.fields(block)
         except hpack.OversizedHeaderListError:
@@ -168,7 +180,7 @@ class HeadDecoder(Generic[H]):
         except hpack.HPACKError as error:
             raise Http2Error(COMPRESSION_ERROR, f"header block: {error}") from None
         head = self._read(fields)
-        after = (table._current_size, len(table.dynamic_entries), next(iter(table.dynamic_entries), None))
+        after = self._decoder.changes
         if before != after or len(self._kept) >= _MAX_KEPT:
             self._kept.clear()
         if before == after and len(block) <= _MAX_KEPT_BLOCK_BYTES:

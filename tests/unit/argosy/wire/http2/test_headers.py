@@ -5,7 +5,7 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from argosy.wire.http2 import huffman
-from argosy.wire.http2.headers import Decoder
+from argosy.wire.http2.headers import Decoder, HeadDecoder
 
 TEXTS = st.binary(max_size=60)
 HEADS = st.lists(
@@ -35,6 +35,7 @@ def test_what_was_encoded(heads, packed, indexed):
 @example([b"\x00\x81"])  # ends within a name
 @example([b"\x04\x7f\x80\x80\x80\x80\x80\x80\x80\x80\x80\x80\x01"])  # a length without end
 @example([b"\x3f\xe1\x1f\x82"])  # a table of 4,096 bytes
+@example([b"\x3f\xe2\x1f\x82"])  # one byte more than is allowed
 @example([b"\x82\x20"])  # its size changes too late
 def test_any_bytes(blocks):
     ours, theirs = Decoder(), hpack.Decoder()
@@ -57,3 +58,14 @@ def test_any_text(data):
 def test_long_texts_are_the_same_when_they_come_again(text):
     packed = hpack.Encoder().huffman_coder.encode(text)
     assert [huffman.decode(packed), huffman.decode(packed)] == [text, text]
+
+
+def test_a_kept_head_is_forgotten_when_the_table_changes_but_not_its_size():
+    encoder, decoder = hpack.Encoder(), HeadDecoder(list)
+    encoder.header_table_size = 3 * 34  # Room for three of these fields.
+    add = {name: b"\x40\x01" + name + b"\x011" for name in (b"a", b"b", b"c")}
+    decoder.decode(encoder.encode([]) + add[b"c"] + add[b"b"] + add[b"a"])
+    second = b"\xbf"
+    assert decoder.decode(second) == [(b"b", b"1")]
+    decoder.decode(add[b"a"])
+    assert decoder.decode(second) == [(b"a", b"1")]
