@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+from collections.abc import Awaitable, Callable
 from typing import Any, Final
 
 from aiohttp import web
@@ -30,8 +31,18 @@ log = logs.get("apiserver.edges.rest.connections")
 class Server(web.Server):
     """aiohttp's, with connections of our own."""
 
+    def __init__(
+        self,
+        handler: Callable[[web.BaseRequest], Awaitable[web.StreamResponse]],
+        *,
+        handler_cancellation: bool = False,
+        **connection_options: Any,
+    ) -> None:
+        super().__init__(handler, handler_cancellation=handler_cancellation)
+        self._connection_options = connection_options
+
     def __call__(self) -> web.RequestHandler:
-        return Connection(self, loop=self._loop, **self._kwargs)
+        return Connection(self, loop=asyncio.get_running_loop(), **self._connection_options)
 
 
 FULL: Final[set[Connection]] = set()

@@ -1,40 +1,52 @@
-"""Clients are told whose certificates are taken: upstream's handshake names each authority of --client-ca-file."""
+"""The API server names its client CAs in the TLS handshake."""
 
-from __future__ import annotations
-
+import contextlib
 import ssl
 from pathlib import Path
 
-from cryptography import x509
+import pytest
 
 from argosy import pki
-from argosy.control_plane.apiserver.edges.rest.app import server_tls
+from argosy.control_plane.apiserver.edges.rest import authorities
 from argosy.host import real_host
+from argosy.wire.server_tls import server_context
 
-HOST = real_host()
+CLIENT_CA = "the-ca-of-clients"
 
 
-def _first_flight(server: ssl.SSLContext) -> bytes:
-    """What the server says before the client shows anything. TLS 1.2 says it in the clear."""
+@pytest.fixture
+def context(tmp_path: Path) -> ssl.SSLContext:
+    pki.Authority.create("the-ca-of-servers", real_host()).issue("api", server=True).write(str(tmp_path / "api"))
+    (tmp_path / "ca.crt").write_bytes(pki.Authority.create(CLIENT_CA, real_host()).certificate)
+    return server_context(str(tmp_path / "api.crt"), str(tmp_path / "api.key"), str(tmp_path / "ca.crt"))
+
+
+def server_hello(context: ssl.SSLContext) -> bytes:
+    """Return the server's first messages in TLS 1.2, which sends them unencrypted."""
     client = ssl.create_default_context()
-    client.check_hostname, client.verify_mode = False, ssl.CERT_NONE
     client.maximum_version = ssl.TLSVersion.TLSv1_2
-    to_server, to_client = ssl.MemoryBIO(), ssl.MemoryBIO()
-    asking = client.wrap_bio(to_client, to_server)
-    answering = server.wrap_bio(to_server, to_client, server_side=True)
-    for side in (asking, answering):
-        try:
+    hello, response = ssl.MemoryBIO(), ssl.MemoryBIO()
+    for side in (client.wrap_bio(ssl.MemoryBIO(), hello, False, "api"), context.wrap_bio(hello, response, True)):
+        with contextlib.suppress(ssl.SSLWantReadError):
             side.do_handshake()
-        except ssl.SSLWantReadError:
-            continue
-    return to_client.read()
+    return response.read()
 
 
-def test_the_handshake_names_every_client_authority(tmp_path: Path) -> None:
-    serving, first, second = (pki.Authority.create(name, HOST) for name in ("serving", "clients", "front-proxy"))
-    serving.issue("api", hosts=["127.0.0.1"], server=True).write(str(tmp_path / "api"))
-    (tmp_path / "clients.crt").write_bytes(first.certificate + second.certificate)
-    tls = server_tls(str(tmp_path / "clients.crt"), str(tmp_path / "api.crt"), str(tmp_path / "api.key"))
-    said = _first_flight(tls)
-    for authority in (first, second):
-        assert x509.load_pem_x509_certificate(authority.certificate).subject.public_bytes() in said
+def test_the_certificate_request_names_the_client_ca(context: ssl.SSLContext, tmp_path: Path) -> None:
+    assert CLIENT_CA.encode() not in server_hello(context)
+    authorities.name_authorities(context, str(tmp_path / "ca.crt"))
+    assert CLIENT_CA.encode() in server_hello(context)
+
+
+@pytest.mark.parametrize("offset", [0, 8], ids=["not a pointer", "a pointer to something else"])
+def test_another_layout_of_the_context_is_a_warning_and_no_crash(
+    offset: int,
+    context: ssl.SSLContext,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    monkeypatch.setattr(authorities, "_SSL_CTX_OFFSET", offset)  # The object's reference count, and its type.
+    authorities.name_authorities(context, str(tmp_path / "ca.crt"))
+    assert "client CAs" in caplog.text
+    assert CLIENT_CA.encode() not in server_hello(context)
