@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from types import SimpleNamespace
+from typing import TYPE_CHECKING, Any, cast
 
+from argosy import extra
 from argosy.control_plane.autoscaler.event_driven.triggers.parameters import Parameters
 from argosy.control_plane.autoscaler.event_driven.triggers.tls import Tls, context_of
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
@@ -88,20 +90,29 @@ async def _count(client: Redis, name: str) -> object:
 
 
 def _client(trigger: RedisTrigger, host: str, port: int) -> Redis:
-    from redis.asyncio import Redis
-    from redis.asyncio.connection import Connection, ConnectionPool
+    from redis.asyncio import Connection, ConnectionPool, Redis, SSLConnection
 
-    class Encrypted(Connection):
-        """With our context: redis would make its own, out of files."""
+    class Encrypted(SSLConnection):
+        """Uses the trigger's TLS context, which redis has no option for: it reads client certificates from files.
 
-        def _connection_arguments(self) -> dict[str, Any]:
-            return {**super()._connection_arguments(), "ssl": context}
+        The base class always uses TLS, so no change in redis can turn this into a plain connection.
+        """
+
+        def __init__(self, **options: Any) -> None:
+            super().__init__(**options)
+            if not callable(getattr(getattr(self, "ssl_context", None), "get", None)):
+                raise TriggerFailure(
+                    "this version of redis cannot be given the trigger's TLS settings; "
+                    f"run: {extra.install_command('cluster')}"
+                )
+            self.ssl_context = cast("Any", SimpleNamespace(get=lambda: context))
 
     context = context_of(trigger.tls, trigger.host) if trigger.tls is not None else None
     pool = ConnectionPool(
         connection_class=Connection if context is None else Encrypted,
         host=host,
         port=port,
+        protocol=2,  # RESP3 starts with HELLO, which Redis before 6 and many proxies reject.
         db=trigger.database,
         username=trigger.username or None,
         password=trigger.password or None,

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
+from redis.asyncio import SSLConnection
 
 from argosy import pki
 from argosy.control_plane.autoscaler.event_driven.triggers.redis import RedisTrigger, length
@@ -18,6 +19,7 @@ from tests.scene import real_time, scene
 
 KINDS = {"jobs": (b"+list", b"LLEN"), "names": (b"+zset", b"ZCARD"), "text": (b"+string", b"")}
 PASSWORD = "hush"
+TLS_HANDSHAKE = b"\x16"
 
 
 async def redis(tls: ssl.SSLContext | None = None, length: bytes = b":7") -> asyncio.Server:
@@ -36,9 +38,8 @@ async def redis(tls: ssl.SSLContext | None = None, length: bytes = b":7") -> asy
                 answer = b"+OK" if allowed else b"-WRONGPASS invalid password"
             elif name in (b"CLIENT", b"SELECT"):
                 answer = b"+OK"
-            elif name == b"HELLO":
-                allowed = PASSWORD in rest
-                answer = b"%1\r\n$5\r\nproto\r\n:3" if allowed else b"-WRONGPASS invalid password"
+            elif name == b"HELLO":  # As Redis before 6, and many proxies.
+                answer = b"-ERR unknown command 'HELLO'"
             elif not allowed:
                 answer = b"-NOAUTH Authentication required."
             elif name == b"TYPE":
@@ -92,3 +93,30 @@ async def test_a_service_shows_its_own_certificate(*, tmp_path: Path) -> None:
         with pytest.raises(TriggerFailure, match=problem):
             await asked(server, tls=tls)
     server.close()
+
+
+@pytest.mark.parametrize("is_hook_renamed", [False, True])
+@scene(real_time)
+async def test_a_trigger_with_tls_never_sends_plain_text(
+    *, is_hook_renamed: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    if is_hook_renamed:
+        create = SSLConnection.__init__
+
+        def renamed(self: SSLConnection, **options: object) -> None:
+            create(self, **options)
+            self.tls_context = self.ssl_context
+            del self.ssl_context
+
+        monkeypatch.setattr(SSLConnection, "__init__", renamed)
+    received = []
+
+    async def record(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        received.append(await reader.read(1))
+        writer.close()
+
+    server = await asyncio.start_server(record, "127.0.0.1", 0)
+    with pytest.raises(TriggerFailure, match="version of redis" if is_hook_renamed else None):
+        await asked(server, tls=Tls(unsafe=True))
+    server.close()
+    assert set(received) == (set() if is_hook_renamed else {TLS_HANDSHAKE})
