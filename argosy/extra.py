@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import importlib.util
+import platform
 import shlex
 import sys
 from typing import Final
 
 MODULES: Final = (
     *("pysyncobj", "hpack", "aiohttp", "isal", "lightkube", "jsonpatch", "jwt", "numpy"),
-    *("prometheus_client", "dnslib", "cel_expr_python", "re2", "redis", "lark", "pymysql", "aiormq"),
+    *("prometheus_client", "dns", "cel_expr_python", "re2", "redis", "lark", "pymysql", "aiormq"),
 )
 CLOUDS: Final = {
     "aws": ("boto3",),
@@ -17,6 +18,10 @@ CLOUDS: Final = {
     "azure": ("azure.identity", "azure.mgmt.compute"),
 }
 """The modules of each cloud's extra."""
+NEWEST_PYTHON: Final = (3, 14)
+OLDEST_GLIBC: Final = (2, 28)
+ARCHITECTURES: Final = ("x86_64", "aarch64")
+"""cel-expr-python has wheels within these limits only, and no source distribution."""
 
 
 def advice() -> str:
@@ -24,9 +29,30 @@ def advice() -> str:
     lacking = [name for name in MODULES if importlib.util.find_spec(name) is None]
     if not lacking:
         return ""
+    if "cel_expr_python" in lacking and (reason := _why_no_wheel()):
+        return reason
     return (
         f"this Argosy has the SDK only, without what clusters need ({', '.join(lacking)}): "
         f"{install_command('cluster')}"
+    )
+
+
+def _why_no_wheel() -> str:
+    """Return why cel-expr-python cannot be installed here, as "problem: fix", or an empty string if it can."""
+    (libc, version), machine = platform.libc_ver(), platform.machine()
+    glibc = tuple(int(part) for part in version.split(".")[:2]) if libc == "glibc" else ()
+    if sys.platform == "linux" and glibc < OLDEST_GLIBC:
+        found = f"glibc {version}" if glibc else "systems without glibc, such as Alpine"
+        fix = "use a distribution or container with glibc {}.{} or newer, such as Debian".format(*OLDEST_GLIBC)
+    elif sys.platform == "linux" and machine not in ARCHITECTURES:
+        found, fix = machine, "use an x86-64 or arm64 machine"
+    elif sys.version_info[:2] > NEWEST_PYTHON:
+        found = "Python {}.{}".format(*sys.version_info)
+        fix = "install 'argosy[cluster]' with Python 3.11 to {}.{}".format(*NEWEST_PYTHON)
+    else:
+        return ""
+    return (
+        f"only the SDK works here, because clusters need cel-expr-python, which is not available for {found}: {fix}"
     )
 
 

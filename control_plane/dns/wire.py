@@ -1,4 +1,4 @@
-"""A question's bytes to an answer's bytes, by dnslib. No I/O.
+"""A question's bytes to an answer's bytes, by dnspython. No I/O.
 
 What is malformed gets FORMERR where its id can be read and nothing otherwise. Answers pass the plug-ins as bytes, so
 that another resolver's stays as it is unless somebody has to change it.
@@ -6,30 +6,26 @@ that another resolver's stays as it is unless somebody has to change it.
 
 from __future__ import annotations
 
+import socket
 from collections.abc import Sequence
+from dataclasses import replace
+from functools import lru_cache
 from typing import Final
 
-from dnslib import (
-    AAAA,
-    CLASS,
-    CNAME,
-    EDNS0,
-    PTR,
-    QTYPE,
-    RCODE,
-    RR,
-    SOA,
-    SRV,
-    TXT,
-    A,
-    DNSError,
-    DNSHeader,
-    DNSLabelError,
-    DNSQuestion,
-    DNSRecord,
-)
+import dns.name
+import dns.rdataclass
+import dns.rdatatype
+from dns.name import Name
+from dns.rdata import Rdata
+from dns.rdataclass import IN
+from dns.rdatatype import RdataType
+from dns.rdtypes.ANY.CNAME import CNAME
+from dns.rdtypes.ANY.PTR import PTR
+from dns.rdtypes.ANY.SOA import SOA
+from dns.rdtypes.IN.SRV import SRV
 
 from argosy.control_plane.dns import names
+from argosy.control_plane.dns.message import AA, QR, RA, RD, TC, UNREADABLE, Message, Query, ResourceRecord
 from argosy.control_plane.dns.records import Record
 from argosy.control_plane.dns.zone import Answer, Outcome, Zone
 from argosy.host import Rng
@@ -45,43 +41,46 @@ RCODES: Final = (
     *("NOTAUTH", "NOTZONE", *(f"RCODE{number}" for number in range(11, 16))),
 )
 """By number; a message's header has four bits for it."""
-UNREADABLE: Final = (DNSError, DNSLabelError, ValueError, LookupError, TypeError)
-"""What dnslib raises for bytes and texts that are no records."""
 
 
 class Question:
     """One parsed query."""
 
-    def __init__(self, message: DNSRecord, data: bytes) -> None:
+    def __init__(self, message: Message, data: bytes) -> None:
         self.message = message
         self.data = data
-        self.name = str(message.q.qname)
-        self.normal = names.normal(self.name)
-        self.type = type_name(message.q.qtype)
-        self.class_ = str(CLASS.get(message.q.qclass))
+        query = message.questions[0]
+        self.name = query.name
+        """In the client's own upper and lower case."""
+        self.normal = names.normal(query.name.to_text())
+        self.type = type_name(query.type)
+        self.class_ = "IN" if query.class_ == IN else dns.rdataclass.RdataClass.to_text(query.class_)
         self.udp_bytes = PLAIN_UDP_BYTES
         self.edns = False
         """The client speaks EDNS, and is answered in it."""
         self.wants_dnssec = False
         """Its DO bit (RFC 3225)."""
-        for extra in message.ar:
-            if extra.rtype == QTYPE.OPT:
+        for extra in message.additional:
+            if extra.type == RdataType.OPT:
                 self.edns = True
                 self.wants_dnssec = bool(extra.ttl & DO_BIT)
-                self.udp_bytes = max(PLAIN_UDP_BYTES, min(MAX_UDP_BYTES, int(extra.rclass)))
+                self.udp_bytes = max(PLAIN_UDP_BYTES, min(MAX_UDP_BYTES, extra.class_))
 
     def about(self, name: str, kind: str) -> Question:
-        """The same but for name and type."""
-        number = self.message.q.qtype if kind == self.type else QTYPE.reverse[kind]
-        asked = DNSQuestion(name, number, self.message.q.qclass)
-        message = DNSRecord(
-            DNSHeader(self.message.header.id, self.message.header.bitmap), q=asked, ar=self.message.ar
-        )
-        return Question(message, pack(message))
+        """Return the same question for another name and type."""
+        query = Query(_name(name), dns.rdatatype.from_text(kind), self.message.questions[0].class_)
+        message = replace(self.message, questions=[query], answer=[], authority=[])
+        return Question(message, message.pack())
 
 
+@lru_cache(64)
 def type_name(number: int) -> str:
-    return str(QTYPE.get(number))
+    return RdataType.to_text(number)
+
+
+def is_type(name: str) -> bool:
+    """Return whether `name` is a record type, such as AAAA."""
+    return name.replace("-", "_") in RdataType.__members__
 
 
 def rcode(message: bytes) -> str:
@@ -103,9 +102,9 @@ def outcome(message: bytes) -> str:
     return "success" if rcode(message) == "NOERROR" and answer_count(message) else "denial"
 
 
-def read(data: bytes) -> DNSRecord | None:
+def read(data: bytes) -> Message | None:
     try:
-        return DNSRecord.parse(data)
+        return Message.parse(data)
     except UNREADABLE:
         return None
 
@@ -114,20 +113,18 @@ def parse(data: bytes) -> Question | bytes:
     """The question, or the bytes to answer at once (empty: say nothing)."""
     message = read(data)
     if message is None:
-        return b"" if len(data) < 12 or data[2] & 0x80 else _header(data, RCODE.FORMERR)
-    if message.header.qr:
+        return b"" if len(data) < 12 or data[2] & 0x80 else _header(data, "FORMERR")
+    if message.flags & QR:
         return b""
-    if message.header.opcode != 0:
-        return _header(data, RCODE.NOTIMP)
+    if message.opcode != 0:
+        return _header(data, "NOTIMP")
     if len(message.questions) != 1:
-        return _header(data, RCODE.FORMERR)
+        return _header(data, "FORMERR")
     return Question(message, data)
 
 
-def _header(data: bytes, code: int) -> bytes:
-    number = int.from_bytes(data[:2], "big")
-    header = DNSHeader(id=number, qr=1, rd=data[2] & 1, rcode=code)
-    return bytes(DNSRecord(header).pack())
+def _header(data: bytes, code: str) -> bytes:
+    return Message(int.from_bytes(data[:2], "big"), QR | data[2] << 8 & RD | RCODES.index(code)).pack()
 
 
 def complete(question: Question, chain: bytes, further: bytes) -> bytes:
@@ -138,16 +135,18 @@ def complete(question: Question, chain: bytes, further: bytes) -> bytes:
     told = read(further)
     if told is None or outcome(further) == "error":
         return refuse(question, "SERVFAIL")
-    reply = DNSRecord.parse(chain)
-    reply.header.rcode, reply.header.tc = told.header.rcode, told.header.tc
-    reply.add_answer(*told.rr)
-    reply.add_auth(*(record for record in told.auth if record.rtype == QTYPE.SOA))
-    return pack(reply)
+    reply = Message.parse(chain)
+    reply.rcode = told.rcode
+    reply.copy_flags(TC, told.flags)
+    reply.answer += told.answer
+    reply.authority += (record for record in told.authority if record.type == RdataType.SOA)
+    return reply.pack()
 
 
-def reply_to(question: Question, *, recursion: bool) -> DNSRecord:
-    """Of the authority, without records so far."""
-    reply = question.message.reply(ra=int(recursion), aa=1)
+def reply_to(question: Question, *, recursion: bool, authoritative: bool = True) -> Message:
+    """Return a response that has no records yet."""
+    reply = Message(question.message.id, question.message.flags | QR, question.message.questions)
+    reply.copy_flags(AA | RA, (AA if authoritative else 0) | (RA if recursion else 0))
     extend(reply, question)
     return reply
 
@@ -155,39 +154,36 @@ def reply_to(question: Question, *, recursion: bool) -> DNSRecord:
 def render(question: Question, found: Answer, zone: Zone, rng: Rng, ttl_s: int, *, recursion: bool) -> bytes:
     reply = reply_to(question, recursion=recursion)
     if found.outcome is Outcome.NODATA and question.type == "SOA" and question.normal == zone.domain:
-        reply.add_answer(soa(zone, ttl_s))
+        reply.answer.append(soa(zone, ttl_s))
     elif found.outcome is Outcome.ANSWER:
         services = sum(record.type == "SRV" for record in found.records)
         for record in _rotate(found.records, rng):
             # The name is given back in the case it was asked in: resolvers use that against forgery.
-            owner = question.name if record.name == question.normal else record.name
-            reply.add_answer(resource_record(record, ttl_s, owner, services))
+            owner = question.name if record.name == question.normal else _name(record.name)
+            reply.answer.append(resource_record(record, ttl_s, owner, services))
         if found.text:
-            reply.add_answer(RR(question.name, QTYPE.TXT, ttl=ttl_s, rdata=TXT(found.text)))
-        reply.ar[:0] = [resource_record(record, ttl_s, record.name) for record in found.additional]
+            text = bytes([len(found.text)]) + found.text.encode("ascii")
+            reply.answer.append(ResourceRecord(question.name, RdataType.TXT, ttl_s, text))
+        reply.additional[:0] = [resource_record(record, ttl_s, _name(record.name)) for record in found.additional]
     else:
         if found.outcome is Outcome.NXDOMAIN:
-            reply.header.rcode = RCODE.NXDOMAIN
-        reply.add_auth(soa(zone, ttl_s))
-    return pack(reply)
+            reply.rcode = RCODES.index("NXDOMAIN")
+        reply.authority.append(soa(zone, ttl_s))
+    return reply.pack()
 
 
-def extend(reply: DNSRecord, question: Question) -> None:
+def extend(reply: Message, question: Question) -> None:
     """EDNS is answered by EDNS (RFC 6891, section 6.1.1)."""
     if question.edns:
-        reply.add_ar(EDNS0(udp_len=MAX_UDP_BYTES, flags="do" if question.wants_dnssec else ""))
+        flags = DO_BIT if question.wants_dnssec else 0
+        reply.additional.append(ResourceRecord(dns.name.root, RdataType.OPT, flags, b"", MAX_UDP_BYTES))
 
 
 def refuse(question: Question, code: str) -> bytes:
     """`code` as REFUSED or SERVFAIL."""
-    reply = question.message.reply(ra=0, aa=0)
-    reply.header.rcode = getattr(RCODE, code)
-    extend(reply, question)
-    return pack(reply)
-
-
-def pack(reply: DNSRecord) -> bytes:
-    return bytes(reply.pack())
+    reply = reply_to(question, recursion=False, authoritative=False)
+    reply.rcode = RCODES.index(code)
+    return reply.pack()
 
 
 def cut(data: bytes, question: Question) -> bytes:
@@ -198,28 +194,37 @@ def cut(data: bytes, question: Question) -> bytes:
     """
     if len(data) <= question.udp_bytes:
         return data
-    reply = read(data) or question.message.reply()
-    reply.ar = [record for record in reply.ar if record.rtype == QTYPE.OPT]
-    data = pack(reply)
-    if reply.rr and len(data) <= question.udp_bytes:
+    reply = read(data) or reply_to(question, recursion=True)
+    reply.additional = [record for record in reply.additional if record.type == RdataType.OPT]
+    data = reply.pack()
+    if reply.answer and len(data) <= question.udp_bytes:
         return data
-    reply.header.tc, reply.auth = 1, []
-    records, fits, too_many = reply.rr, 0, len(reply.rr)
+    reply.flags, reply.authority = reply.flags | TC, []
+    records, fits, too_many = reply.answer, 0, len(reply.answer)
     while too_many - fits > 1:
         middle = (fits + too_many) // 2
-        reply.rr = records[:middle]
-        if len(pack(reply)) <= question.udp_bytes:
+        reply.answer = records[:middle]
+        if len(reply.pack()) <= question.udp_bytes:
             fits = middle
         else:
             too_many = middle
-    reply.rr = records[:fits]
-    return pack(reply)
+    reply.answer = records[:fits]
+    return reply.pack()
 
 
-def soa(zone: Zone, ttl_s: int) -> RR:
-    times = (zone.serial, 7200, 1800, 86400, ttl_s)
-    rdata = SOA(f"ns.dns.{zone.domain}", f"hostmaster.{zone.domain}", times)
-    return RR(zone.domain, QTYPE.SOA, ttl=ttl_s, rdata=rdata)
+def soa(zone: Zone, ttl_s: int) -> ResourceRecord:
+    return ResourceRecord(_name(zone.domain), RdataType.SOA, ttl_s, _soa_data(zone.domain, zone.serial, ttl_s))
+
+
+@lru_cache(4)
+def _soa_data(domain: str, serial: int, ttl_s: int) -> SOA:
+    server, mailbox = _name(f"ns.dns.{domain}"), _name(f"hostmaster.{domain}")
+    return SOA(IN, RdataType.SOA, server, mailbox, serial, 7200, 1800, 86400, ttl_s)
+
+
+@lru_cache(1024)
+def _name(text: str) -> Name:
+    return dns.name.from_text(text or ".")
 
 
 def _rotate(found: Sequence[Record], rng: Rng) -> list[Record]:
@@ -232,17 +237,19 @@ def _rotate(found: Sequence[Record], rng: Rng) -> list[Record]:
     return aliases + others
 
 
-def resource_record(record: Record, ttl_s: int, owner: str, services: int = 1) -> RR:
+def resource_record(record: Record, ttl_s: int, owner: Name, services: int = 1) -> ResourceRecord:
     """`services` SRV records share a weight of 100."""
+    kind = RdataType[record.type]
+    data: Rdata | bytes
     match record.type:
         case "A":
-            rdata, kind = A(record.value), QTYPE.A
+            data = socket.inet_pton(socket.AF_INET, record.value)
         case "AAAA":
-            rdata, kind = AAAA(record.value), QTYPE.AAAA
+            data = socket.inet_pton(socket.AF_INET6, record.value)
         case "CNAME":
-            rdata, kind = CNAME(record.value), QTYPE.CNAME
+            data = CNAME(IN, kind, _name(record.value))
         case "PTR":
-            rdata, kind = PTR(record.value), QTYPE.PTR
+            data = PTR(IN, kind, _name(record.value))
         case "SRV":
-            rdata, kind = SRV(0, max(1, 100 // services), record.port, record.value), QTYPE.SRV
-    return RR(owner, kind, ttl=ttl_s, rdata=rdata)
+            data = SRV(IN, kind, 0, max(1, 100 // services), record.port, _name(record.value))
+    return ResourceRecord(owner, kind, ttl_s, data)

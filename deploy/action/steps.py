@@ -15,7 +15,7 @@ import sys
 from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parents[2]
-PYTHONS = ("/usr/bin/python3", "python3", "python3.13", "python3.12", "python3.11")
+PYTHONS = ("/usr/bin/python3", "python3", "python3.14", "python3.13", "python3.12", "python3.11")
 REFUSED = {
     "kubectl_version": "the runner's kubectl is kept if it is 1.32 or newer; azure/setup-kubectl installs another",
     "verbosity": "`flags` of Argosy's configuration file set the log level of each process",
@@ -108,13 +108,13 @@ def requirement() -> str:
 def python() -> str:
     """Raises Failure."""
     for name in PYTHONS:
-        line = [name, "-c", "import ensurepip, sys; sys.exit(sys.version_info < (3, 11))"]
+        line = [name, "-c", "import ensurepip, sys; sys.exit(not (3, 11) <= sys.version_info < (3, 15))"]
         try:
             if not subprocess.run(line, capture_output=True, check=False).returncode:
                 return name
         except FileNotFoundError:
             continue
-    raise Failure("Python 3.11 or newer with venv is needed: take ubuntu-24.04, or actions/setup-python before this")
+    raise Failure("Python 3.11 to 3.14 with venv is needed: take ubuntu-24.04, or actions/setup-python before this")
 
 
 def install() -> Path:

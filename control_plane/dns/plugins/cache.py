@@ -6,12 +6,14 @@ from collections import OrderedDict
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from dnslib import QTYPE, DNSRecord
+from dns.rdatatype import OPT
+from dns.rdtypes.ANY.SOA import SOA
 
 from argosy.control_plane.dns import names, wire
 from argosy.control_plane.dns.corefile import arguments
 from argosy.control_plane.dns.corefile.syntax import Directive
 from argosy.control_plane.dns.exchange import Exchange
+from argosy.control_plane.dns.message import CD, RD, Message
 from argosy.control_plane.dns.plugins.base import Setup
 
 CAPACITY: Final = 9984
@@ -148,25 +150,25 @@ class Cache:
 
 
 def _key(question: wire.Question) -> _Key:
-    return question.normal, question.type, question.class_, question.wants_dnssec, bool(question.message.header.cd)
+    return question.normal, question.type, question.class_, question.wants_dnssec, bool(question.message.flags & CD)
 
 
-def _ttl_s(reply: DNSRecord, store: _Store) -> int:
+def _ttl_s(reply: Message, store: _Store) -> int:
     """0 for a denial without SOA, which says for how long (RFC 2308, section 5)."""
-    ttls = [record.ttl for record in (*reply.rr, *reply.auth)]
-    ttls += [record.rdata.times[-1] for record in reply.auth if record.rtype == QTYPE.SOA]
-    if store.name == "denial" and not any(record.rtype == QTYPE.SOA for record in reply.auth):
+    negative = [record.data.minimum for record in reply.authority if isinstance(record.data, SOA)]
+    if store.name == "denial" and not negative:
         return 0
+    ttls = [*negative, *(record.ttl for record in (*reply.answer, *reply.authority))]
     return min(max(int(min(ttls)), store.least_s), store.most_s)
 
 
 def _answer(question: wire.Question, data: bytes, ttl_s: float) -> bytes:
     """For this client: with its id, its spelling of the name, and without another one's EDNS options."""
-    reply = DNSRecord.parse(data)
-    reply.header.id, reply.header.rd = question.message.header.id, question.message.header.rd
-    reply.questions = question.message.questions
-    reply.ar = [record for record in reply.ar if record.rtype != QTYPE.OPT]
-    for record in (*reply.rr, *reply.auth, *reply.ar):
+    reply = Message.parse(data)
+    reply.id, reply.questions = question.message.id, question.message.questions
+    reply.copy_flags(RD, question.message.flags)
+    reply.additional = [record for record in reply.additional if record.type != OPT]
+    for record in reply.records():
         record.ttl = round(ttl_s)
     wire.extend(reply, question)
-    return wire.pack(reply)
+    return reply.pack()

@@ -82,5 +82,5 @@ class Hosts:
             found = [record for record in known if record.type == question.type]
         exchange.plugin = "hosts"
         reply = wire.reply_to(question, recursion=exchange.recursion)
-        reply.add_answer(*(wire.resource_record(record, self._ttl_s, question.name) for record in found))
-        return wire.pack(reply)
+        reply.answer = [wire.resource_record(record, self._ttl_s, question.name) for record in found]
+        return reply.pack()

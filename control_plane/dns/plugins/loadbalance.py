@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dnslib import QTYPE
+from dns.rdatatype import AAAA, A
 
 from argosy.control_plane.dns import wire
 from argosy.control_plane.dns.exchange import Exchange
@@ -18,12 +18,12 @@ def loadbalance(setup: Setup) -> Handler:
         data = await setup.following(exchange, question)
         is_mixed = exchange.plugin == "kubernetes"  # which does it anyway
         reply = None if is_mixed or wire.answer_count(data) < 2 else wire.read(data)
-        addresses = [record for record in reply.rr if record.rtype in (QTYPE.A, QTYPE.AAAA)] if reply else []
+        addresses = [record for record in reply.answer if record.type in (A, AAAA)] if reply else []
         if reply is None or len(addresses) < 2:
             return data
         start = setup.around.host.rng.randrange(len(addresses))
-        others = [record for record in reply.rr if record.rtype not in (QTYPE.A, QTYPE.AAAA)]
-        reply.rr = [*others, *addresses[start:], *addresses[:start]]
-        return wire.pack(reply)
+        others = [record for record in reply.answer if record.type not in (A, AAAA)]
+        reply.answer = [*others, *addresses[start:], *addresses[:start]]
+        return reply.pack()
 
     return answer

@@ -67,7 +67,7 @@ def _values(exchange: Exchange, question: wire.Question, reply: bytes, duration_
     return {
         "remote": f"[{exchange.peer}]" if ":" in exchange.peer else exchange.peer,
         "port": exchange.port,
-        ">id": question.message.header.id,
+        ">id": question.message.id,
         "type": question.type,
         "class": question.class_,
         "name": question.normal + ".",
@@ -79,5 +79,5 @@ def _values(exchange: Exchange, question: wire.Question, reply: bytes, duration_
         ">rflags": ",".join(name for name, bit in FLAGS.items() if flags >> bit & 1),
         "rsize": len(reply),
         "duration": f"{duration_s:.9f}s",
-        ">opcode": question.message.header.opcode,
+        ">opcode": question.message.opcode,
     }

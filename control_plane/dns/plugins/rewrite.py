@@ -5,32 +5,33 @@ Names end in a dot here, as the patterns that people write expect.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
-from dnslib import QTYPE, RR, DNSLabel, DNSRecord
+import dns.name
 
 from argosy.cel.patterns import Pattern
 from argosy.control_plane.dns import names, wire
 from argosy.control_plane.dns.corefile import arguments
 from argosy.control_plane.dns.corefile.syntax import Directive
 from argosy.control_plane.dns.exchange import Exchange
+from argosy.control_plane.dns.message import UNREADABLE, Message
 from argosy.control_plane.dns.plugins.base import Setup
 
 MATCHES: Final = ("exact", "prefix", "suffix", "substring", "regex")
 _VALUES: Final = {
-    **dict.fromkeys(("CNAME", "DNAME", "NS", "PTR", "MX"), "label"),
-    "SRV": "target",
+    **dict.fromkeys(("CNAME", "DNAME", "NS", "PTR", "SRV"), "target"),
+    "MX": "exchange",
     "SOA": "mname",
     "NAPTR": "replacement",
 }
-"""Where dnslib has the name that a record leads to."""
+"""The attribute of dnspython's record data that holds the name that the record points to."""
 
 Rename = Callable[[str], str | None]
 """None for a name that it is not about."""
-Change = Callable[[DNSRecord], None]
+Change = Callable[[Message], None]
 
 
 @dataclass
@@ -61,16 +62,16 @@ class Rewrite:
             return await self._following(exchange, question)
         try:
             other = question.about(names.checked(asked.name), asked.type)
-        except wire.UNREADABLE:
+        except UNREADABLE:
             return wire.refuse(question, "SERVFAIL")
         data = await self._following(exchange, other)
         try:
-            reply = DNSRecord.parse(data)
+            reply = Message.parse(data)
             for change in reversed(asked.changes):
                 change(reply)
             reply.questions = question.message.questions
-            return wire.pack(reply)
-        except wire.UNREADABLE:
+            return reply.pack()
+        except UNREADABLE:
             return wire.refuse(question, "SERVFAIL")
 
 
@@ -158,25 +159,24 @@ def _answer_options(item: Directive, words: Sequence[str]) -> tuple[bool, list[C
     return is_auto, changes
 
 
-def _records(reply: DNSRecord) -> Iterator[RR]:
-    return (record for record in (*reply.rr, *reply.auth, *reply.ar) if record.rtype != QTYPE.OPT)
+def _rename_owners(rename: Rename, reply: Message) -> None:
+    for record in reply.records():
+        if name := rename(record.name.to_text().lower()):
+            record.name = dns.name.from_text(name)
 
 
-def _rename_owners(rename: Rename, reply: DNSRecord) -> None:
-    for record in _records(reply):
-        record.rname = rename(str(record.rname).lower()) or record.rname
-
-
-def _rename_values(rename: Rename, reply: DNSRecord) -> None:
-    for record in _records(reply):
-        field = _VALUES.get(wire.type_name(record.rtype), "")
-        if hasattr(record.rdata, field) and (name := rename(str(getattr(record.rdata, field)).lower())):
-            setattr(record.rdata, field, DNSLabel(name))
+def _rename_values(rename: Rename, reply: Message) -> None:
+    for record in reply.records():
+        field = _VALUES.get(wire.type_name(record.type))
+        if field is None or isinstance(record.data, bytes):
+            continue
+        if name := rename(getattr(record.data, field).to_text().lower()):
+            record.data = record.data.replace(**{field: dns.name.from_text(name)})
 
 
 def _type_rule(item: Directive, words: list[str]) -> Rule:
     kinds = [word.upper() for word in words]
-    if len(kinds) != 2 or not all(kind in QTYPE.reverse for kind in kinds):
+    if len(kinds) != 2 or not all(map(wire.is_type, kinds)):
         raise item.error("`type` wants two types of records, such as AAAA A")
 
     def rule(asked: _Asked) -> bool:
@@ -208,8 +208,8 @@ def _ttl_rule(item: Directive, words: list[str]) -> Rule:
     if len(rest) != 2:
         raise item.error("`ttl` wants a name, and seconds or a range of them")
 
-    def change(reply: DNSRecord) -> None:
-        for record in _records(reply):
+    def change(reply: Message) -> None:
+        for record in reply.records():
             record.ttl = min(max(record.ttl, least), most)
 
     return _answer_rule(item, kind, rest[0], change)
@@ -221,8 +221,8 @@ def _rcode_rule(item: Directive, words: list[str]) -> Rule:
         raise item.error("`rcode` wants a name and two response codes")
     old, new = (arguments.rcode(item, code) for code in codes)
 
-    def change(reply: DNSRecord) -> None:
-        if reply.header.rcode == old:
-            reply.header.rcode = new
+    def change(reply: Message) -> None:
+        if reply.rcode == old:
+            reply.rcode = new
 
     return _answer_rule(item, kind, name, change)

@@ -5,17 +5,23 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from dnslib import CLASS, QTYPE, RR
+import dns.name
+import dns.rdata
+import dns.ttl
+from dns.rdataclass import RdataClass
+from dns.rdtypes.ANY.CNAME import CNAME
+from dns.tokenizer import Tokenizer
 
 from argosy.cel.patterns import Pattern
 from argosy.control_plane.dns import names, wire
 from argosy.control_plane.dns.corefile import arguments
 from argosy.control_plane.dns.corefile.syntax import Directive
 from argosy.control_plane.dns.exchange import Exchange
+from argosy.control_plane.dns.message import UNREADABLE, ResourceRecord
 from argosy.control_plane.dns.plugins.base import Handler, Setup
 
-SECTIONS: Final = {"answer": "rr", "authority": "auth", "additional": "ar"}
-"""With dnslib's names."""
+SECTIONS: Final = ("answer", "authority", "additional")
+DEFAULT_TTL_S: Final = 3600
 _ACTION: Final = re.compile(r"\{\{\s*(.*?)\s*\}\}")
 _FIELD: Final = re.compile(r"\.(Name|Zone|Type|Class|Remote|Group\.\w+)|index\s+\.Match\s+(\d+)")
 _PLAIN: Final = re.compile(r"[\w.*:-]*", re.ASCII)
@@ -34,7 +40,7 @@ class _Template:
     def __init__(self, item: Directive, setup: Setup, following: Handler) -> None:
         self._around, self._following = setup.around, following
         kinds = [word.upper() for word in item.arguments[:2]]
-        if len(kinds) < 2 or kinds[0] not in ("ANY", *CLASS.reverse) or kinds[1] not in QTYPE.reverse:
+        if len(kinds) < 2 or kinds[0] not in RdataClass.__members__ or not wire.is_type(kinds[1]):
             raise item.error("wants a class and a type first, such as IN A or ANY ANY")
         self._class, self._type = kinds
         self._zones = arguments.zones(item, item.arguments[2:], setup.zones)
@@ -55,7 +61,7 @@ class _Template:
                     if not _FIELD.fullmatch(action[1]):
                         fields = ".Name, .Zone, .Type, .Class, .Remote, .Group.NAME, index .Match N"
                         raise option.error(f"{action[0]} is not supported; there are: {fields}")
-                self._records += [(SECTIONS[section], text) for text in option.arguments]
+                self._records += [(section, text) for text in option.arguments]
             case ("rcode", word):
                 self._rcode = arguments.rcode(option, word)
             case ("fallthrough", *words):
@@ -92,15 +98,37 @@ class _Template:
             return text
 
         reply = wire.reply_to(question, recursion=exchange.recursion)
-        reply.header.rcode = self._rcode
+        reply.rcode = self._rcode
         try:
             for section, text in self._records:
-                getattr(reply, section).extend(RR.fromZone(_ACTION.sub(value, text), ttl=3600))
-            data = wire.pack(reply)
-        except wire.UNREADABLE:
+                getattr(reply, section).extend(_parse_records(_ACTION.sub(value, text)))
+            data = reply.pack()
+        except UNREADABLE:
             return wire.refuse(question, "SERVFAIL")
-        if question.type in ("A", "AAAA") and reply.rr and reply.rr[-1].rtype == QTYPE.CNAME:
-            further = await self._around.look_up(exchange, question, str(reply.rr[-1].rdata))
+        last = reply.answer[-1].data if reply.answer else None
+        if question.type in ("A", "AAAA") and isinstance(last, CNAME):
+            further = await self._around.look_up(exchange, question, last.target.to_text())
             data = wire.complete(question, data, further)
         exchange.plugin = "template"
         return data
+
+
+def _parse_records(text: str) -> list[ResourceRecord]:
+    """Parse zone file lines, `NAME [TTL] [CLASS] TYPE DATA`. Raise one of UNREADABLE if one is malformed.
+
+    `dns.zonefile` is not used, because it accepts an SOA record only for the origin of a zone.
+    """
+    records = []
+    tokens = Tokenizer(text)
+    while not (token := tokens.get()).is_eof():
+        if token.is_eol():
+            continue
+        name, ttl_s, class_ = tokens.as_name(token, dns.name.root), DEFAULT_TTL_S, RdataClass.IN
+        while (word := tokens.get_string().upper())[:1].isdigit() or word in RdataClass.__members__:
+            if word in RdataClass.__members__:
+                class_ = RdataClass[word]
+            else:
+                ttl_s = dns.ttl.from_text(word)
+        data = dns.rdata.from_text(class_, word, tokens, dns.name.root, relativize=False)
+        records.append(ResourceRecord(name, data.rdtype, ttl_s, data, class_))
+    return records

@@ -8,6 +8,7 @@ import os
 import re
 import sys
 import tomllib
+from types import SimpleNamespace
 
 import pytest
 
@@ -52,3 +53,37 @@ def test_a_command_says_what_to_install(
     assert ended.value.code == 1
     said = capsys.readouterr().err
     assert "(re2): '/opt/my env/python' -m pip install 'argosy[cluster]'" in said and "Traceback" not in said
+
+
+@pytest.mark.parametrize(
+    ("python", "libc", "machine", "expected"),
+    [
+        (
+            (3, 15, 0),
+            ("glibc", "2.41"),
+            "x86_64",
+            "for Python 3.15: install 'argosy[cluster]' with Python 3.11 to 3.14",
+        ),
+        ((3, 12, 0), ("", ""), "x86_64", "such as Alpine: use a distribution or container with glibc 2.28 or newer"),
+        ((3, 14, 0), ("musl", "1.2.5"), "x86_64", "such as Alpine"),
+        ((3, 12, 0), ("glibc", "2.17"), "x86_64", "for glibc 2.17: use a distribution"),
+        ((3, 12, 0), ("glibc", "2.41"), "riscv64", "for riscv64: use an x86-64 or arm64 machine"),
+        ((3, 14, 9), ("glibc", "2.28"), "aarch64", "(cel_expr_python): "),
+    ],
+)
+def test_a_host_without_a_cel_wheel_is_told_so_and_not_sent_to_pip(
+    python: tuple[int, ...], libc: tuple[str, str], machine: str, expected: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(extra, "sys", SimpleNamespace(platform="linux", version_info=python, executable="python"))
+    monkeypatch.setattr(extra, "platform", SimpleNamespace(libc_ver=lambda: libc, machine=lambda: machine))
+    assert extra.advice() == "", "a build that the user installed is accepted"
+    find = importlib.util.find_spec
+    monkeypatch.setattr(importlib.util, "find_spec", lambda name: None if name == "cel_expr_python" else find(name))
+    assert expected in extra.advice()
+
+
+def test_the_metadata_limits_clusters_to_the_same_pythons_and_leaves_the_sdk_open() -> None:
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
+    (cel,) = (text for text in project["optional-dependencies"]["cluster"] if text.startswith("cel-expr-python"))
+    assert cel.endswith("; python_version <= '{}.{}'".format(*extra.NEWEST_PYTHON))
+    assert "<" not in project["requires-python"]

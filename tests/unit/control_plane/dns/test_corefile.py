@@ -252,6 +252,18 @@ async def test_types_ttls_and_codes_are_rewritten(*, api: Any) -> None:
         assert await told(dns, "x" * 40 + ".long.test") == "SERVFAIL" and not dns.metrics.panics
 
 
+@pytest.mark.parametrize("times", ["(7 60 60 60 60)", "( 7 1m 60 60 60 )", "7 60 60 60 60"])
+@scene(real_time)
+async def test_a_template_takes_zone_file_syntax(*, times: str, api: Any) -> None:
+    usual(api, f'template IN AAAA {{\n authority "v4.test. IN 1m SOA ns.v4.test. admin.v4.test {times}"\n}}')
+    async with serving(api) as dns:
+        reply = await ask(dns, "app.v4.test", "AAAA")
+    assert (reply.header.rcode, reply.rr) == (RCODE.NOERROR, [])
+    assert [(str(item.rname), str(item.rdata)) for item in reply.auth] == [
+        ("v4.test.", "ns.v4.test. admin.v4.test. 7 60 60 60 60")
+    ]
+
+
 @scene(real_time)
 async def test_templates_answer_for_all_names_that_match(*, api: Any) -> None:
     text = f"""template ANY AAAA {{

@@ -1,0 +1,153 @@
+"""A DNS message as flat lists of records (RFC 1035, section 4.1). dnspython reads and writes the names and the data.
+
+`dns.message` is not used. It groups records into sets, whereas the plugins control the order and TTL of each record,
+and it takes three times as long for a query.
+"""
+
+from __future__ import annotations
+
+import io
+import struct
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import Any, Final, NamedTuple
+
+import dns.exception
+import dns.name
+import dns.rdata
+import dns.wire
+from dns.name import Name
+from dns.rdata import Rdata
+from dns.rdataclass import IN
+from dns.rdatatype import RdataType
+
+QR: Final = 0x8000
+AA: Final = 0x0400
+TC: Final = 0x0200
+RD: Final = 0x0100
+RA: Final = 0x0080
+CD: Final = 0x0010
+"""The header's flags, as plain integers: arithmetic on `dns.flags.Flag` is slow."""
+_RCODE: Final = 0x000F
+
+UNREADABLE: Final = (dns.exception.DNSException, struct.error, ValueError, LookupError, TypeError)
+"""The errors for bytes and text that are not valid DNS."""
+
+_POINTER: Final = 0xC000
+_HEADER: Final = "!6H"
+_QUERY: Final = "!HH"
+_RECORD: Final = "!HHIH"
+_WITH_NAMES: Final = frozenset(
+    RdataType[name]
+    for name in ("NS", "CNAME", "SOA", "PTR", "MX", "RP", "AFSDB", "RT", "PX", "SRV", "NAPTR", "DNAME")
+)
+"""The types whose data may contain compressed names (RFC 3597, section 4). The data of all others is left as bytes,
+which is faster and keeps dnspython from caching a class for every unknown type that a client sends."""
+
+
+class Query(NamedTuple):
+    """An entry of the question section."""
+
+    name: Name
+    type: int
+    class_: int
+
+
+@dataclass(slots=True)
+class ResourceRecord:
+    name: Name
+    type: int
+    ttl: int
+    data: Rdata | bytes
+    class_: int = IN
+
+
+@dataclass(slots=True)
+class Message:
+    id: int
+    flags: int
+    """The header's second word, including the opcode and the response code."""
+    questions: list[Query] = field(default_factory=list)
+    answer: list[ResourceRecord] = field(default_factory=list)
+    authority: list[ResourceRecord] = field(default_factory=list)
+    additional: list[ResourceRecord] = field(default_factory=list)
+
+    @property
+    def opcode(self) -> int:
+        return self.flags >> 11 & 15
+
+    @property
+    def rcode(self) -> int:
+        return self.flags & _RCODE
+
+    @rcode.setter
+    def rcode(self, code: int) -> None:
+        self.copy_flags(_RCODE, code)
+
+    def copy_flags(self, mask: int, flags: int) -> None:
+        """Set the bits in `mask` to their values in `flags`."""
+        self.flags = self.flags & ~mask | flags & mask
+
+    def records(self) -> Iterator[ResourceRecord]:
+        """Yield the records of all sections except the OPT pseudo-record."""
+        return (item for item in (*self.answer, *self.authority, *self.additional) if item.type != RdataType.OPT)
+
+    @classmethod
+    def parse(cls, data: bytes) -> Message:
+        """Parse a message, ignoring any bytes after it. Raise one of UNREADABLE if it is malformed."""
+        parser = dns.wire.Parser(data)
+        number, flags, questions, *counts = parser.get_struct(_HEADER)
+        queries = [Query(parser.get_name(decompress=True), *parser.get_struct(_QUERY)) for _ in range(questions)]
+        answer, authority, additional = ([_read_record(parser) for _ in range(count)] for count in counts)
+        return cls(number, flags, queries, answer, authority, additional)
+
+    def pack(self) -> bytes:
+        """Return the message in wire format, with compressed names."""
+        out = io.BytesIO()
+        offsets = _Offsets()
+        sections = (self.answer, self.authority, self.additional)
+        out.write(struct.pack(_HEADER, self.id, self.flags, len(self.questions), *map(len, sections)))
+        for query in self.questions:
+            query.name.to_wire(out, offsets)
+            out.write(struct.pack(_QUERY, query.type, query.class_))
+        for section in sections:
+            for record in section:
+                _write_record(record, out, offsets)
+        return out.getvalue()
+
+
+def _read_record(parser: dns.wire.Parser) -> ResourceRecord:
+    name = parser.get_name(decompress=True)
+    kind, class_, ttl, size = parser.get_struct(_RECORD)
+    if kind not in _WITH_NAMES or not size:
+        return ResourceRecord(name, kind, ttl, parser.get_bytes(size), class_)
+    with parser.restrict_to(size):
+        return ResourceRecord(name, kind, ttl, dns.rdata.from_wire_parser(IN, kind, parser), class_)
+
+
+class _Offsets(dict[Any, int]):
+    """dnspython's compression table, keyed by labels: a name then keeps its case, and is hashed much faster."""
+
+    def get(self, name: Name) -> int | None:  # type: ignore[override]
+        return super().get(name.labels)
+
+    def __setitem__(self, name: Name, offset: int) -> None:
+        super().__setitem__(name.labels, offset)
+
+
+def _write_record(record: ResourceRecord, out: io.BytesIO, offsets: _Offsets) -> None:
+    if (offset := offsets.get(record.name)) is not None:
+        out.write(struct.pack("!H", _POINTER | offset))
+    else:
+        record.name.to_wire(out, offsets)
+    if isinstance(record.data, bytes):
+        out.write(struct.pack(_RECORD, record.type, record.class_, record.ttl, len(record.data)) + record.data)
+        return
+    out.write(struct.pack(_RECORD, record.type, record.class_, record.ttl, 0))
+    start = out.tell()
+    record.data.to_wire(out, offsets)
+    end = out.tell()
+    # The length is known only now, because it depends on the compression.
+    out.seek(start - 2)
+    out.write(struct.pack("!H", end - start))
+    out.seek(end)
