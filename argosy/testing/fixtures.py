@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import shutil
 from collections.abc import Iterator, Sequence
 from typing import Final
 
@@ -46,7 +45,9 @@ def _containers(request: pytest.FixtureRequest) -> None:
 @pytest.fixture(scope="session")
 def cluster_kubectl() -> str:
     """The kubectl of the `cluster` fixture; override it in a conftest.py to test with another."""
-    found = shutil.which("kubectl")
+    from argosy.deploy.machine import kubectl
+
+    found = kubectl.which()
     if found is None:
         pytest.fail("no kubectl on this machine: `argosy setup` installs one", pytrace=False)
     return found

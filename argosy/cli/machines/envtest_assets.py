@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 from pathlib import Path
 from typing import Annotated
 
@@ -19,9 +18,10 @@ def envtest_assets(
     """Write kube-apiserver, etcd and kubectl for controller-runtime's envtest: with them it starts Argosy."""
     from argosy import extra
     from argosy.deploy.envtest import assets
+    from argosy.deploy.machine.kubectl import which
 
     extra.check()
-    kubectl = shutil.which("kubectl")
+    kubectl = which()
     assets.write(folder, kubectl)
     if kubectl is None:
         typer.echo(

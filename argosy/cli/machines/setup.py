@@ -79,15 +79,15 @@ def _kubectl_to_copy() -> Kubectl | None:
     """None where one that is new enough can be typed, and where only the user can put it right, which is said."""
     from argosy.deploy.machine import kubectl
 
-    found, own = kubectl.on_path(), kubectl.own()
+    found = kubectl.on_path()
     if found is not None and found.is_new_enough:
         return None
     state = f"{found.path} is 1.{found.minor}" if found is not None else "there is none"
     print(f"kubectl 1.{kubectl.LEAST_MINOR} or newer is needed, and {state}.")
     is_own = found is not None and found.path == kubectl.TARGET
-    if own is not None and own.is_new_enough and not is_own:
+    if not is_own and (own := kubectl.own()) is not None:
         return own
-    print("https://kubernetes.io/docs/tasks/tools/ has it.")
+    print(f"{kubectl.INSTRUCTIONS} has it.")
     return None
 
 

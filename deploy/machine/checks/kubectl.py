@@ -9,8 +9,13 @@ from argosy.deploy.machine.checks.result import Plan, Result, Status
 
 
 def check(_plan: Plan) -> Iterator[Result]:
-    """Report a kubectl that is missing or too old for the documented commands."""
-    found = kubectl.on_path()
+    """Report a kubectl that is missing, altered, or too old for the documented commands."""
+    try:
+        found = kubectl.on_path()
+    except kubectl.ChecksumMismatch as error:
+        message, _, fix = str(error).partition(". ")
+        yield Result(Status.WARNING, message, fix)
+        return
     if found is not None and found.is_new_enough:
         yield Result(Status.OK, f"{found.path} is 1.{found.minor}")
     else:
