@@ -4,7 +4,7 @@ PYTHON ?= /usr/bin/python3
 VENV := .venv
 BIN := $(VENV)/bin
 
-.PHONY: up down test test-host check lint types imports unit soak proto docs page picture bench spike deps clean
+.PHONY: up down test test-host test-versions check lint types imports unit soak proto docs page picture bench spike deps clean
 
 # What tests need; `up` and `down` need less.
 deps:
@@ -32,6 +32,11 @@ test-host: deps
 	@apt-get update -qq
 	@DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends $(HOST_PACKAGES)
 	$(BIN)/pytest -vv --durations=0 --durations-min=1 $(or $(FILE),tests/host)
+
+# The lowest and the newest library versions that pyproject.toml allows. The newest on another Python:
+# make test-versions NEWEST_PYTHON=python3.14
+test-versions: deps
+	$(BIN)/python -m tests.versions $(if $(NEWEST_PYTHON),--newest-python $(NEWEST_PYTHON))
 
 check: deps lint types imports
 
