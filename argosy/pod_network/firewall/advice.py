@@ -12,6 +12,8 @@ from argosy.pod_network.firewall.flows import Block
 UFW: Final = "ufw"
 FIREWALLD: Final = "firewalld"
 _ZONE_CHAIN: Final = re.compile(r"(?:filter_)?IN_(?!policy_)(.+?)(?:_(?:pre|deny|allow|post))?")
+_UFW_MANAGED: Final = re.compile(r"ufw6?-(user|reject|skip-to-policy)-")
+"""`ufw allow` overrides a drop in these chains, but not one in before.rules."""
 _POLICY: Final = "argosy-pods"
 
 
@@ -45,7 +47,7 @@ def _manager(block: Block) -> str:
         return FIREWALLD
     # A disabled ufw leaves its top-level chains behind, empty.
     is_active = any(table.chains.get(f"{prefix}-before-input") for prefix in ("ufw", "ufw6"))
-    is_ufws = block.chain == block.hook.chain or block.chain.startswith(UFW)
+    is_ufws = block.chain == block.hook.chain or _UFW_MANAGED.match(block.chain)
     return UFW if is_active and is_ufws and table.tool != "nft" else ""
 
 

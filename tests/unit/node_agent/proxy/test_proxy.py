@@ -13,12 +13,13 @@ import pytest
 
 from argosy.host import real_host
 from argosy.node_agent.network.command import CommandError
-from argosy.node_agent.proxy import service_ports
+from argosy.node_agent.proxy import removed_rules, service_ports
 from argosy.node_agent.proxy.conntrack import Deletion
 from argosy.node_agent.proxy.iptables import Iptables
 from argosy.node_agent.proxy.proxy import Config, Proxy
 from argosy.node_agent.proxy.service_health import HealthChecks
 from argosy.node_agent.proxy.service_ports import NodeFacts, ServicePort
+from argosy.pod_network.firewall.watch import ANYTHING, Change
 from tests.ports import free_ports
 from tests.scene import real_time, scene
 from tests.unit.node_agent.proxy.conftest import SOON_S
@@ -155,6 +156,39 @@ async def test_failure_is_repaired_by_a_full_sync_and_so_is_a_flush(
         fulls = recorder.fulls
         recorder.whole = False
         await until(lambda: recorder.fulls > fulls)
+
+
+@scene(real_time)
+async def test_removed_rules_are_rewritten_at_once_and_a_suspicion_is_checked_first(
+    *, api: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("argosy.node_agent.network.repair.MIN_INTERVAL_S", 0.0)
+    recorder = Recorder()
+    async with running(api, recorder, replace(CONFIG, sync_period_s=3600.0)) as proxy:
+        await until(lambda: proxy.syncs == 1)
+        for mode, change, fulls_and_looks in (
+            ("iptables", Change("ip", "nat", "KUBE-SEP-ABC", is_removal=True), (2, 0)),
+            ("iptables", Change("ip", "filter", "FORWARD", is_removal=True), (2, 1)),
+            ("nftables", ANYTHING, (2, 2)),
+            ("nftables", Change("ip6", "kube-proxy", is_removal=True), (3, 2)),
+        ):
+            removed_rules.notice(mode, proxy.damage, change)
+            await until(lambda wanted=fulls_and_looks: (recorder.fulls, recorder.looks) == wanted)
+
+
+@scene(real_time)
+async def test_rules_that_cannot_be_written_are_reported_until_they_can(
+    *, api: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("argosy.node_agent.proxy.proxy.RETRY_MIN_S", 0.01)
+    monkeypatch.setattr("argosy.node_agent.proxy.proxy.REPORT_AT_PAUSE_S", 0.04)
+    recorder = Recorder()
+    recorder.failures = 1000
+    async with running(api, recorder) as proxy:
+        await until(lambda: bool(proxy.problems))
+        assert recorder.fulls >= 3 and "exit code 4: planned" in proxy.problems[0]
+        recorder.failures = 0
+        await until(lambda: not proxy.problems)
 
 
 @scene(real_time)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from argosy.pod_network.condition import BLOCKED, with_fix
 from argosy.pod_network.other_cni import KERNEL_LACKS
 from tests.unit.argosy.why.objects import condition, crashing, ended, node, pod, told, waiting
 
@@ -41,3 +42,14 @@ def test_a_capability_that_the_machine_lacks_is_not_blamed_on_the_command() -> N
     )
     (finding,) = told(pod("cilium", refused, spec=AGENT), bare()).findings
     assert "lacks a capability that it adds" in finding.advice
+
+
+def test_a_node_that_blocks_its_pods_is_the_cause_for_itself_and_for_them() -> None:
+    message = with_fix("IPv4 forwarding is off", "sysctl -w net.ipv4.ip_forward=1")
+    unavailable = condition("NetworkUnavailable", "True", reason=BLOCKED, message=message)
+    blocked = node(status={"conditions": [condition("Ready", "True"), unavailable]})
+    for explanation in (told(blocked), told(pod(), blocked), told(pod(state=crashing(1)), blocked)):
+        finding = explanation.findings[0]
+        assert (finding.evidence, finding.command) == (("IPv4 forwarding is off",), "sysctl -w net.ipv4.ip_forward=1")
+    assert len(told(blocked).findings) == 1
+    assert not told(pod(spec={"hostNetwork": True}), blocked).findings

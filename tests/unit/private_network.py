@@ -1,0 +1,34 @@
+"""An empty network namespace for tests that change firewall rules, with an address on `eth0`."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Iterator
+
+import pytest
+
+from argosy.deploy.linux import netns
+from argosy.host import RealRng
+
+ADDRESS, ADDRESS_IPV6 = "10.9.0.2", "fd00:9::2"
+
+
+@contextlib.contextmanager
+def entered() -> Iterator[None]:
+    """Run this thread, and the threads and programs that it starts, in a new namespace."""
+    if os.geteuid() != 0:
+        pytest.skip("needs root")
+    name = "rules-" + RealRng().token(3).hex()
+    netns.batch([f"netns add {name}"])
+    try:
+        with netns.within(f"{netns.FOLDER}/{name}"):
+            addresses = [f"addr add {ADDRESS}/24 dev eth0", f"addr add {ADDRESS_IPV6}/64 dev eth0 nodad"]
+            netns.batch(["link add eth0 type bridge", *addresses, "link set eth0 up"])
+            yield
+    finally:
+        netns.batch([f"netns del {name}"])
+
+
+def shell(script: str) -> str:
+    return netns.tool(["sh", "-ec", script])
