@@ -40,9 +40,13 @@ def joined(vm: Vm) -> Iterator[Cluster]:
     """Start a control plane, and join the same machine to it with runc, the runtime that Docker brings."""
     vm.run("dpkg-divert --rename --divert /usr/lib/crun.hidden /usr/bin/crun")
     with Cluster(vm, ["argosy", "node"]).removed_afterwards() as cluster:
+        refusal = vm.run("! argosy server 2>&1")
+        rules = [line.strip() for line in refusal.splitlines() if line.strip().startswith("ufw allow")]
+        assert rules, "`argosy server` names the ports that ufw has closed"
+        vm.run("\n".join(rules))
         printed = vm.run(f"argosy server {WAIT}", timeout_s=SLOW_S)
         [join] = [line.strip() for line in printed.splitlines() if "argosy join " in line and "--token" in line]
-        vm.run(f"{join} --name node {WAIT}", timeout_s=SLOW_S)
+        vm.run(f"{join} --name node --ignore-firewall {WAIT}", timeout_s=SLOW_S)
         cluster.apply(pod("web"), pod("client"), SERVICE)
         cluster.wait_ready("web", "client")
         yield cluster
@@ -58,6 +62,11 @@ def assert_pods_communicate(cluster: Cluster) -> None:
 
 
 def test_pods_reach_each_other_a_service_and_dns(joined: Cluster) -> None:
+    assert_pods_communicate(joined)
+
+
+def test_pods_communicate_after_ufw_and_docker_rewrite_their_rules(joined: Cluster) -> None:
+    joined.vm.run("ufw reload; systemctl restart docker")
     assert_pods_communicate(joined)
 
 

@@ -36,13 +36,14 @@ WantedBy=multi-user.target
 @pytest.fixture(scope="module")
 def server(vm: Vm) -> Iterator[Cluster]:
     with Cluster(vm, ["argosy"]).removed_afterwards() as cluster:
-        vm.run(f"argosy server {WAIT}", timeout_s=SLOW_S)
+        vm.run(f"argosy server --ignore-firewall {WAIT}", timeout_s=SLOW_S)
         yield cluster
 
 
 @pytest.fixture
 def kept(server: Cluster) -> Cluster:
-    server.install_units()
+    if server.unit_property("ActiveState") != "active":
+        server.install_units()
     server.wait_for_units()
     return server
 
