@@ -4,10 +4,15 @@ crun before 1.14.3 rejects a bundle whose `ociVersion` does not contain "1.0" ("
 src/libcrun/container.c). containerd writes the version of the runtime-spec module that it was built with: 1.0.2 in
 1.6, 1.1.0 in upstream's 1.7, and 1.2.0 or newer from 2.0 on. Distributions build 1.7 with their own, newer module, so
 that pair is only a last resort. runc does not check the field.
+
+AppArmor 4 (Debian 13, Ubuntu 24.04) has a profile for crun itself. For a container with no_new_privs, crun stacks the
+container's profile on that one, and containerd's default profile then denies signals between the container's own
+processes, whose label is no longer the peer it allows. runc does not stack profiles.
 """
 
 from __future__ import annotations
 
+import glob
 from dataclasses import dataclass
 from typing import Final
 
@@ -17,6 +22,8 @@ from argosy.deploy.linux.versions import Version
 CRUN_FOR_ANY_SPEC: Final = (1, 14, 3)
 CONTAINERD_MAY_CLASH: Final = (1, 7)
 CONTAINERD_CLASHES: Final = (2, 0)
+APPARMOR_PROFILES: Final = "/sys/kernel/security/apparmor/policy/profiles"
+"""Has a directory NAME.NUMBER for each loaded profile, and needs no root."""
 
 
 @dataclass(frozen=True)
@@ -26,6 +33,7 @@ class Installed:
     containerd: Version | None
     crun: Version | None
     runc: Version | None
+    has_crun_profile: bool = False
 
     def __str__(self) -> str:
         found = {"containerd": self.containerd, "crun": self.crun, "runc": self.runc}
@@ -33,7 +41,7 @@ class Installed:
 
     def choice(self) -> str | None:
         """Return the runtime to use, or None if neither can start a pod."""
-        if self._crun_suits(CONTAINERD_MAY_CLASH):
+        if self._crun_suits(CONTAINERD_MAY_CLASH) and not self.has_crun_profile:
             return "crun"
         if self.runc is not None:
             return "runc"
@@ -47,4 +55,5 @@ class Installed:
 
 def installed() -> Installed:
     """Return the versions of the programs that a node started now would run."""
-    return Installed(*(versions.of(programs.find(name)) for name in ("containerd", "crun", "runc")))
+    containerd, crun, runc = (versions.of(programs.find(name)) for name in ("containerd", "crun", "runc"))
+    return Installed(containerd, crun, runc, has_crun_profile=bool(glob.glob(f"{APPARMOR_PROFILES}/crun.*")))

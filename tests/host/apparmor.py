@@ -38,17 +38,18 @@ def assert_profiles_are_enforced(cluster: Cluster) -> None:
         confined("missing", "Localhost", "not-loaded"),
         pod("annotated", metadata={"annotations": {ANNOTATION: "localhost/deny-secret"}}),
     )
+    # Without a profile of its own, a container inherits the runtime's, which is only a name.
     expected = {
         "unspecified": [DEFAULT, "wrote", "no mount"],
         "default": [DEFAULT, "wrote", "no mount"],
         "no-escalation": [DEFAULT, "wrote", "no mount"],
-        "unconfined": ["unconfined", "wrote", "mounted"],
+        "unconfined": ["runc (unconfined)", "wrote", "mounted"],
         "localhost": [OWN, "no write", "no mount"],
         "annotated": [OWN, "no write", "no mount"],
     }
     cluster.wait_ready(*expected)
     probe = (
-        "cat /proc/1/attr/current; touch /tmp/secret && echo wrote || echo no write;"
+        "sleep 60 & kill $! || exit; cat /proc/1/attr/current; touch /tmp/secret && echo wrote || echo no write;"
         " mount -t tmpfs none /var && echo mounted || echo no mount"
     )
     assert {name: vm.run(f"kubectl exec {name} -- sh -c '{probe}'").splitlines() for name in expected} == expected

@@ -6,4 +6,4 @@ from tests.host.vm import Vm
 
 
 def test_doctor_accepts_the_host(vm: Vm) -> None:
-    assert "containerd" in vm.run("argosy doctor")
+    assert "pods run with runc" in vm.run("argosy doctor")

@@ -37,8 +37,7 @@ done <<<"$tables"
 
 @pytest.fixture(scope="module")
 def joined(vm: Vm) -> Iterator[Cluster]:
-    """Start a control plane, and join the same machine to it with runc, the runtime that Docker brings."""
-    vm.run("dpkg-divert --rename --divert /usr/lib/crun.hidden /usr/bin/crun")
+    """Start a control plane, and join the same machine to it."""
     with Cluster(vm, ["argosy", "node"]).removed_afterwards() as cluster:
         refusal = vm.run("! argosy server 2>&1")
         rules = [line.strip() for line in refusal.splitlines() if line.strip().startswith("ufw allow")]
@@ -50,7 +49,6 @@ def joined(vm: Vm) -> Iterator[Cluster]:
         cluster.apply(pod("web"), pod("client"), SERVICE)
         cluster.wait_ready("web", "client")
         yield cluster
-    vm.run("dpkg-divert --rename --remove /usr/bin/crun")
 
 
 def assert_pods_communicate(cluster: Cluster) -> None:

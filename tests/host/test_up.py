@@ -10,13 +10,14 @@ from tests.host import apparmor
 from tests.host.clusters import SLOW_S, WAIT, Cluster
 from tests.host.vm import Vm
 
+PIDS = "cd /run/argosy/argosy; cat supervisor.pid; grep pid children.json"
 CLIENT = "-n production deployment/api-server"
 
 
 @pytest.fixture(scope="module")
 def demo(vm: Vm) -> Iterator[Cluster]:
     with Cluster(vm, ["argosy"]).removed_afterwards() as cluster:
-        vm.run(f"argosy up --demo --nodes 2 {WAIT}", timeout_s=2 * SLOW_S)
+        vm.run(f"argosy up --demo --nodes 2 --stores 1 {WAIT}", timeout_s=2 * SLOW_S)
         yield cluster
 
 
@@ -31,11 +32,11 @@ def test_apparmor_profiles_are_enforced(demo: Cluster) -> None:
 
 
 def test_service_install_takes_every_process_without_restarting_one(demo: Cluster) -> None:
-    pids = demo.vm.run("cat /run/argosy/argosy/supervisor.pid /run/argosy/argosy/children.json")
+    pids = demo.vm.run(PIDS)
     assert any("/session-" in group for group in demo.processes().values())
     demo.install_units()
     demo.assert_units_own_every_process()
-    assert demo.vm.run("cat /run/argosy/argosy/supervisor.pid /run/argosy/argosy/children.json") == pids
+    assert demo.vm.run(PIDS) == pids
 
 
 def test_the_cluster_stops_in_order_and_is_back_after_a_reboot(demo: Cluster) -> None:

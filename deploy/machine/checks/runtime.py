@@ -25,6 +25,9 @@ def check(_plan: Plan) -> Iterator[Result]:
     elif found.containerd and found.containerd < LEAST_CONTAINERD:
         message = f"containerd {versions.text(found.containerd)} does not serve CRI v1"
         yield Result(Status.PROBLEM, message, f"install containerd {versions.text(LEAST_CONTAINERD)} or newer")
+    elif found.choice() == "crun" and found.has_crun_profile:
+        message = "with AppArmor's profile for crun, containers that forbid privilege escalation cannot send signals"
+        yield Result(Status.WARNING, f"{found}; {message}", install("runc"))
     elif choice := found.choice():
         yield Result(Status.OK, f"{found}; pods run with {choice}")
     elif found.crun is None:

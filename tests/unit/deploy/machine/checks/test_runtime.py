@@ -2,12 +2,21 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 
 from argosy.deploy.machine import preflight
 from argosy.deploy.machine.checks import runtime
 from argosy.deploy.machine.checks.result import Plan, Status
-from argosy.deploy.nodes import containerd
+from argosy.deploy.nodes import containerd, oci_runtime
+
+
+@pytest.fixture(autouse=True)
+def profiles(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """Stand in for the host's AppArmor profiles."""
+    monkeypatch.setattr(oci_runtime, "APPARMOR_PROFILES", str(tmp_path))
+    return tmp_path
 
 
 @pytest.mark.parametrize(
@@ -44,3 +53,14 @@ def test_an_upgrade_that_leaves_no_runtime_is_refused_with_the_versions(install)
     assert runtime.lacks_runc()
     install("runc", "runc version 1.1.5")
     assert containerd.runtime() == "runc"
+
+
+def test_runc_is_preferred_where_apparmor_has_a_profile_for_crun(install, profiles: Path) -> None:
+    (profiles / "crun.14").mkdir()
+    install("containerd", "containerd github.com/containerd/containerd 1.7.24~ds1")
+    install("crun", "crun version 1.21")
+    (result,) = runtime.check(Plan())
+    assert (containerd.runtime(), result.status) == ("crun", Status.WARNING)
+    install("runc", "runc version 1.1.15+ds1")
+    (result,) = runtime.check(Plan())
+    assert (containerd.runtime(), result.status) == ("runc", Status.OK)
