@@ -7,18 +7,18 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
+from itertools import islice
 from typing import Any, Final
 
-import yaml
-
+from argosy import yaml_io
 from argosy.errors import UserError
 
 Path = tuple[str | int, ...]
 """Keys and positions from the document's root to a value."""
 STANDARD_INPUT: Final = "-"
 MAX_BYTES: Final = 4 << 20
+_START: Final = yaml_io.Position(1)
 
 
 class Mistake(UserError, ValueError):
@@ -32,17 +32,38 @@ class Document:
     file: str
     """As the user named it."""
     data: Any
-    lines: dict[Path, int] = field(default_factory=dict)
-    node: yaml.Node | None = field(default=None, compare=False)
-    """What `data` was made of, with every scalar as it is written."""
+    position: yaml_io.Position = _START
+    source: tuple[str, int] | None = field(default=None, compare=False, repr=False)
+    """The file's text and this document's index in it."""
 
     def where(self, path: Path) -> str:
         """`cluster.yaml line 7, nodes[0].role`."""
-        known = path
-        while known and known not in self.lines:
-            known = known[:-1]
-        place = f"{shown(self.file)} line {self.lines.get(known, 1)}"
+        place = f"{shown(self.file)} line {self._positions(path)[-1].line}"
         return f"{place}, {dotted(path)}" if path else place
+
+    def spelling(self, path: Path, value: object) -> str:
+        """Return the scalar `value` at `path` as the file spells it: `1.10` and `y`, not `1.1` and `true`."""
+        if isinstance(value, str):
+            return value
+        found = self._positions(path)
+        spelled = found[-1].spelling if len(found) > len(path) else ""
+        return spelled or (str(value).lower() if isinstance(value, bool) else str(value))
+
+    def _positions(self, path: Path) -> list[yaml_io.Position]:
+        """Return the positions from the root along `path`, as far as the file has it."""
+        found = [self.position]
+        for part in path:
+            if (position := (found[-1].items or {}).get(part)) is None:
+                break
+            found.append(position)
+        return found
+
+    def as_written(self) -> Any:
+        """Return the data with every key and every scalar but null as the text that the file has."""
+        if self.source is None:
+            return self.data
+        text, index = self.source
+        return next(islice(yaml_io.parse(text, as_written=True), index, None)).data
 
     def beside(self, path: str) -> str:
         """A path in the file: relative ones are of the folder that the command runs in, as kind has it."""
@@ -76,62 +97,26 @@ def decoded(file: str, data: bytes) -> str:
     if len(data) > MAX_BYTES:
         raise Mistake(f"{shown(file)}: more than {MAX_BYTES >> 20} MiB")
     try:
-        return data.decode("utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig")
-    except UnicodeDecodeError:
-        raise Mistake(f"{shown(file)}: is not text in UTF-8") from None
-
-
-class _Loader(yaml.SafeLoader):
-    """Dates are texts, as Kubernetes has them."""
-
-
-_Loader.yaml_implicit_resolvers = {
-    first: [(tag, pattern) for tag, pattern in found if tag != "tag:yaml.org,2002:timestamp"]
-    for first, found in yaml.SafeLoader.yaml_implicit_resolvers.items()
-}
+        return yaml_io.decode(data)
+    except yaml_io.YamlError as error:
+        raise Mistake(f"{_place(file, error)}: {error.problem}") from None
 
 
 def documents(file: str, text: str) -> list[Document]:
-    """Those that are not empty. Raises Mistake."""
-    loader = _Loader(text)
+    """Return the documents that are not empty. Raises Mistake, also for a repeated key, which would lose a value."""
     found = []
     try:
-        while loader.check_node():
-            node = loader.get_node()
-            if node is None:
-                continue
-            lines: dict[Path, int] = {}
-            for path, line in _lines(file, node):
-                lines.setdefault(path, line)
-            data = loader.construct_document(node)
-            if data is not None:
-                found.append(Document(file, data, lines, node))
-    except yaml.MarkedYAMLError as error:
-        mark = f" line {error.problem_mark.line + 1}" if error.problem_mark else ""
-        raise Mistake(f"{shown(file)}{mark}: no YAML: {error.problem or error.context}") from None
-    except (yaml.YAMLError, ValueError, RecursionError) as error:
-        raise Mistake(f"{shown(file)}: no YAML: {error}") from None
-    finally:
-        loader.dispose()
+        for index, parsed in enumerate(yaml_io.parse(text, with_positions=True)):
+            for duplicate in parsed.duplicates:
+                if duplicate.is_same_spelling:
+                    where = f"{shown(file)} line {duplicate.line}, {dotted(duplicate.path)}"
+                    raise Mistake(f"{where}: is there a second time, after line {duplicate.first_line}")
+            if parsed.data is not None:
+                found.append(Document(file, parsed.data, parsed.position, (text, index)))
+    except yaml_io.YamlError as error:
+        raise Mistake(f"{_place(file, error)}: invalid YAML: {error.problem}") from None
     return found
 
 
-def _lines(file: str, node: yaml.Node, path: Path = (), above: Sequence[int] = ()) -> Iterator[tuple[Path, int]]:
-    """Where each value is. Raises Mistake for a key that is there twice, of which YAML would drop one."""
-    yield path, node.start_mark.line + 1
-    if id(node) in above:
-        return
-    above = (*above, id(node))
-    if isinstance(node, yaml.SequenceNode):
-        for at, item in enumerate(node.value):
-            yield from _lines(file, item, (*path, at), above)
-    elif isinstance(node, yaml.MappingNode):
-        seen: dict[str, int] = {}
-        for key, value in node.value:
-            name, line = str(key.value), key.start_mark.line + 1
-            if name in seen and name != "<<":
-                where = f"{shown(file)} line {line}, {dotted((*path, name))}"
-                raise Mistake(f"{where}: is there a second time, after line {seen[name]}")
-            seen[name] = line
-            yield (*path, name), line
-            yield from _lines(file, value, (*path, name), above)
+def _place(file: str, error: yaml_io.YamlError) -> str:
+    return shown(file) if error.line is None else f"{shown(file)} line {error.line}"

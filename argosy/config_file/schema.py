@@ -7,11 +7,15 @@ fields' table of docs/configuration.md from the same data.
 from __future__ import annotations
 
 import difflib
+import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 from argosy.config_file.documents import Document, Mistake, Path, shown
+
+_FORMERLY_TEXT = re.compile(r"[yYnN]|0[0-7]*+[89][0-9]*|0o[0-7]+|[0-9]+[eE][-+]?[0-9]+")
+"""Unquoted booleans and numbers that earlier releases read as strings. Text fields still accept them."""
 
 
 @dataclass(frozen=True)
@@ -169,7 +173,7 @@ def _checked(found: Findings, kind: Type, value: Any, path: Path) -> Any:
         return value
     if isinstance(kind, Anything):
         return value
-    return _number(kind, value) if isinstance(kind, Number) else _text(kind, value)
+    return _number(kind, value) if isinstance(kind, Number) else _text(kind, value, found.document, path)
 
 
 def _record(found: Findings, kind: Record, value: Any, path: Path) -> dict[str, Any]:
@@ -222,10 +226,14 @@ def _number(kind: Number, value: Any) -> int | float:
     return int(value) if kind.whole else float(value)
 
 
-def _text(kind: Text, value: Any) -> str:
+def _text(kind: Text, value: Any, document: Document, path: Path) -> str:
     if not isinstance(value, str):
-        hint = f'; write it in quotes: "{_written(value)}"' if isinstance(value, bool | int | float) else ""
-        raise ValueError(f"text is wanted, not {_what(value)}{hint}")
+        spelling = document.spelling(path, value) if isinstance(value, bool | int | float) else ""
+        if not _FORMERLY_TEXT.fullmatch(spelling):
+            hint = f'; write it in quotes: "{spelling}"' if spelling else ""
+            raise ValueError(f"text is wanted, not {_what(value)}{hint}")
+        value = spelling
+    assert isinstance(value, str)
     if kind.choices and value not in kind.choices:
         raise ValueError(f"{value!r}: {kind.name()} is wanted{suggestion(value, kind.choices)}")
     if kind.check is not None:

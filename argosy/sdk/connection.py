@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
-from argosy import places
+from argosy import places, yaml_io
 from argosy.objects import errors
 from argosy.wire.rpc import GrpcNetwork, Tls
 
@@ -135,12 +135,10 @@ def _addresses(found: Login) -> tuple[list[str], str]:
 
 
 def _read(path: str) -> dict[str, Any]:
-    import yaml
-
     try:
-        with open(path, encoding="utf-8") as file:
-            read = yaml.safe_load(file)
-    except (OSError, ValueError, yaml.YAMLError) as error:
+        with open(path, "rb") as file:
+            read = yaml_io.load_kubeconfig(file.read())
+    except (OSError, ValueError) as error:
         raise ValueError(f"{path} cannot be read: {error}") from None
     if not isinstance(read, dict):
         raise ValueError(f"{path} is no kubeconfig")

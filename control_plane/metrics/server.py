@@ -7,7 +7,7 @@ import ssl
 from typing import Final
 from urllib.parse import SplitResult, urlsplit
 
-from argosy import background, logs
+from argosy import background, logs, yaml_io
 from argosy.client import Client
 from argosy.control_plane.metrics.adapter.custom_metrics import Adapter
 from argosy.control_plane.metrics.adapter.prometheus_access import access
@@ -126,15 +126,13 @@ class MetricsServer:
     def _configured(self, settings: JsonObject) -> None:
         if meta.key(settings) != self._config.adapter_config:
             return
-        import yaml
-
         data = settings.get("data") or {}
         try:
-            loaded = yaml.load(data.get(RULES_KEY) or "{}", Loader=yaml.CSafeLoader)
+            loaded = yaml_io.load(data.get(RULES_KEY) or "{}")
             if not isinstance(loaded, dict):
                 raise RuleError(f"{RULES_KEY} must be an object")
             rules = parse(loaded)
-        except (RuleError, yaml.YAMLError) as error:
+        except (RuleError, yaml_io.YamlError) as error:
             log.error("the adapter's rules cannot be used, the old ones stay", error=error)
             self._events.event(settings, "Warning", "InvalidRules", f"the rules before stay in force: {error}")
             return

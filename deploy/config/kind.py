@@ -123,7 +123,7 @@ def read(document: Document, name: str = "", *, skip: bool = False) -> FileSetti
     ValueError for that name, which is not the file's mistake."""
     check_cluster_name(name or DEFAULT_NAME)
     found = Findings(document)
-    given = document.data if document.node is None else kind_scalars.typed(CLUSTER, document.node)
+    given = kind_scalars.typed(CLUSTER, document.as_written(), document.data)
     data = check(found, CLUSTER, given) or {}
     if found.mistakes:
         found.close(skip)

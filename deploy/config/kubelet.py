@@ -120,7 +120,8 @@ def take_fields(found: Findings, path: Path, body: Mapping[str, Any], node: Node
                 take_flag(found, here, FIELDS[key], written(count), node)
         elif key == "staticPodURLHeader" and isinstance(value, dict):
             for name, texts in value.items():
-                text = ", ".join(map(str, texts)) if isinstance(texts, list) else texts
+                values = enumerate(texts) if isinstance(texts, list) else [(0, texts)]
+                text = ", ".join(found.document.spelling((*here, name, at), value) for at, value in values)
                 take_flag(found, here, FIELDS[key], f"{name}:{text}", node)
         elif key == "reservedMemory" and value is not None:
             items = check(found, _RESERVED_MEMORY, value, here) or ()

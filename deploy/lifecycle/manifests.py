@@ -11,6 +11,7 @@ import asyncio
 import hashlib
 import json
 import os
+import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Final
@@ -27,6 +28,7 @@ from argosy.kinds import KINDS
 from argosy.objects.errors import ApiError
 
 ENDINGS: Final = (".yaml", ".yml", ".json")
+KUSTOMIZATIONS: Final = ("kustomization.yaml", "kustomization.yml", "Kustomization")
 SKIP: Final = ".skip"
 FIELD_MANAGER: Final = "argosy-up"
 FIRST: Final = ("Namespace", "CustomResourceDefinition")
@@ -65,13 +67,28 @@ def _files(paths: Sequence[str]) -> list[str]:
     found = []
     for path in paths:
         if not os.path.isdir(path):
+            _reject_kustomization(path)
             found.append(path)
             continue
         for folder, folders, names in os.walk(path):
             folders.sort()
+            for name in names:
+                if name + SKIP not in names:
+                    _reject_kustomization(os.path.join(folder, name))
             whole = [os.path.join(folder, name) for name in sorted(names) if name.endswith(ENDINGS)]
             found += [file for file in whole if not os.path.exists(file + SKIP)]
     return found
+
+
+def _reject_kustomization(file: str) -> None:
+    """Raise ManifestError for a kustomization: applying the files beside it would ignore its patches."""
+    if os.path.basename(file) in KUSTOMIZATIONS:
+        directory = shlex.quote(os.path.dirname(file) or ".")
+        raise ManifestError(
+            f"{file} is a kustomization, and --manifests does not run kustomize. Render it with "
+            f"`kubectl kustomize {directory} > rendered.yaml` and pass that file, or run "
+            f"`kubectl apply -k {directory}` once the cluster is up"
+        )
 
 
 def _objects(document: Document) -> list[Manifest]:
@@ -83,8 +100,12 @@ def _objects(document: Document) -> list[Manifest]:
         path = () if obj is data else ("items", at)
         if not isinstance(obj, dict) or not obj.get("apiVersion") or not obj.get("kind"):
             raise ManifestError(f"{document.where(path)}: no object: apiVersion and kind are wanted")
-        if not isinstance(obj.get("metadata"), dict) or not obj["metadata"].get("name"):
+        if not isinstance(obj.get("metadata"), dict) or obj["metadata"].get("name") in (None, ""):
             raise ManifestError(f"{document.where(path)}: {obj['kind']} has no metadata.name")
+        named = {**obj["metadata"], "apiVersion": obj["apiVersion"], "kind": obj["kind"]}
+        for key in ("apiVersion", "kind", "name", "namespace"):
+            if named.get(key) is not None and not isinstance(named[key], str):
+                raise ManifestError(f"{document.where(path)}: {key} must be a string; put it in quotes")
         result.append(Manifest(document.where(path), obj))
     return result
 

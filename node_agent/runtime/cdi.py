@@ -14,7 +14,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from argosy import logs
+from argosy import logs, yaml_io
 from argosy.node_agent.runtime import interface as rt
 from argosy.objects.types import JsonObject
 
@@ -115,13 +115,8 @@ def _read(file: str) -> JsonObject:
         raise ValueError(f"it has more than {MAX_FILE_BYTES} bytes")
     try:
         spec = json.loads(data)
-    except ValueError:
-        import yaml  # most nodes never read any
-
-        try:
-            spec = yaml.safe_load(data)
-        except yaml.YAMLError as error:
-            raise ValueError(str(error)) from None
+    except (ValueError, RecursionError):
+        spec = yaml_io.load(data)
     if not isinstance(spec, dict):
         raise ValueError("it is no mapping")
     return spec

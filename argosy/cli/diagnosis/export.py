@@ -121,8 +121,7 @@ def kubeconfig(
     file: KubeconfigOption = "",
 ) -> None:
     """Print a cluster's kubeconfig, with its administrator's key. `argosy up` has merged it into your own."""
-    import yaml
-
+    from argosy import yaml_io
     from argosy.cli.startup.processes import api_url
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.credentials import kubeconfig as files
@@ -145,4 +144,4 @@ def kubeconfig(
         user_kubeconfigs.publish(os.environ, layout, server)
         print(f"kubectl's context is {files.context_name(name)!r}{f' in {file}' if file else ''}.")
     else:
-        print(yaml.safe_dump(files.entry(name, server, layout), sort_keys=False), end="")
+        print(yaml_io.dump(files.entry(name, server, layout), sort_keys=False).decode(), end="")

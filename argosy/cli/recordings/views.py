@@ -10,11 +10,10 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy import why
+from argosy import why, yaml_io
 from argosy.cli.recordings import resources
 from argosy.cli.recordings.resources import Choice
 from argosy.cli.table import table
-from argosy.control_plane.apiserver.edges.rest import yaml_text
 from argosy.kinds.kind import Kind
 from argosy.objects import meta, selectors
 from argosy.objects.times import rfc3339
@@ -76,7 +75,7 @@ def _table(rows: Iterable[Sequence[object]]) -> None:
 
 
 def _yaml(obj: JsonObject | None) -> list[str]:
-    return yaml_text.dump(obj).decode().split("\n")[:-1] if obj is not None else []
+    return yaml_io.dump(obj).decode().split("\n")[:-1] if obj is not None else []
 
 
 def _author(line: Line) -> str:

@@ -56,12 +56,11 @@ Up after {progress.total_s():.1f} s. kubectl's context is {context!r}. Try:
 
 
 def _objects() -> list[JsonObject]:
-    import yaml
+    from argosy import yaml_io
 
     found: list[Any] = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}]
     for name in FILES:
-        with open(EXAMPLES / name, encoding="utf-8") as file:
-            found += [obj for obj in yaml.safe_load_all(file) if obj]
+        found += [document.data for document in yaml_io.parse((EXAMPLES / name).read_bytes()) if document.data]
     return found
 
 

@@ -12,8 +12,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-import yaml
-
+from argosy import yaml_io
 from argosy.control_plane.autoscaler.clouds import settings, template
 from argosy.control_plane.autoscaler.clouds.provider import TIMEOUT_S, CloudProvider, Failure, Found
 from argosy.control_plane.autoscaler.clouds.template import Hardware, Hints, Template
@@ -220,13 +219,13 @@ def _failure(code: str, message: str) -> Failure:
 def _hints(kube_env: str) -> Hints:
     """Of the template's metadata `kube-env`. Raises ValueError."""
     try:
-        variables = yaml.load(kube_env, yaml.BaseLoader) or {}  # noqa: S506  # makes no objects
-        own = _pairs(variables.get("AUTOSCALER_ENV_VARS", ""), ";")
-    except (yaml.YAMLError, AttributeError):
+        variables = yaml_io.load(kube_env, as_written=True) or {}
+        own = _pairs(variables.get("AUTOSCALER_ENV_VARS") or "", ";")
+    except (yaml_io.YamlError, AttributeError):
         raise ValueError("its template's kube-env is not YAML with lines of NAME: VALUE") from None
     return Hints(
-        _pairs(own.get("node_labels", variables.get("NODE_LABELS", ""))),
-        _pairs(own.get("node_taints", variables.get("NODE_TAINTS", ""))),
+        _pairs(own.get("node_labels", variables.get("NODE_LABELS") or "")),
+        _pairs(own.get("node_taints", variables.get("NODE_TAINTS") or "")),
         _pairs(own.get("extended_resources", "")),
         _pairs(own.get("autoscaling_options", "")),
     )

@@ -11,9 +11,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-import yaml
-
-from argosy import extra
+from argosy import extra, yaml_io
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.provider import MAX_SIZE
 from argosy.wire.http import parse_url
@@ -47,16 +45,25 @@ def load(config: Config, extra_name: str, keys: Sequence[str]) -> dict[str, str]
 def _read(path: str, where: str) -> dict[str, Any]:
     try:
         # Every value stays text as it is written: `true` and `0123` are what a variable is to hold.
-        found = yaml.load(Path(path).read_bytes(), yaml.BaseLoader)  # noqa: S506  # makes no objects
+        found = yaml_io.load(Path(path).read_bytes(), as_written=True)
     except OSError as error:
         raise ValueError(f"{where}: {error.strerror}") from None
-    except yaml.YAMLError as error:
+    except yaml_io.YamlError as error:
         # Without the line's text, which may be a secret.
-        mark = getattr(error, "problem_mark", None)
-        raise ValueError(f"{where}: {f'line {mark.line + 1}' if mark else 'it'} is neither YAML nor JSON") from None
+        raise ValueError(
+            f"{where}: {f'line {error.line}' if error.line else 'it'} is neither YAML nor JSON"
+        ) from None
     if found and not isinstance(found, dict):
         raise ValueError(f"{where}: lines of KEY: VALUE are wanted, in YAML or JSON")
-    return found or {}
+    return _without_nulls(found or {})
+
+
+def _without_nulls(values: dict[str, Any]) -> dict[str, Any]:
+    """Return the mapping with an empty string for each key that has no value."""
+    return {
+        key: _without_nulls(value) if isinstance(value, dict) else "" if value is None else value
+        for key, value in values.items()
+    }
 
 
 def pairs(spec: str, prefix: str, example: str) -> dict[str, str]:

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from argosy import yaml_io
 from argosy.control_plane.autoscaler.nodes.backoff import Pause
 from argosy.control_plane.autoscaler.nodes.cluster_state import GroupState, is_ready
 from argosy.objects import meta
@@ -45,11 +46,7 @@ class StatusText:
         self._changed: dict[str, tuple[str, float]] = {}
 
     def config_map(self, name: str, report: Report, now_s: float) -> JsonObject:
-        import yaml
-
-        # In Python it takes milliseconds, with every look at the cluster.
-        dumper: Any = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
-        text = yaml.dump(self.document(report, now_s), Dumper=dumper, sort_keys=False, default_flow_style=False)
+        text = yaml_io.dump(self.document(report, now_s), sort_keys=False).decode()
         return {
             "apiVersion": "v1",
             "kind": "ConfigMap",

@@ -10,13 +10,11 @@ import base64
 import contextlib
 import errno
 import os
-import re
 import stat
 from collections.abc import Iterator
 from typing import Any, Final
 
-import yaml
-
+from argosy import yaml_io
 from argosy.deploy.linux import locks
 from argosy.deploy.spec.layout import Layout
 from argosy.errors import UserError
@@ -29,23 +27,6 @@ LOCK_S: Final = 5.0
 """For a lock that others hold while they write a file."""
 _CANNOT_REPLACE: Final = (errno.EBUSY, errno.EPERM, errno.EACCES)
 """A file that is mounted by itself, as into containers, or another's that may be written."""
-_Loader: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
-_BaseDumper: Any = getattr(yaml, "CSafeDumper", yaml.SafeDumper)
-_MISREAD: Final = re.compile(r"[yYnN]|[-+.\d].*")
-"""Plain texts that kubectl's YAML may take for a boolean or a number, unlike Python's."""
-
-
-class _Dumper(_BaseDumper):  # type: ignore[misc]
-    pass
-
-
-def _text(dumper: _Dumper, value: str) -> yaml.ScalarNode:
-    style = "'" if _MISREAD.fullmatch(value) else None
-    node: yaml.ScalarNode = dumper.represent_scalar("tag:yaml.org,2002:str", value, style=style)
-    return node
-
-
-_Dumper.add_representer(str, _text)
 
 
 class KubeconfigError(UserError):
@@ -76,7 +57,7 @@ def merge(file: str, added: Content) -> None:
     with _lock(file):
         existing = _read(file)
         for key in LISTS:
-            names = {item["name"] for item in added[key]}
+            names = [item["name"] for item in added[key]]
             existing[key] = [item for item in _items(existing, key) if item.get("name") not in names] + added[key]
         existing["current-context"] = added["current-context"]
         _write(file, existing)
@@ -133,23 +114,26 @@ def _items(config: Content, key: str) -> list[dict[str, Any]]:
 
 def _read(file: str) -> Content:
     try:
-        with open(file, encoding="utf-8") as stream:
-            read = yaml.load(stream, Loader=_Loader)  # noqa: S506  # the C twin of the safe loader
+        with open(file, "rb") as stream:
+            read = yaml_io.load_kubeconfig(stream.read())
     except FileNotFoundError:
         read = None
-    except (OSError, yaml.YAMLError) as error:
-        reason = error.strerror if isinstance(error, OSError) else " ".join(str(error).split())
+    except (OSError, yaml_io.YamlError) as error:
+        reason = error.strerror if isinstance(error, OSError) else error
         raise KubeconfigError(f"{file} cannot be read: {reason}; KUBECONFIG names another one") from None
     if read is None:
         return {"apiVersion": "v1", "kind": "Config", "preferences": {}}
     if not isinstance(read, dict):
         raise KubeconfigError(f"{file} is no kubeconfig")
+    for key in LISTS:
+        if not isinstance(read.get(key) or [], list):
+            raise KubeconfigError(f"{file} is not a valid kubeconfig: {key} must be a list")
     return read
 
 
 def _write(file: str, config: Content) -> None:
     """Where links lead to; who owns the file and who may read it stays."""
-    text = yaml.dump(config, Dumper=_Dumper, sort_keys=False)
+    text = yaml_io.dump(config, sort_keys=False).decode()
     file = os.path.realpath(file)
     before = os.stat(file) if os.path.exists(file) else None
     if before is None or stat.S_ISREG(before.st_mode):

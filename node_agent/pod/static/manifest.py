@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterator
 from typing import Any, Final
 
-from argosy.config_file.documents import Document, Mistake, Path, decoded, documents
+from argosy.config_file.documents import Path, decoded, documents
 from argosy.config_file.schema import Findings
 from argosy.kinds.label_rules import validate_annotations, validate_labels
 from argosy.kinds.pod.api_references import first_reference
@@ -33,7 +33,7 @@ def read(data: bytes, origin: str, source: str, node: str) -> tuple[list[JsonObj
     Raises Mistake, which names origin and field: then none of its pods can be trusted to be whole.
     """
     pods, notes = [], []
-    for document in _documents(origin, decoded(origin, data)):
+    for document in documents(origin, decoded(origin, data)):
         found = Findings(document)
         for path, item in _items(found, document.data):
             pod = _as_written(found, path, item)
@@ -45,17 +45,6 @@ def read(data: bytes, origin: str, source: str, node: str) -> tuple[list[JsonObj
         found.close()
         notes += found.notes
     return pods, notes
-
-
-def _documents(origin: str, text: str) -> list[Document]:
-    """Raises Mistake."""
-    try:
-        return documents(origin, text)
-    except Mistake as mistake:
-        try:
-            return [Document(origin, json.loads(text))]  # JSON may be indented by tabs, YAML may not
-        except (ValueError, RecursionError):
-            raise mistake from None
 
 
 def _items(found: Findings, data: Any) -> Iterator[tuple[Path, JsonObject]]:

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
+from argosy import yaml_io
 from argosy.control_plane.apiserver.access.audit.policy import (
     LEVEL_NAMES,
     LEVELS,
@@ -19,7 +20,6 @@ from argosy.control_plane.apiserver.access.audit.policy import (
     GroupResources,
     Stage,
 )
-from argosy.control_plane.apiserver.types.decode import yaml_body
 from argosy.objects import names
 from argosy.objects.errors import FieldError, invalid_value, not_supported, required, type_invalid
 
@@ -51,13 +51,13 @@ def load(path: str) -> AuditPolicy:
 def parse(text: bytes) -> AuditPolicy:
     """Raises ValueError with every complaint."""
     try:
-        loaded, duplicates = yaml_body.load(text)
-    except yaml_body.YamlError as error:
-        raise ValueError(str(error)) from None
+        loaded, duplicates, _ = yaml_io.first(text)
+    except yaml_io.YamlError as error:
+        raise ValueError(f"yaml: {error}") from None
     if not isinstance(loaded, dict):
         raise ValueError("it is no object")
     if duplicates:
-        raise ValueError(", ".join(duplicates))
+        raise ValueError(", ".join(map(str, duplicates)))
     given = (loaded.get("apiVersion"), loaded.get("kind"))
     if given != (API_VERSION, "Policy"):
         raise ValueError(f"apiVersion and kind must be {API_VERSION} and Policy, not {given[0]} and {given[1]}")

@@ -14,11 +14,10 @@ from typing import Any, Final
 
 import orjson
 
-from argosy import logs
+from argosy import logs, yaml_io
 from argosy.control_plane.apiserver.access.audit.policy import LEVEL_NAMES, AuditLevel, AuditRule, Stage
 from argosy.control_plane.apiserver.access.auth.attributes import Action, Decision
 from argosy.control_plane.apiserver.state.request import User
-from argosy.control_plane.apiserver.types.decode import yaml_body
 from argosy.control_plane.apiserver.types.protobuf.scalars import duration_text
 from argosy.host import Clock
 from argosy.objects import names
@@ -119,8 +118,8 @@ class Record:
             patch = orjson.loads(body)
         except orjson.JSONDecodeError:
             try:
-                patch = yaml_body.load(body)[0]
-            except yaml_body.YamlError:
+                patch = yaml_io.first(body).data
+            except yaml_io.YamlError:
                 patch = body.decode("utf-8", "replace")
         self._asked = _dump(_without_managed_fields(patch) if self._rule.omits_managed_fields else patch)
 

@@ -9,12 +9,13 @@ from typing import Final
 import orjson
 from aiohttp import web
 
+from argosy import yaml_io
 from argosy.control_plane.apiserver.access.auth.tokens import Tokens
 from argosy.control_plane.apiserver.access.metrics import Metrics
 from argosy.control_plane.apiserver.background.aggregation.merged_discovery import MergedDiscovery
 from argosy.control_plane.apiserver.background.aggregation.merged_openapi import OpenApiDocuments
 from argosy.control_plane.apiserver.config import Config
-from argosy.control_plane.apiserver.edges.rest import responses, yaml_text
+from argosy.control_plane.apiserver.edges.rest import responses
 from argosy.control_plane.apiserver.edges.rest.health import Health
 from argosy.control_plane.apiserver.edges.rest.negotiate import YAML, AnswerForm, choose_media, negotiate
 from argosy.control_plane.apiserver.types.protobuf import MEDIA_TYPE as PROTOBUF
@@ -184,7 +185,7 @@ def _document(http: web.BaseRequest, content: bytes, media: str) -> web.StreamRe
 
 def _as_media(content: bytes, media: str) -> bytes:
     if media == YAML:
-        return yaml_text.dump(orjson.loads(content))
+        return yaml_io.dump(orjson.loads(content))
     return encode(orjson.loads(content)) if media == PROTOBUF else content
 
 

@@ -11,8 +11,9 @@ import orjson
 from aiohttp import web
 from aiohttp.http import SERVER_SOFTWARE
 
+from argosy import yaml_io
 from argosy.control_plane.apiserver.access.audit.record import HEADER
-from argosy.control_plane.apiserver.edges.rest import http2, long_lists, protobuf, responses, tables, yaml_text
+from argosy.control_plane.apiserver.edges.rest import http2, long_lists, protobuf, responses, tables
 from argosy.control_plane.apiserver.edges.rest.backpressure import fits
 from argosy.control_plane.apiserver.edges.rest.negotiate import YAML, AnswerForm, MediaChoice, negotiate
 from argosy.control_plane.apiserver.edges.rest.tables import check_include
@@ -113,7 +114,7 @@ async def render(
         content = b"".join(at_hand) if at_hand else await _binary(result, lambda: protobuf.answer(result, version))
         return responses.body(http, content, code, PROTOBUF, warnings=request.warnings)
     if wanted.media == YAML:
-        content = await offload.run(len(content), lambda: yaml_text.dump(orjson.loads(content)))
+        content = await offload.run(len(content), lambda: yaml_io.dump(orjson.loads(content)))
         return responses.body(http, content, code, YAML, warnings=request.warnings)
     return responses.json(http, content, code, warnings=request.warnings)
 
@@ -148,7 +149,7 @@ async def _parts(
         return parts if is_long else _later(lambda: (b"".join(parts),))
     whole = partial(_json, http, request, result, wanted, clock, plain=plain)
     if wanted.media == YAML:
-        return _later(lambda: (yaml_text.dump(orjson.loads(whole())),))
+        return _later(lambda: (yaml_io.dump(orjson.loads(whole())),))
     for_people = responses.is_for_people(http)
     if not is_long and not for_people:
         return _later(lambda: (whole(),))

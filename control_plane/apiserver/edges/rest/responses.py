@@ -9,7 +9,7 @@ import orjson
 from aiohttp import web
 from multidict import CIMultiDict
 
-from argosy.control_plane.apiserver.edges.rest import yaml_text
+from argosy import yaml_io
 from argosy.control_plane.apiserver.edges.rest.backpressure import PacedResponse, fits, pack
 from argosy.control_plane.apiserver.edges.rest.negotiate import media_of_errors
 from argosy.control_plane.apiserver.types.protobuf import MEDIA_TYPE as PROTOBUF
@@ -133,7 +133,7 @@ def error(request: web.BaseRequest, failure: ApiError, warnings: Sequence[str] =
         headers["WWW-Authenticate"] = 'Bearer realm="kubernetes"'
     media = media_of_errors(request.headers.get("Accept", ""))
     if media != JSON:
-        content = encode(failure.status) if media == PROTOBUF else yaml_text.dump(failure.status)
+        content = encode(failure.status) if media == PROTOBUF else yaml_io.dump(failure.status)
         return body(request, content, failure.code, media, headers, warnings)
     return json(
         request, orjson.dumps(failure.status, option=orjson.OPT_APPEND_NEWLINE), failure.code, headers, warnings

@@ -13,8 +13,7 @@ from argosy.control_plane.apiserver.pipeline.verbs.update import (
 from argosy.control_plane.apiserver.state.cache.entry import Entry
 from argosy.control_plane.apiserver.state.request import ObjectAnswer, Request
 from argosy.control_plane.apiserver.types import offload
-from argosy.control_plane.apiserver.types.decode import yaml_body
-from argosy.control_plane.apiserver.types.decode.request_body import decode
+from argosy.control_plane.apiserver.types.decode.request_body import decode, duplicate_keys_error
 from argosy.control_plane.apiserver.types.managed_fields import recorder as managed_fields
 from argosy.control_plane.apiserver.types.managed_fields.applier import conversion_error
 from argosy.control_plane.apiserver.types.schema.schemas import CompiledSchema
@@ -53,7 +52,7 @@ def configuration(request: Request, kind: str) -> JsonObject:
     applied = decoded.obj
     if decoded.duplicates:
         if request.write.field_validation == body.STRICT:
-            problem = yaml_body.as_error(decoded.duplicates)
+            problem = duplicate_keys_error(decoded.duplicates)
             raise errors.bad_request(f"error strict decoding YAML: error converting YAML to JSON: {problem}")
         if request.write.field_validation != body.IGNORE:
             for text in decoded.duplicates:

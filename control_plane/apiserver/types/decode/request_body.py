@@ -2,8 +2,7 @@
 
 The pipeline and the REST layer call `decode` with the body and its Content-Type. JSON is orjson's; whether a field
 occurs twice (which every JSON parser hides) costs one more serialisation, and a slow strict pass only when that one
-is not of the same length. YAML is built from parse events, iteratively and within bounds: PyYAML's own constructor
-crashes the process on deep nesting.
+is not of the same length.
 """
 
 from __future__ import annotations
@@ -15,7 +14,7 @@ from typing import Any
 
 import orjson
 
-from argosy.control_plane.apiserver.types.decode import yaml_body
+from argosy import yaml_io
 from argosy.control_plane.apiserver.types.decode.json_errors import json_problem
 from argosy.control_plane.apiserver.types.protobuf import MAGIC, MEDIA_TYPE, ProtobufError, decode_envelope
 from argosy.objects import errors as status
@@ -48,7 +47,12 @@ class DecodedBody:
         """Of duplicates and of unknown fields, in upstream's order and words."""
         if not self.is_yaml or not self.duplicates:
             return [*unknown, *self.duplicates]
-        return [*([yaml_body.as_error(self.duplicates)] if is_strict else self.duplicates), *unknown]
+        return [*([duplicate_keys_error(self.duplicates)] if is_strict else self.duplicates), *unknown]
+
+
+def duplicate_keys_error(duplicates: list[str]) -> str:
+    """Return go-yaml's error message for repeated keys in strict mode."""
+    return "yaml: unmarshal errors:\n  " + "\n  ".join(duplicates)
 
 
 def decode(body: bytes, content_type: str, *, expected: str = "", find_duplicates: bool = True) -> DecodedBody:
@@ -118,13 +122,14 @@ def _decode_json(body: bytes, expected: str, find_duplicates: bool) -> DecodedBo
 
 def _decode_yaml(body: bytes, expected: str, find_duplicates: bool) -> DecodedBody:
     try:
-        obj, duplicates = yaml_body.load(body)
-    except yaml_body.YamlError as error:
-        raise unrecognised(f"couldn't get version/kind; json parse error: {error}", body, expected) from None
+        obj, duplicates, _ = yaml_io.first(body)
+    except yaml_io.YamlError as error:
+        problem = f"error converting YAML to JSON: yaml: {error}"
+        raise unrecognised(f"couldn't get version/kind; json parse error: {problem}", body, expected) from None
     if not isinstance(obj, dict):
         raise unrecognised(_not_an_object(obj), body, expected)
     _refuse_depth(obj, body, expected)
-    return DecodedBody(obj, duplicates if find_duplicates else [], is_yaml=True)
+    return DecodedBody(obj, list(map(str, duplicates)) if find_duplicates else [], is_yaml=True)
 
 
 def _decode_apply(body: bytes, expected: str, find_duplicates: bool) -> DecodedBody:

@@ -13,6 +13,7 @@ from collections.abc import Callable, Sequence
 from typing import Any, Final
 from xml.etree import ElementTree
 
+from argosy import yaml_io
 from argosy.control_plane.autoscaler.event_driven.triggers.parameters import decimal_of
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerFailure
 from argosy.objects import quantity
@@ -123,14 +124,9 @@ def _by_path(language: str, load: Callable[[bytes], Any]) -> Callable[[str], Fin
 
 
 def _load_yaml(body: bytes) -> Any:
-    import yaml
-
     if len(body) > MAX_YAML_BYTES:
         raise TriggerFailure(f"the answer is larger than {MAX_YAML_BYTES >> 10} KiB, the most for YAML")
-    try:
-        return yaml.load(body, Loader=yaml.BaseLoader)  # noqa: S506  # it makes strings, lists and dicts only
-    except yaml.YAMLError as error:
-        raise ValueError(error) from None
+    return yaml_io.load(body, as_written=True)
 
 
 def _load_xml(body: bytes) -> Any:

@@ -6,8 +6,7 @@ import re
 from dataclasses import dataclass
 from typing import Final
 
-import yaml
-
+from argosy import yaml_io
 from argosy.objects import durations
 from argosy.wire.rpc import Tls
 
@@ -40,9 +39,9 @@ def _values(path: str) -> dict[str, str]:
     """Those that are not empty. Go reads keys in any letter case."""
     with open(path, "rb") as file:
         try:
-            loaded = yaml.safe_load(file)
-        except yaml.YAMLError as error:
-            raise ValueError(f"it is no YAML: {' '.join(str(error).split())}") from None
+            loaded = yaml_io.load(file.read(), as_written=True)
+        except yaml_io.YamlError as error:
+            raise ValueError(f"it is not valid YAML: {error}") from None
     if not isinstance(loaded, dict):
         raise ValueError("it must be a mapping with `address: HOST:PORT`")
     for key in loaded:

@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-import yaml
-
+from argosy import yaml_io
 from argosy.cel.patterns import Pattern, PatternError, compile_pattern
 from argosy.client import Resource
 from argosy.control_plane.autoscaler.nodes.status import NAMESPACE
@@ -24,9 +23,9 @@ def parse(text: str) -> list[tuple[int, Pattern]]:
     """Each expression, as Go reads it, with its priority. Raises ValueError."""
     try:
         # All as text: a group may be called `on` or `007`.
-        loaded = yaml.load(text, Loader=yaml.BaseLoader)  # noqa: S506  # it builds strings, lists and maps only
-    except yaml.YAMLError as error:
-        raise ValueError(f"`{KEY}` is no YAML: {' '.join(str(error).split())}") from None
+        loaded = yaml_io.load(text, as_written=True)
+    except yaml_io.YamlError as error:
+        raise ValueError(f"`{KEY}` is not valid YAML: {error}") from None
     if not isinstance(loaded, dict) or not loaded:
         raise ValueError(f"`{KEY}` must map numbers to lists of regular expressions")
     rules = []
@@ -35,7 +34,7 @@ def parse(text: str) -> list[tuple[int, Pattern]]:
             raise ValueError(f"priority {key!r} is no whole number")
         if patterns and not (isinstance(patterns, list) and all(isinstance(item, str) for item in patterns)):
             raise ValueError(f"priority {key} must have a list of regular expressions")
-        for pattern in patterns:
+        for pattern in patterns or ():
             try:
                 rules.append((int(key), compile_pattern(pattern)))
             except PatternError:

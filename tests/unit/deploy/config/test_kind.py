@@ -215,7 +215,7 @@ def test_another_version_is_said_once() -> None:
         ("containerdConfigPatches: ['plugins = 3']", "plugins: a table is wanted, not 3"),
         ("containerdConfigPatches: ['[x']", r"containerdConfigPatches\[0\]: no TOML"),
         ("name: dev\nname: dev", "line 4, name: is there a second time, after line 3"),
-        ("nodes: [", "no YAML"),
+        ("nodes: [", "invalid YAML"),
         ("name: UPPER", "name: 'UPPER': a name has"),
     ],
 )

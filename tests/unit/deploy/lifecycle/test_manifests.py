@@ -34,7 +34,9 @@ def test_what_others_need_goes_first(tmp_path: Path) -> None:
     [
         ("just text", "a.yaml line 1: no object: apiVersion and kind are wanted"),
         ("apiVersion: v1\nkind: Pod\n", "a.yaml line 1: Pod has no metadata.name"),
-        ("{", "a.yaml line 1: no YAML"),
+        ("apiVersion: v1\nkind: [Pod]\nmetadata: {name: a}\n", "kind must be a string"),
+        ("apiVersion: v1\nkind: Pod\nmetadata: {name: n}\n", "name must be a string; put it in quotes"),
+        ("{", "a.yaml line 1: invalid YAML"),
     ],
 )
 def test_what_is_no_object_is_named(tmp_path: Path, text: str, complaint: str) -> None:
@@ -54,3 +56,17 @@ def test_only_what_changed_is_applied_again(monkeypatch: pytest.MonkeyPatch, tmp
     assert manifests.are_applied(layout, found)
     file.write_text(NAMESPACE.replace("shop", "other"))
     assert not manifests.are_applied(layout, manifests.read([str(file)]))
+
+
+def test_scalars_mean_what_they_mean_to_kubectl(tmp_path: Path) -> None:
+    (tmp_path / "a.yaml").write_text(f"{WIDGET}spec:\n  start: 12:30\n  ports:\n  - 2222:22\n  - =\n  - 1e3\n")
+    assert manifests.read([str(tmp_path)])[0].obj["spec"] == {"start": "12:30", "ports": ["2222:22", "=", 1000]}
+
+
+@pytest.mark.parametrize("name", manifests.KUSTOMIZATIONS)
+def test_a_kustomization_is_rejected_with_the_command_that_renders_it(tmp_path: Path, name: str) -> None:
+    (tmp_path / "a-patch.yaml").write_text("- op: remove\n")
+    (tmp_path / name).write_text("resources: []\n")
+    for path in (tmp_path, tmp_path / name):
+        with pytest.raises(ManifestError, match=f"`kubectl kustomize {tmp_path} > rendered.yaml`"):
+            manifests.read([str(path)])

@@ -10,7 +10,7 @@ import binascii
 from dataclasses import dataclass
 from typing import Any, Final
 
-from argosy.control_plane.apiserver.types.decode import yaml_body
+from argosy import yaml_io
 from argosy.objects import durations
 from argosy.objects.errors import FieldError, invalid_value, required
 
@@ -56,18 +56,14 @@ def _join(resource: str, group: str) -> str:
 
 def parse(text: str) -> tuple[EncryptionRule, ...]:
     """Raises ValueError with every complaint."""
-    import yaml
-
     try:
-        loaded: Any = yaml.load(text, Loader=getattr(yaml, "CSafeLoader", yaml.SafeLoader))  # noqa: S506  # it is safe
-    except yaml.YAMLError as error:
-        mark = getattr(error, "problem_mark", None)
-        where = f" (line {mark.line + 1})" if mark is not None else ""
-        raise ValueError(f"the encryption provider configuration is no YAML{where}") from None
+        loaded, repeated, _ = yaml_io.first(text)
+    except yaml_io.YamlError as error:  # Its message could quote part of a key.
+        raise ValueError(f"the encryption provider configuration is not valid YAML (line {error.line})") from None
     if not isinstance(loaded, dict):
         raise ValueError("the encryption provider configuration is empty")
-    if repeated := yaml_body.load(text.encode())[1]:  # the later one would win, and the earlier one's keys be lost
-        raise ValueError(f"the encryption provider configuration has a field twice: {', '.join(repeated)}")
+    if repeated:  # the later one would win, and the earlier one's keys be lost
+        raise ValueError(f"the encryption provider configuration has a field twice: {', '.join(map(str, repeated))}")
     kind = (loaded.get("apiVersion"), loaded.get("kind"))
     if kind != ("apiserver.config.k8s.io/v1", "EncryptionConfiguration"):
         raise ValueError(f"got unexpected config type: {kind[0]}, Kind={kind[1]}")

@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Final
 
-from argosy import logs
+from argosy import logs, yaml_io
 from argosy.control_plane.apiserver.state.storage.encryption import configuration
 from argosy.control_plane.apiserver.state.storage.encryption.configuration import (
     EncryptionRule,
@@ -135,8 +135,8 @@ class Transformer:
         """Take the file's rules; false when it has not changed. Raises OSError, ValueError."""
         if not self._path:
             return False
-        with open(self._path, encoding="utf-8", newline="") as file:
-            text = file.read()
+        with open(self._path, "rb") as file:
+            text = yaml_io.decode(file.read())
         if text == self._text:
             return False
         rules = configuration.parse(text)

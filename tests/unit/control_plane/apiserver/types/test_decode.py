@@ -9,7 +9,6 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from argosy.control_plane.apiserver.types.decode import request_body as bodies
-from argosy.control_plane.apiserver.types.decode import yaml_body
 from argosy.control_plane.apiserver.types.decode.json_errors import json_problem
 from argosy.control_plane.apiserver.types.decode.request_body import decode, parse_json
 from argosy.objects.errors import ApiError
@@ -208,4 +207,4 @@ def test_repeated_fields_are_named_within_bounds():
     found = bodies.duplicate_fields(body, json.loads(body))
     assert len(found) == bodies.MAX_DUPLICATES
     assert max(map(len, found)) < 2 * bodies.MAX_PATH
-    assert len(yaml_body.load(b"a: 1\n" * MANY)[1]) == yaml_body.MAX_DUPLICATES
+    assert len(decode(b"a: 1\n" * MANY, "application/yaml").duplicates) == bodies.MAX_DUPLICATES

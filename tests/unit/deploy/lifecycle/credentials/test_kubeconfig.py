@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from argosy import pki, places
+from argosy import pki, places, yaml_io
 from argosy.deploy.lifecycle.credentials import kubeconfig
 from argosy.deploy.spec.layout import Layout
 from argosy.host import real_host
@@ -67,7 +67,7 @@ def test_names_that_kubectl_would_misread_are_quoted(tmp_path: Path) -> None:
     file = tmp_path / "config"
     file.write_text(yaml.safe_dump(entry("prod") | {"contexts": [{"name": "1e3", "context": {"user": "y"}}]}))
     kubeconfig.merge(str(file), entry("argosy"))
-    assert "name: '1e3'" in file.read_text() and "user: 'y'" in file.read_text()
+    assert 'name: "1e3"' in file.read_text() and 'user: "y"' in file.read_text()
 
 
 def test_a_link_stays_and_is_written_through(tmp_path: Path) -> None:
@@ -162,3 +162,12 @@ def test_the_administrators_credentials_are_in_it(tmp_path: Path, monkeypatch: p
     assert made["current-context"] == "argosy-ci"
     assert made["clusters"][0]["cluster"]["server"] == "https://127.0.0.1:6443"
     assert set(made["users"][0]["user"]) == {"client-certificate-data", "client-key-data"}
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_merging_keeps_the_values_that_kubectl_reads(tmp_path: Path, encoding: str) -> None:
+    file = tmp_path / "config"
+    file.write_text("users:\n- name: 12:30\n  user: {as-groups: [=, '1e3', 'y', 2001-01-01T00:00:00Z]}\n", encoding)
+    kubeconfig.merge(str(file), entry("argosy"))
+    user = {"name": "12:30", "user": {"as-groups": ["=", "1e3", "y", "2001-01-01T00:00:00Z"]}}
+    assert yaml_io.load(file.read_bytes())["users"][0] == user

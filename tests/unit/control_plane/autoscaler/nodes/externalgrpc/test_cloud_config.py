@@ -35,7 +35,7 @@ def test_the_file_is_read_as_editors_write_it(tmp_path: Path, encoding: str) -> 
     ("text", "said"),
     [
         ("", "it must be a mapping"),
-        ("address: [", "it is no YAML"),
+        ("address: [", "it is not valid YAML"),
         ("address: provider", "address must be HOST:PORT or unix:PATH, not 'provider'"),
         ("address: https://provider:8086", "address must be HOST:PORT"),
         ("address: provider:8086\nca: x", "there is no key 'ca'; there are: address, cacert"),

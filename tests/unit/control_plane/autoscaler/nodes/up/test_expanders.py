@@ -73,7 +73,7 @@ async def test_the_highest_priority_that_can_grow_wins_and_a_change_holds_at_onc
     [
         (None, "Invalid", "not found"),
         ({}, "Invalid", "`priorities` must map numbers to lists"),
-        ({"priorities": "10: ["}, "Invalid", "`priorities` is no YAML"),
+        ({"priorities": "10: ["}, "Invalid", "`priorities` is not valid YAML"),
         ({"priorities": "high: [large]"}, "Invalid", "priority 'high' is no whole number"),
         ({"priorities": "10: large"}, "Invalid", "priority 10 must have a list"),
         ({"priorities": "10: ['*large']"}, "Invalid", "'*large' of priority 10 is no regular expression"),

@@ -1,7 +1,7 @@
-"""JSON values as YAML in block style, as sigs.k8s.io/yaml writes them: keys sorted, doubtful text in double quotes.
+"""Writes JSON values as block-style YAML that kubectl reads back unchanged.
 
-PyYAML takes half a minute for a list of 5,000 pods, in which the server would answer nobody; this is JSON only, and
-linear.
+A string is left unquoted only if no YAML parser can take it for anything else. PyYAML's dumper would leave `1e3` and
+`y` unquoted, and it takes half a minute for a list of 5,000 pods.
 """
 
 from __future__ import annotations
@@ -19,13 +19,15 @@ _UNSEEN: Final = re.compile("[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]")
 """What JSON lets stand in a text, and YAML does not."""
 LONG_CHARS: Final = 256
 """Texts from here on are not remembered."""
+MAX_SIMPLE_KEY_CHARS: Final = 1000
+"""YAML requires `? ` before a key of more than 1,024 characters."""
 _WORDS: Final = frozenset(("y", "n", "yes", "no", "on", "off", "true", "false", "null"))
 
 
-def dump(value: Any) -> bytes:
-    """The whole document."""
+def dump(value: Any, *, sort_keys: bool = True) -> bytes:
+    """Return the value as one YAML document in UTF-8."""
     lines: list[str] = []
-    _block(value, "", "", lines)
+    _block(value, "", "", lines, sort_keys)
     lines.append("")
     return "\n".join(lines).encode("utf-8", "surrogatepass")
 
@@ -45,25 +47,29 @@ def _scalar(value: Any) -> str:
     return orjson.dumps(value).decode()
 
 
-def _block(value: Any, head: str, indent: str, lines: list[str]) -> None:
-    """`value` after `head` (a key or a dash, with its indentation); deeper lines start with `indent`."""
+def _block(value: Any, head: str, indent: str, lines: list[str], sort_keys: bool) -> None:
+    """Append the lines of `value`. The first starts with `head`, if given, and the others with `indent`."""
     if isinstance(value, dict) and value:
-        for key in sorted(value):
+        for key in sorted(value) if sort_keys else value:
             item = value[key]
-            start = f"{head or indent}{_scalar(key)}:"
+            name = _scalar(key)
+            start = f"{head or indent}{name}:"
+            if len(name) > MAX_SIMPLE_KEY_CHARS:
+                lines.append(f"{head or indent}? {name}")
+                start = f"{indent}:"
             head = ""
             if isinstance(item, dict) and item:
                 lines.append(start)
-                _block(item, "", indent + "  ", lines)
+                _block(item, "", indent + "  ", lines, sort_keys)
             elif isinstance(item, list) and item:
                 lines.append(start)
-                _block(item, "", indent, lines)
+                _block(item, "", indent, lines, sort_keys)
             else:
                 lines.append(f"{start} {_scalar(item)}")
     elif isinstance(value, list) and value:
         for item in value:
             start = f"{head or indent}- "
             head = ""
-            _block(item, start, indent + "  ", lines)
+            _block(item, start, indent + "  ", lines, sort_keys)
     else:
         lines.append(f"{head or indent}{_scalar(value)}")

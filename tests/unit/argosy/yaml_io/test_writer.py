@@ -1,4 +1,4 @@
-"""YAML answers: PyYAML and the server's own reader both read back what was written."""
+"""PyYAML and Argosy's reader both read back what the writer wrote."""
 
 from __future__ import annotations
 
@@ -6,12 +6,11 @@ import yaml
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from argosy.control_plane.apiserver.edges.rest import yaml_text
-from argosy.control_plane.apiserver.types.decode import yaml_body
+from argosy import yaml_io
 
 ODD = ["yes", "No", "~", "1", "1e3", "0x1", ".5", "-", "- a", "a: b", "a:b", "a:", "#", "a #b", "a ", " a", "", "<<"]
 TEXT = st.text(st.characters(exclude_categories=["Cs"]), max_size=12) | st.sampled_from(
-    [*ODD, "a\nb", "=", "a" * 300]
+    [*ODD, "a\nb", "=", "a" * 300, "k" * 1100]
 )
 VALUES = st.recursive(
     st.none() | st.booleans() | st.integers(-(2**53), 2**53) | TEXT,
@@ -23,8 +22,8 @@ VALUES = st.recursive(
 @example({"\0<<": None})
 @given(VALUES)
 def test_what_is_written_is_read_back(value):
-    text = yaml_text.dump(value)
-    assert yaml_body.load(text)[0] == value
+    text = yaml_io.dump(value)
+    assert yaml_io.load(text) == value
     assert yaml.safe_load(text) == value
 
 
@@ -34,6 +33,6 @@ def test_objects_look_as_kubectl_shows_them():
         "kind": "Service",
         "on": "yes",
     }
-    assert yaml_text.dump(value).decode() == (
+    assert yaml_io.dump(value).decode() == (
         'kind: Service\n"on": "yes"\nspec:\n  empty: {}\n  none: []\n  ports:\n  - name: http\n    port: 80\n'
     )

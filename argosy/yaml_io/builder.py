@@ -1,0 +1,207 @@
+"""Builds JSON values from a YAML parser's events, within limits (go-yaml v2's decode.go).
+
+PyYAML's own constructors recurse, so deep nesting crashes the process, and they do not limit what aliases expand to.
+This builder keeps its own stack and charges every alias for its expanded size before it copies anything.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any, Final, NamedTuple
+
+from argosy.yaml_io import scalars
+from argosy.yaml_io.errors import YamlError
+
+MAX_DEPTH: Final = 256
+MAX_NODES: Final = 1_000_000
+MAX_ALIASED_NODES: Final = 100_000
+MAX_ALIASED_CHARS: Final = 4 << 20
+"""The node and character limits apply to all documents of one input together."""
+MAX_DUPLICATES: Final = 100
+TOO_DEEP: Final = f"exceeded max depth: at most {MAX_DEPTH} levels are supported"
+_MERGE_KEY: Final = object()
+
+
+class Position(NamedTuple):
+    """The line of a value (in a mapping, of its key) and the positions of its items."""
+
+    line: int
+    items: dict[str | int, Position] | None = None
+    spelling: str = ""
+    """The text of a scalar, before it was resolved."""
+
+
+class Duplicate(NamedTuple):
+    """A key that occurs twice in one mapping. The later value wins."""
+
+    path: tuple[str | int, ...]
+    first_line: int
+    line: int
+    value_line: int
+    is_same_spelling: bool
+    """False for keys such as `y` and `on`, which are equal only once they are resolved."""
+
+    def __str__(self) -> str:
+        return f'line {self.value_line}: key "{self.path[-1]}" already set in map'
+
+
+class Parsed(NamedTuple):
+    """One document."""
+
+    data: Any
+    duplicates: list[Duplicate]
+    position: Position
+
+
+class _Node(NamedTuple):
+    """A finished value, with the size that an alias to it adds."""
+
+    value: Any
+    position: Position
+    nodes: int = 1
+    chars: int = 0
+    depth: int = 0
+
+
+@dataclass(slots=True)
+class _Frame:
+    """A mapping or sequence that is still open."""
+
+    value: dict[str, Any] | list[Any]
+    anchor: str | None
+    position: Position
+    nodes: int = 1
+    chars: int = 0
+    depth: int = 0
+    key: _Node | None = None
+    """The key that waits for its value."""
+    seen: dict[str, _Node] = field(default_factory=dict)
+
+
+class Builder:
+    """Takes the events of one input. `reader.parse` explains the options."""
+
+    def __init__(self, *, as_written: bool, sort_keys: bool, with_positions: bool) -> None:
+        self._as_written = as_written
+        self._sort_keys = sort_keys
+        self._with_positions = with_positions
+        self._stack: list[_Frame] = []
+        self._anchors: dict[str, _Node] = {}
+        self._duplicates: list[Duplicate] = []
+        self._root = _Node(None, Position(1))
+        self._nodes = self._aliased_nodes = self._aliased_chars = 0
+
+    def open(self, value: dict[str, Any] | list[Any], anchor: str | None, line: int) -> None:
+        if len(self._stack) >= MAX_DEPTH:
+            raise YamlError(TOO_DEEP)
+        self._stack.append(_Frame(value, anchor, Position(line, {} if self._with_positions else None)))
+
+    def close(self) -> None:
+        frame = self._stack.pop()
+        value = frame.value
+        if self._sort_keys and isinstance(value, dict):
+            value = dict(sorted(value.items()))
+        self._add(_Node(value, frame.position, frame.nodes, frame.chars, frame.depth + 1), frame.anchor)
+
+    def scalar(self, text: str, tag: str | None, is_plain: bool, anchor: str | None, line: int) -> None:
+        value: Any = text
+        if text == "<<" and (is_plain if tag is None else tag == f"{scalars.TAG_PREFIX}merge"):
+            value = _MERGE_KEY
+        elif self._as_written:
+            value = None if is_plain and tag is None and text in scalars.NULLS else text
+        elif tag is not None:
+            value = scalars.resolve_tagged(text, tag)
+        elif is_plain:
+            value = scalars.resolve(text)
+        self._add(_Node(value, Position(line, None, text), 1, len(text)), anchor)
+
+    def alias(self, anchor: str, line: int) -> None:
+        node = self._anchors.get(anchor)
+        if node is None:
+            raise YamlError(f"unknown anchor '{anchor}' referenced")
+        self._aliased_nodes += node.nodes
+        self._aliased_chars += node.chars
+        if self._aliased_nodes > MAX_ALIASED_NODES or self._aliased_chars > MAX_ALIASED_CHARS:
+            raise YamlError(
+                f"document contains excessive aliasing: aliases may expand to at most {MAX_ALIASED_NODES:,} values "
+                f"and {MAX_ALIASED_CHARS >> 20} MiB"
+            )
+        if len(self._stack) + node.depth > MAX_DEPTH:
+            raise YamlError(TOO_DEEP)
+        # Each alias gets its own copy, because callers change objects in place.
+        self._add(node._replace(value=_copy(node.value), position=node.position._replace(line=line)), None)
+
+    def end_document(self) -> Parsed:
+        parsed = Parsed(self._root.value, self._duplicates, self._root.position)
+        self._anchors, self._duplicates = {}, []
+        return parsed
+
+    def _add(self, node: _Node, anchor: str | None) -> None:
+        self._nodes += 1
+        if self._nodes > MAX_NODES:
+            raise YamlError(f"document is too large: at most {MAX_NODES:,} values are supported")
+        if anchor:
+            self._anchors[anchor] = node
+        if not self._stack:
+            self._root = node._replace(value=_json_value(node))
+            return
+        frame = self._stack[-1]
+        frame.nodes += node.nodes
+        frame.chars += node.chars
+        if node.depth > frame.depth:
+            frame.depth = node.depth
+        if isinstance(frame.value, list):
+            if frame.position.items is not None:
+                frame.position.items[len(frame.value)] = node.position
+            frame.value.append(_json_value(node))
+        elif frame.key is None:
+            frame.key = self._as_key(node)
+        else:
+            if frame.key.value is _MERGE_KEY:
+                self._merge(frame.value, frame.position, node)
+            else:
+                self._set(frame, frame.key, node)
+            frame.key = None
+
+    def _as_key(self, node: _Node) -> _Node:
+        if node.depth:
+            raise YamlError("a mapping's key must be a scalar", node.position.line)
+        if isinstance(node.value, str) or node.value is _MERGE_KEY:
+            return node
+        return node._replace(value=node.position.spelling if self._as_written else scalars.json_key(node.value))
+
+    def _set(self, frame: _Frame, key: _Node, node: _Node) -> None:
+        first = frame.seen.setdefault(key.value, key)
+        if first is not key and len(self._duplicates) < MAX_DUPLICATES:
+            path = tuple(len(outer.value) if outer.key is None else _key_name(outer.key) for outer in self._stack)
+            lines = first.position.line, key.position.line, node.position.line
+            self._duplicates.append(Duplicate(path, *lines, first.position.spelling == key.position.spelling))
+        frame.value[key.value] = _json_value(node)
+        if frame.position.items is not None:
+            frame.position.items[key.value] = node.position._replace(line=key.position.line)
+
+    def _merge(self, mapping: dict[str, Any], position: Position, node: _Node) -> None:
+        """Apply `<<`. In go-yaml v2 it overrides the keys above it; in v3, which kind uses, it does not."""
+        sources = node.value if isinstance(node.value, list) else [node.value]
+        if not all(isinstance(source, dict) for source in sources):
+            raise YamlError("map merge requires map or sequence of maps as the value")
+        merged = {key: value for source in reversed(sources) for key, value in source.items()}
+        for key, value in merged.items():
+            if not self._as_written or key not in mapping:
+                mapping[key] = value
+                if position.items is not None:
+                    position.items[key] = (node.position.items or {}).get(key, Position(node.position.line))
+
+
+def _key_name(key: _Node) -> str:
+    return key.position.spelling if key.value is _MERGE_KEY else str(key.value)
+
+
+def _json_value(node: _Node) -> Any:
+    return node.position.spelling if node.value is _MERGE_KEY else scalars.json_value(node.value)
+
+
+def _copy(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {key: _copy(item) for key, item in value.items()}
+    return [_copy(item) for item in value] if isinstance(value, list) else value

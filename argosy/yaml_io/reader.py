@@ -1,0 +1,151 @@
+"""Reads YAML and JSON into JSON values, as kubectl does (apimachinery's pkg/util/yaml and sigs.k8s.io/yaml).
+
+PyYAML only parses here. `scalars` decides what the text means and `builder` enforces the limits.
+"""
+
+from __future__ import annotations
+
+import codecs
+import json
+import re
+from collections.abc import Iterator
+from typing import Any, Final
+
+from argosy.yaml_io.builder import TOO_DEEP, Builder, Parsed, Position
+from argosy.yaml_io.errors import YamlError
+
+_ENCODINGS: Final = {
+    codecs.BOM_UTF32_LE: "UTF-32",  # It starts with UTF-16's mark, so it must come first.
+    codecs.BOM_UTF32_BE: "UTF-32",
+    codecs.BOM_UTF16_LE: "UTF-16",
+    codecs.BOM_UTF16_BE: "UTF-16",
+}
+_CONTROL: Final = re.compile("[\0-\x08\x0b\x0c\x0e-\x1f\x7f-\x84\x86-\x9f\ud800-\udfff\ufffe\uffff]")
+_MARKS: Final = re.compile("^\ufeff+", re.MULTILINE)
+"""Concatenated files have byte order marks at the start of later lines too."""
+_SPACE: Final = re.compile(r"[ \t\r\n]*")
+
+
+def decode(data: bytes) -> str:
+    """Return the text of UTF-8 bytes, or of UTF-16 or UTF-32 bytes with a byte order mark."""
+    encoding = next((name for mark, name in _ENCODINGS.items() if data.startswith(mark)), "UTF-8")
+    if encoding == "UTF-8" and data[:4].count(0) >= 2:
+        raise YamlError("the text looks like UTF-16 without a byte order mark; save it as UTF-8")
+    try:
+        return data.decode(encoding).removeprefix("\ufeff")
+    except UnicodeDecodeError as error:
+        line = data[: error.start].decode(encoding, "replace").count("\n") + 1
+        raise YamlError(f"the text is not valid {encoding}; save it as UTF-8", line) from None
+
+
+def load(source: bytes | str, *, as_written: bool = False) -> Any:
+    """Return the data of an input that has one document, or None if it has none. Raises YamlError."""
+    found = (parsed for parsed in parse(source, as_written=as_written) if parsed.data is not None)
+    only, second = next(found, None), next(found, None)
+    if second is not None:
+        raise YamlError("expected one document, but a second one starts here", second.position.line)
+    return None if only is None else only.data
+
+
+def first(source: bytes | str) -> Parsed:
+    """Return the first document with sorted keys and ignore the rest, as the API server does. Raises YamlError."""
+    return next(parse(source, sort_keys=True), Parsed(None, [], Position(1)))
+
+
+def parse(
+    source: bytes | str, *, as_written: bool = False, sort_keys: bool = False, with_positions: bool = False
+) -> Iterator[Parsed]:
+    """Yield every document, including empty ones. Raises YamlError.
+
+    `as_written` keeps every key and every scalar but null as its text, which is what Go programs get when they decode
+    into string fields. `with_positions` records the line of every value, not only that of the document.
+    """
+    text = decode(source) if isinstance(source, bytes) else source
+    if "\ufeff" in text:
+        text = _MARKS.sub("", text)
+    options = {"as_written": as_written, "sort_keys": sort_keys, "with_positions": with_positions}
+    if not text.lstrip().startswith("{"):
+        yield from _parse_yaml(text, Builder(**options))
+        return
+    try:
+        found = list(_parse_yaml(text, Builder(**options)))
+    except YamlError as error:
+        # Some JSON is not YAML: escaped surrogate pairs, long keys, several objects in a row.
+        try:
+            found = list(_parse_json(text, Builder(**options)))
+        except (ValueError, RecursionError):
+            raise error from None
+    yield from found
+
+
+def _parse_yaml(text: str, builder: Builder) -> Iterator[Parsed]:
+    import yaml  # Most processes never read YAML, and the import is slow.
+
+    if control := _CONTROL.search(text):
+        raise YamlError(
+            f"control characters are not allowed: found U+{ord(control[0]):04X}; remove it, or write it as "
+            f'"\\u{ord(control[0]):04x}" in double quotes',
+            text.count("\n", 0, control.start()) + 1,
+        )
+    line = 1
+    try:
+        # PyYAML's parser in Python is slower than libyaml, but produces the same events.
+        for event in yaml.parse(text, Loader=getattr(yaml, "CSafeLoader", yaml.SafeLoader)):
+            line = event.start_mark.line + 1 if event.start_mark else line
+            if isinstance(event, yaml.ScalarEvent):
+                builder.scalar(event.value, event.tag, not event.style, event.anchor, line)
+            elif isinstance(event, yaml.CollectionStartEvent):
+                builder.open({} if isinstance(event, yaml.MappingStartEvent) else [], event.anchor, line)
+            elif isinstance(event, yaml.CollectionEndEvent):
+                builder.close()
+            elif isinstance(event, yaml.AliasEvent):
+                builder.alias(str(event.anchor), line)
+            elif isinstance(event, yaml.DocumentEndEvent):
+                yield builder.end_document()
+    except YamlError as error:
+        raise YamlError(error.problem, error.line or line) from None
+    except yaml.MarkedYAMLError as error:
+        problem = error.problem or error.context or "invalid syntax"
+        if error.problem_mark:  # libyaml puts the end of the input on a line of its own.
+            line = min(error.problem_mark.line + 1, len(text.splitlines()))
+        # Since PyYAML 6.0.4, libyaml has a depth limit of its own, which it can reach first.
+        raise YamlError(TOO_DEEP if "nesting depth" in problem else problem, line) from None
+    except (yaml.YAMLError, ValueError) as error:
+        raise YamlError(str(error).partition("\n")[0], line) from None
+
+
+class _Pairs(list[tuple[str, Any]]):
+    """The fields of a JSON object, including repeated ones."""
+
+
+class _Number(str):
+    """A JSON number as it was written."""
+
+
+def _parse_json(text: str, builder: Builder) -> Iterator[Parsed]:
+    """Yield each JSON value of the text. All its parts get the line on which it starts."""
+    decoder = json.JSONDecoder(object_pairs_hook=_Pairs, parse_int=_Number, parse_float=_Number)
+    start, end, line = 0, 0, 1
+    while (space := _SPACE.match(text, end)) and space.end() < len(text):
+        line += text.count("\n", start, space.end())
+        start = space.end()
+        value, end = decoder.raw_decode(text, start)
+        _build_json(value, builder, line)
+        yield builder.end_document()._replace(position=Position(line))
+
+
+def _build_json(value: Any, builder: Builder, line: int) -> None:
+    if isinstance(value, list):
+        is_object = isinstance(value, _Pairs)
+        builder.open({} if is_object else [], None, line)
+        for item in (part for pair in value for part in pair) if is_object else value:
+            _build_json(item, builder, line)
+        builder.close()
+    elif isinstance(value, str):
+        # Go replaces unpaired surrogates too.
+        text = value if value.isascii() else value.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
+        builder.scalar(str(text), None, isinstance(value, _Number), None, line)
+    elif isinstance(value, float):
+        raise YamlError("JSON has no NaN or Infinity")
+    else:
+        builder.scalar(json.dumps(value), None, True, None, line)
