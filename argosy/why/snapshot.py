@@ -10,20 +10,23 @@ from __future__ import annotations
 import re
 import shlex
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from functools import cached_property
-from typing import Final, NamedTuple
+from itertools import chain
+from typing import Any, Final, NamedTuple, TypeVar
 
 from argosy import places
 from argosy.objects import durations, meta
 from argosy.objects.endpoint_slice import SERVICE_LABEL
-from argosy.objects.selectors import Selector
+from argosy.objects.selectors import Operator, Selector
 from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
 from argosy.scheduling import resources
+from argosy.why.names import Names
 
 EVERY_KIND: Final = "*"
 _BUILT_IN_GROUPS: Final = ("", "apps", "batch", "autoscaling", "policy")
+T = TypeVar("T")
 
 
 class LogKey(NamedTuple):
@@ -105,6 +108,7 @@ class Snapshot:
         """By kind and namespace, key and value."""
         self._on_node: dict[str, list[JsonObject]] = defaultdict(list)
         self._events: dict[tuple[str, str, str], list[JsonObject]] = defaultdict(list)
+        self._cache: dict[Hashable, Any] = {}
         for obj in objects:
             self._add(obj)
         for event in events:
@@ -139,6 +143,30 @@ class Snapshot:
             return False
         return True
 
+    def cached(self, key: tuple[Hashable, ...], compute: Callable[[], T]) -> T:
+        """Return `compute()`, calling it only once for each key. Callers must not change the result.
+
+        Rules run for every object, so whatever scans other objects goes through here or through `index`.
+        """
+        if key not in self._cache:
+            self._cache[key] = compute()
+        found: T = self._cache[key]
+        return found
+
+    def index(
+        self, kind: str, namespace: str, keys_of: Callable[[JsonObject], Iterable[Hashable]]
+    ) -> Mapping[Hashable, list[JsonObject]]:
+        """Return the objects of a kind by their keys. `keys_of` identifies the index, so it must not be a lambda."""
+
+        def build() -> dict[Hashable, list[JsonObject]]:
+            found: dict[Hashable, list[JsonObject]] = {}
+            for obj in self.all(kind, namespace):
+                for key in set(keys_of(obj)):
+                    found.setdefault(key, []).append(obj)
+            return found
+
+        return self.cached(("index", kind, namespace, keys_of), build)
+
     def get(self, kind: str, namespace: str, name: str) -> JsonObject | None:
         found = self._objects.get((kind, namespace), {}).get(f"{namespace}/{name}" if namespace else name)
         if found is None and name:
@@ -160,19 +188,35 @@ class Snapshot:
     def all(self, kind: str, namespace: str = "") -> list[JsonObject]:
         self.knows(kind, namespace)
         if kind == EVERY_KIND:
-            return [obj for (_, space), some in self._objects.items() if space == namespace for obj in some.values()]
-        return list(self._objects.get((kind, namespace), {}).values())
+            return [obj for some in self._by_namespace.get(namespace, ()) for obj in some.values()]
+        return self.cached(("all", kind, namespace), lambda: list(self._objects.get((kind, namespace), {}).values()))
 
-    def names(self, kind: str, namespace: str = "") -> list[str]:
-        return sorted(meta.name(obj) for obj in self.all(kind, namespace))
+    @cached_property
+    def _by_namespace(self) -> dict[str, list[dict[str, JsonObject]]]:
+        found = defaultdict(list)
+        for (_, namespace), some in self._objects.items():
+            found[namespace].append(some)
+        return found
+
+    def names(self, kind: str, namespace: str = "") -> Names:
+        return self.cached(
+            ("names", kind, namespace), lambda: Names(sorted(map(meta.name, self.all(kind, namespace))))
+        )
 
     def pods(self, namespace: str, selector: Selector) -> list[JsonObject]:
         self.knows("Pod", namespace, labels=str(selector))
-        candidates: Iterable[JsonObject] = self._objects.get(("Pod", namespace), {}).values()
-        if selector.exact:
-            by_label = self._labelled["Pod", namespace]
-            fewest = min((by_label.get(key, {}).get(value, []) for key, value in selector.exact), key=len)
-            candidates = fewest
+        return self.cached(("pods", namespace, selector), lambda: self._matching_pods(namespace, selector))
+
+    def _matching_pods(self, namespace: str, selector: Selector) -> list[JsonObject]:
+        by_label = self._labelled["Pod", namespace]
+        choices: list[list[Collection[JsonObject]]] = [[self._objects.get(("Pod", namespace), {}).values()]]
+        for each in selector.requirements:
+            by_value = by_label.get(each.key, {})
+            if each.operator in (Operator.EQUALS, Operator.IN):
+                choices.append([by_value.get(value, []) for value in sorted(each.values)])
+            elif each.operator is Operator.EXISTS and len(by_value) <= 1:
+                choices.append(list(by_value.values()))
+        candidates = chain.from_iterable(min(choices, key=lambda lists: sum(map(len, lists))))
         return [pod for pod in candidates if selector.matches(meta.labels(pod))]
 
     def pod_labels(self, namespace: str) -> Mapping[str, Collection[str]]:

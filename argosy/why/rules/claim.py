@@ -83,24 +83,39 @@ def _no_class(snapshot: Snapshot, claim: JsonObject, name: str) -> Finding:
     names, namespace = snapshot.names("StorageClass"), meta.namespace(claim)
     what = f"set storageClassName to {nearest(name, names) or 'one that exists'}"
     next_step = anew(snapshot, claim, what)
-    for each in snapshot.all("StatefulSet", namespace):
-        templates = meta.spec(each).get("volumeClaimTemplates") or ()
-        if meta.name(claim).rpartition("-")[0] in [f"{meta.name(one)}-{meta.name(each)}" for one in templates]:
-            advice = f"{what} in {subject(each)}; that cannot be changed, so delete both and apply it again"
-            next_step = advice, about(snapshot, "delete", each, subject(claim))
+    for each in snapshot.index("StatefulSet", namespace, _claim_prefixes).get(
+        meta.name(claim).rpartition("-")[0], ()
+    ):
+        advice = f"{what} in {subject(each)}; that cannot be changed, so delete both and apply it again"
+        next_step = advice, about(snapshot, "delete", each, subject(claim))
     cause = f"its StorageClass {name} does not exist"
     return Finding(Reason.STORAGE, subject(claim), cause, (hint(name, names),), *next_step)
+
+
+def _claim_prefixes(stateful_set: JsonObject) -> list[str]:
+    templates = meta.spec(stateful_set).get("volumeClaimTemplates") or ()
+    return [f"{meta.name(each)}-{meta.name(stateful_set)}" for each in templates]
+
+
+def _volume_keys(volume: JsonObject) -> list[tuple[str, str | None]]:
+    return [
+        ("name", meta.name(volume)),
+        ("class", storage.volume_class(volume)),
+        ("claim", storage.volume_claim(volume)),
+    ]
 
 
 def _by_hand(snapshot: Snapshot, claim: JsonObject, class_: JsonObject | None) -> Verdict:
     """Of a claim for which nobody makes a volume."""
     name, asked = storage.claim_class(claim), meta.spec(claim).get("volumeName")
-    volumes = [
-        each
-        for each in snapshot.all("PersistentVolume")
-        if (meta.name(each) == asked if asked else storage.volume_class(each) == name)
-    ]
-    misfits = [f"{subject(each)}: {why}" for each in volumes if (why := _misfit(each, claim))]
+    by_key = snapshot.index("PersistentVolume", "", _volume_keys)
+    volumes = by_key.get(("name", asked) if asked else ("class", name), [])
+    # Claims with the same spec fit the same volumes, unless a volume is reserved for one of them.
+    own = meta.key(claim) if ("claim", meta.key(claim)) in by_key else ""
+    misfits = snapshot.cached(
+        ("misfits", name, own, repr(meta.spec(claim))),
+        lambda: [f"{subject(each)}: {why}" for each in volumes if (why := _misfit(each, claim))],
+    )
     if class_ and storage.waits_for_consumer(class_) and len(misfits) < len(volumes):
         return Verdict(f"Pending until a pod that uses it has a node, as is usual in the class {name}")
     size = ((meta.spec(claim).get("resources") or {}).get("requests") or {}).get("storage")

@@ -89,8 +89,12 @@ def _without_status(snapshot: Snapshot, obj: JsonObject) -> Verdict:
     return Verdict("it has no status", [unseen], may_be_meant=True)
 
 
+def _defined_kind(definition: JsonObject) -> list[str]:
+    spec = meta.spec(definition)
+    return [f"{spec['names']['kind']}.{spec['group']}"]
+
+
 def _ought_to_have_status(snapshot: Snapshot, obj: JsonObject) -> bool:
-    for each in map(meta.spec, snapshot.all("CustomResourceDefinition")):
-        if f"{each['names']['kind']}.{each['group']}" == kind_of(obj):
-            return any("status" in (version.get("subresources") or ()) for version in each.get("versions") or ())
-    return False
+    definitions = snapshot.index("CustomResourceDefinition", "", _defined_kind).get(kind_of(obj), [])
+    versions = (version for each in definitions[:1] for version in meta.spec(each).get("versions") or ())
+    return any("status" in (version.get("subresources") or ()) for version in versions)

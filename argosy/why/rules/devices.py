@@ -85,6 +85,17 @@ def judge(snapshot: Snapshot, claim: JsonObject) -> Verdict:
     return Verdict(summary)
 
 
+def _inventory(snapshot: Snapshot) -> tuple[list[Sequence[Pool]], requests.Cluster]:
+    """Return the device pools that each node can use, and what is allocated already."""
+    pools, usage = Pools(), Usage()
+    for each in snapshot.all("ResourceSlice"):
+        pools.put(each)
+    for each in snapshot.all(KIND):
+        usage.put(meta.key(each), claims.results(claims.allocation(each)))
+    cluster = requests.Cluster(lambda name: snapshot.get("DeviceClass", "", name), usage, _evaluate)
+    return [pools.of_node(meta.name(node), meta.labels(node)) for node in snapshot.all("Node")], cluster
+
+
 def _unallocated(snapshot: Snapshot, claim: JsonObject, owner: JsonObject) -> list[Finding]:
     """Nothing if some node has devices for the claim. `owner` is what the finding is about."""
     options = [option for request in requests.requests_of(claim) for option in request]
@@ -94,17 +105,14 @@ def _unallocated(snapshot: Snapshot, claim: JsonObject, owner: JsonObject) -> li
     known = [snapshot.knows(kind) for kind in ("DeviceClass", "ResourceSlice", KIND, "Node")]
     if not all(known):
         return []
-    pools, usage = Pools(), Usage()
-    for each in snapshot.all("ResourceSlice"):
-        pools.put(each)
-    for each in snapshot.all(KIND):
-        usage.put(meta.key(each), claims.results(claims.allocation(each)))
-    cluster = requests.Cluster(lambda name: snapshot.get("DeviceClass", "", name), usage, _evaluate)
-    views = [pools.of_node(meta.name(node), meta.labels(node)) for node in snapshot.all("Node")]
+    views, cluster = snapshot.cached(("devices",), lambda: _inventory(snapshot))
     try:
         # Every node, as the scheduler fails for an error on any.
-        outcomes = [allocator.allocate([claim], view, cluster, MAX_STEPS) for view in views]
-        if not views or any(outcome is not None for outcome in outcomes):
+        fits = snapshot.cached(
+            ("devices fit", repr(meta.spec(claim))),
+            lambda: sum(allocator.allocate([claim], view, cluster, MAX_STEPS) is not None for view in views),
+        )
+        if not views or fits:
             return []
     except requests.AllocationError as error:
         next_step = anew(snapshot, owner, "correct what the message names")
@@ -113,7 +121,9 @@ def _unallocated(snapshot: Snapshot, claim: JsonObject, owner: JsonObject) -> li
         return []
     advice = "ask for less, or free devices; see which there are, and who has them"
     command = snapshot.kubectl("", "get", "resourceslices,resourceclaims", "-A")
-    evidence = tuple(_evidence(claim, options, views, cluster))
+    evidence = snapshot.cached(
+        ("device evidence", repr(meta.spec(claim))), lambda: tuple(_evidence(claim, options, views, cluster))
+    )
     cause = "no node has the devices that it asks for"
     return [Finding(Reason.UNSCHEDULABLE, subject(owner), cause, evidence, advice, command)]
 

@@ -56,14 +56,18 @@ def _unregistered(snapshot: Snapshot, pod: JsonObject, name: str, driver: str) -
     return Finding(Reason.STORAGE, subject(pod), cause, evidence, advice, _all_pods(snapshot))
 
 
+def _attached_volume(attachment: JsonObject) -> list[str | None]:
+    return [(meta.spec(attachment).get("source") or {}).get("persistentVolumeName")]
+
+
 def _unattached(snapshot: Snapshot, pod: JsonObject, name: str, volume: JsonObject) -> Finding | None:
     where, csi = meta.spec(pod)["nodeName"], meta.spec(volume)["csi"]
     own = snapshot.get("VolumeAttachment", "", storage.attachment_name(csi["driver"], csi["volumeHandle"], where))
     if own is None:
-        for other in () if storage.is_shared(volume) else snapshot.all("VolumeAttachment"):
-            if (meta.spec(other).get("source") or {}).get("persistentVolumeName") == meta.name(volume):
-                return _taken(snapshot, pod, name, volume, other)
-        return None
+        if storage.is_shared(volume):
+            return None
+        others = snapshot.index("VolumeAttachment", "", _attached_volume).get(meta.name(volume))
+        return _taken(snapshot, pod, name, volume, others[0]) if others else None
     if meta.is_deleting(own):
         return _with_attacher(snapshot, pod, f"its volume {name} is still being detached from {where}", own)
     if meta.status(own).get("attached"):
@@ -127,8 +131,7 @@ def _growth(snapshot: Snapshot, claim: JsonObject) -> Finding:
         next_step = "ask for less, but for more than it has", smaller
         return Finding(Reason.STORAGE, subject(claim), "its volume cannot grow that much", (sizes, error), *next_step)
     if conditions.is_true(claim, "FileSystemResizePending") and not error:
-        pods = snapshot.all("Pod", meta.namespace(claim))
-        is_used = any(meta.name(claim) in storage.pod_claim_names(pod) for pod in pods)
+        is_used = meta.name(claim) in snapshot.index("Pod", meta.namespace(claim), storage.pod_claim_names)
         advice = "wait for its pod's node to do that" if is_used else "start a pod that uses it: its node does that"
         cause = "its volume has grown, and its file system has not yet"
         return Finding(

@@ -89,7 +89,9 @@ def _of_backend(snapshot: Snapshot, ingress: JsonObject, path: str, backend: Jso
     asked = (backend.get("port") or {}).get("name") or (backend.get("port") or {}).get("number")
     ports = meta.spec(service).get("ports") or ()
     port = next((each for each in ports if asked in (each.get("name"), each.get("port"))), None)
-    found = list(service_rules.judge(snapshot, service).findings)
+    found = list(
+        snapshot.cached(("service", namespace, name), lambda: service_rules.judge(snapshot, service)).findings
+    )
     if port is None and ports:
         there = [f"{each['port']} ({each['name']})" if each.get("name") else each["port"] for each in ports]
         command = replacement(snapshot, ingress, f"{path}/port", {"number": ports[0]["port"]})

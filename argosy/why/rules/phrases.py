@@ -11,6 +11,7 @@ from typing import Final, NamedTuple
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding
+from argosy.why.names import Names
 from argosy.why.snapshot import Snapshot, kind_of
 
 MAX_LISTED: Final = 5
@@ -41,9 +42,9 @@ def count(number: int, noun: str) -> str:
 
 
 def listed(words: Iterable[object]) -> str:
-    some = [str(word) for word in words]
+    some = words if isinstance(words, list) else list(words)
     more = f" and {len(some) - MAX_LISTED} more" if len(some) > MAX_LISTED else ""
-    return ", ".join(some[:MAX_LISTED]) + more or "none"
+    return ", ".join(map(str, some[:MAX_LISTED])) + more or "none"
 
 
 def pairs(labels: dict[str, str]) -> str:
@@ -52,8 +53,8 @@ def pairs(labels: dict[str, str]) -> str:
 
 def nearest(name: str, names: Sequence[str]) -> str:
     """The one that was probably meant, or nothing."""
-    by_lower = {each.lower(): each for each in names}
     asked = name.lower()
+    by_lower = names.around(asked) if isinstance(names, Names) else {each.lower(): each for each in names}
     if asked in by_lower:
         return by_lower[asked]
     # difflib is too slow for thousands, so it gets those with about the same letters.

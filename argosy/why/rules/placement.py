@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Hashable, Iterable
 from typing import Final
 
 from argosy.objects import conditions, meta, quantity
@@ -70,8 +71,10 @@ def _detail(snapshot: Snapshot, pod: JsonObject, nodes: list[JsonObject], text: 
     if text.startswith("node(s) had untolerated taint"):
         return _taints(snapshot, pod, nodes)
     if text == fit.UNSCHEDULABLE:
-        cordoned = [meta.name(each) for each in nodes if meta.spec(each).get("unschedulable")]
-        command = snapshot.kubectl("", "uncordon", [*cordoned, "NODE"][0])
+        cordoned = snapshot.cached(
+            ("cordoned",), lambda: [meta.name(each) for each in nodes if meta.spec(each).get("unschedulable")]
+        )
+        command = snapshot.kubectl("", "uncordon", cordoned[0] if cordoned else "NODE")
         return f"cordoned: {listed(cordoned)}", ("let a node take pods again", command)
     if text == fit.NODE_PORTS:
         asked = listed(each.port for each in ports.host_ports(pod))
@@ -107,15 +110,29 @@ def _bytes(number: int) -> str:
     return quantity.of_bytes(number - number % (1 << 20) or number)
 
 
+def _label_keys(node: JsonObject) -> list[Hashable]:
+    """Index a node by each label's key, and by its key and value."""
+    return [*meta.labels(node), *meta.labels(node).items()]
+
+
+def _nodes_with(snapshot: Snapshot, wanted: dict[str, str]) -> list[str]:
+    by_label = snapshot.index("Node", "", _label_keys)
+    fewest = min((by_label.get(label, []) for label in wanted.items()), key=len)
+    return [meta.name(each) for each in fewest if wanted.items() <= meta.labels(each).items()]
+
+
+def _labels_with_keys(snapshot: Snapshot, keys: Iterable[str]) -> list[str]:
+    by_label = snapshot.index("Node", "", _label_keys)
+    return sorted({f"{key}={meta.labels(each)[key]}" for key in keys for each in by_label.get(key, ())})
+
+
 def _labels(snapshot: Snapshot, pod: JsonObject, nodes: list[JsonObject]) -> Detail:
     wanted = meta.spec(pod).get("nodeSelector") or {}
     if wanted and nodes and node_affinity.required_selector(pod) is None:
-        fitting = [meta.name(each) for each in nodes if wanted.items() <= meta.labels(each).items()]
+        fitting = snapshot.cached(("nodes with", pairs(wanted)), lambda: _nodes_with(snapshot, wanted))
         if fitting:
             return f"only {listed(fitting)} has {pairs(wanted)}", change(snapshot, pod, "widen its nodeSelector")
-        there = sorted(
-            {f"{key}={meta.labels(each)[key]}" for each in nodes for key in wanted if key in meta.labels(each)}
-        )
+        there = snapshot.cached(("node labels", *wanted), lambda: _labels_with_keys(snapshot, wanted))
         detail = f"none has {pairs(wanted)}" + (f"; there is {listed(there)}" if there else "")
         if there:
             return detail, change(snapshot, pod, "correct its nodeSelector")
@@ -135,8 +152,8 @@ def _labels(snapshot: Snapshot, pod: JsonObject, nodes: list[JsonObject]) -> Det
     )
 
 
-def _taints(snapshot: Snapshot, pod: JsonObject, nodes: list[JsonObject]) -> Detail:
-    tolerations = meta.spec(pod).get("tolerations") or ()
+def _untolerated(nodes: list[JsonObject], tolerations: list[JsonObject]) -> tuple[dict[str, list[str]], str]:
+    """Return the nodes by the first taint that is not tolerated, and the same as text."""
     tainted: dict[str, list[str]] = {}
     for each in nodes:
         for taint in meta.spec(each).get("taints") or ():
@@ -145,7 +162,12 @@ def _taints(snapshot: Snapshot, pod: JsonObject, nodes: list[JsonObject]) -> Det
                 value = f"={taint['value']}" if taint.get("value") else ""
                 tainted.setdefault(f"{taint.get('key')}{value}:{taint['effect']}", []).append(meta.name(each))
                 break
-    detail = "; ".join(f"{taint} on {listed(names)}" for taint, names in tainted.items())
+    return tainted, "; ".join(f"{taint} on {listed(names)}" for taint, names in tainted.items())
+
+
+def _taints(snapshot: Snapshot, pod: JsonObject, nodes: list[JsonObject]) -> Detail:
+    tolerations = meta.spec(pod).get("tolerations") or []
+    tainted, detail = snapshot.cached(("untolerated", repr(tolerations)), lambda: _untolerated(nodes, tolerations))
     for taint, names in tainted.items():
         if taint.startswith("node.kubernetes.io/"):
             return detail, ("that taint marks a node in trouble: ask about it", snapshot.why("", f"node/{names[0]}"))

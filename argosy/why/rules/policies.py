@@ -3,24 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import cached_property
 
 from argosy.network_policy.built_in_peers import IDENTITIES, BuiltIn
-from argosy.network_policy.policy import Block, Peer, Policy, Ports, Rule, policy_of
+from argosy.network_policy.policy import Block, Peer, Policy, Ports, Rule
 from argosy.objects import meta
 from argosy.objects.endpoint_slice import DNS_SLICE, INGRESS_SLICE
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, Reason
+from argosy.why.rules import policy_index
 from argosy.why.rules.phrases import listed, subject
 from argosy.why.snapshot import Snapshot
-
-KIND = "NetworkPolicy"
-
-
-def _selecting(snapshot: Snapshot, pod: JsonObject) -> list[Policy]:
-    if meta.spec(pod).get("hostNetwork"):
-        return []
-    policies = map(policy_of, snapshot.all(KIND, meta.namespace(pod)))
-    return [each for each in policies if each.selector.matches(meta.labels(pod))]
 
 
 def _names(policies: Sequence[Policy]) -> list[str]:
@@ -60,32 +53,77 @@ def _is(snapshot: Snapshot, peer: Peer | Block, built_in: str) -> bool:
     return BuiltIn(identity).is_in(peer, meta.labels(namespace) if namespace else own)
 
 
+class _Admitted:
+    """The peers that some ingress rules admit. Many ports of many pods share one."""
+
+    def __init__(self, snapshot: Snapshot, rules: Sequence[Rule]) -> None:
+        self._snapshot = snapshot
+        self.is_everyone = any(rule.peers is None for rule in rules)
+        self.peers = [peer for rule in rules for peer in rule.peers or ()]
+
+    @cached_property
+    def text(self) -> str:
+        return listed(map(_peer_text, self.peers))
+
+    @cached_property
+    def is_nobody(self) -> bool:
+        local = [each for each in self.peers if isinstance(each, Peer) and each.namespaces is None]
+        return local == self.peers and not any(self._snapshot.pods(each.namespace, each.pods) for each in local)
+
+    @cached_property
+    def has_ingress(self) -> bool:
+        return any(_is(self._snapshot, each, INGRESS_SLICE) for each in self.peers)
+
+
+class _Inbound:
+    """The ingress rules of the policies that select a pod."""
+
+    def __init__(self, snapshot: Snapshot, selecting: Sequence[Policy]) -> None:
+        self._snapshot = snapshot
+        policies = [each for each in selecting if each.ingress is not None]
+        self.names = _names(policies)
+        self._rules = [rule for each in policies for rule in each.ingress or ()]
+        self._by_ports = {rule.ports: rule for rule in self._rules}
+        """One rule for each distinct list of ports."""
+
+    @cached_property
+    def ports(self) -> list[str]:
+        return [_port_text(port) for rule in self._rules for port in rule.ports or ()]
+
+    def admitted(self, port: Ports) -> _Admitted:
+        return self._snapshot.cached((self, port), lambda: self._admitted(port))
+
+    def _admitted(self, port: Ports) -> _Admitted:
+        opening = frozenset(ports for ports, rule in self._by_ports.items() if _opens(rule, port))
+        return self._snapshot.cached(
+            (self, opening),
+            lambda: _Admitted(self._snapshot, [rule for rule in self._rules if rule.ports in opening]),
+        )
+
+
 class Entrance:
     """Who may connect to one port of a pod."""
 
     def __init__(self, snapshot: Snapshot, pod: JsonObject, port: Ports) -> None:
         self._snapshot, self._pod, self._port = snapshot, pod, port
-        self._policies = [each for each in _selecting(snapshot, pod) if each.ingress is not None]
-        self._rules = [rule for each in self._policies for rule in each.ingress or ()]
-        opening = [rule for rule in self._rules if _opens(rule, port)]
-        self._is_open = not self._policies or any(rule.peers is None for rule in opening)
-        self._peers = [peer for rule in opening for peer in rule.peers or ()]
-        self._title = f"NetworkPolicy {listed(_names(self._policies))}"
+        self._inbound = policy_index.derive(snapshot, pod, _Inbound)
+        self._admitted = self._inbound.admitted(port)
+        self._is_open = not self._inbound.names or self._admitted.is_everyone
+        self._peers = self._admitted.peers
+        self._title = f"NetworkPolicy {listed(self._inbound.names)}"
 
     def limit(self) -> str:
         """Who alone is let in; empty if everybody is."""
         if self._is_open:
             return ""
-        local = [each for each in self._peers if isinstance(each, Peer) and each.namespaces is None]
-        is_nobody = local == self._peers and not any(self._snapshot.pods(each.namespace, each.pods) for each in local)
-        none = ", and there are none" if is_nobody else ""
-        return f"{self._title} lets in only {listed(map(_peer_text, self._peers))}{none}"
+        none = ", and there are none" if self._admitted.is_nobody else ""
+        return f"{self._title} lets in only {self._admitted.text}{none}"
 
     def closed(self, service: JsonObject) -> Finding | None:
         """If nobody is let in. A name that no port has is another rule's matter."""
         if self._is_open or self._peers or not self._port.first:
             return None
-        others = [_port_text(port) for rule in self._rules for port in rule.ports or ()]
+        others = self._inbound.ports
         evidence = f"it opens only {listed(others)}; policies mean the pod's port, not the Service's"
         cause = f"{self._title} blocks all traffic to port {self._port.first} of its pods"
         advice = f"add an ingress rule for port {self._port.first}"
@@ -95,22 +133,24 @@ class Entrance:
 
     def closed_to_ingress(self, ingress: JsonObject) -> Finding | None:
         """If others are let in, but Argosy's ingress is not."""
-        if self._is_open or not self._peers or any(_is(self._snapshot, each, INGRESS_SLICE) for each in self._peers):
+        if self._is_open or not self._peers or self._admitted.has_ingress:
             return None
         cause = f"{self._title} keeps the ingress controller from its pods"
         advice = "let in a namespaceSelector with kubernetes.io/metadata.name: ingress-nginx"
-        return self._finding(ingress, cause, f"it lets in only {listed(map(_peer_text, self._peers))}", advice)
+        return self._finding(ingress, cause, f"it lets in only {self._admitted.text}", advice)
 
     def _finding(self, obj: JsonObject, cause: str, evidence: str, advice: str) -> Finding:
-        command = self._snapshot.kubectl(
-            meta.namespace(self._pod), "edit", f"networkpolicy/{_names(self._policies)[0]}"
-        )
+        command = self._snapshot.kubectl(meta.namespace(self._pod), "edit", f"networkpolicy/{self._inbound.names[0]}")
         return Finding(Reason.NETWORK_POLICY, subject(obj), cause, (evidence,), advice, command)
 
 
 def outward_limit(snapshot: Snapshot, pod: JsonObject) -> str:
     """What keeps a pod from connecting to others; empty if nothing does."""
-    policies = [each for each in _selecting(snapshot, pod) if each.egress is not None]
+    return policy_index.derive(snapshot, pod, _outward_limit)
+
+
+def _outward_limit(snapshot: Snapshot, selecting: Sequence[Policy]) -> str:
+    policies = [each for each in selecting if each.egress is not None]
     rules = [rule for each in policies for rule in each.egress or ()]
     if not policies or Rule(None, None) in rules:
         return ""

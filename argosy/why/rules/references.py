@@ -8,6 +8,7 @@ from typing import Final, NamedTuple
 from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, Reason
+from argosy.why.names import Names
 from argosy.why.rules.phrases import hint, merge_patch, nearest, subject
 from argosy.why.snapshot import Snapshot
 
@@ -72,7 +73,11 @@ def missing(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
 
 
 def _no_object(snapshot: Snapshot, pod: JsonObject, ref: Reference, keys: list[str]) -> Finding:
-    names = [name for name in snapshot.names(ref.kind, meta.namespace(pod)) if name != _OF_EVERY_NAMESPACE]
+    every = snapshot.names(ref.kind, meta.namespace(pod))
+    names = snapshot.cached(
+        ("own names", ref.kind, meta.namespace(pod)),
+        lambda: Names(name for name in every if name != _OF_EVERY_NAMESPACE),
+    )
     near = nearest(ref.name, names)
     evidence = (f"{ref.user} needs it", hint(ref.name, names) if near else "")
     words = ("configmap",) if ref.kind == "ConfigMap" else ("secret", "generic")

@@ -72,16 +72,24 @@ def of_claim(snapshot: Snapshot, claim: JsonObject) -> list[Finding]:
     return [away] if away else list(judge(snapshot, found).findings)
 
 
+def _sources(claim: JsonObject) -> list[tuple[object, str]]:
+    kinds = snapshots.FROM_SNAPSHOT, snapshots.FROM_CLAIM
+    return [(kind, key) for kind in kinds for key in snapshots.source_keys(claim, kind)]
+
+
+def _awaited_claim(taken: JsonObject) -> list[str]:
+    return [] if snapshots.is_ready(taken) else [snapshots.source(taken, "persistentVolumeClaimName")]
+
+
 def held(snapshot: Snapshot, obj: JsonObject) -> Finding | None:
     """What keeps a snapshot or a claim that is being deleted: copies that are still to be made of it, or its data."""
     space, is_snapshot = meta.namespace(obj), kind_of(obj) == KIND
     waiting: list[JsonObject] = []
     if is_snapshot or snapshots.CLONING_PROTECTION in meta.finalizers(obj):
         kind = snapshots.FROM_SNAPSHOT if is_snapshot else snapshots.FROM_CLAIM
-        waiting += [each for each in snapshot.all(CLAIM, space) if meta.key(obj) in snapshots.source_keys(each, kind)]
+        waiting += snapshot.index(CLAIM, space, _sources).get((kind, meta.key(obj)), ())
     if snapshots.CLAIM_PROTECTION in meta.finalizers(obj):
-        taken = (each for each in snapshot.all(KIND, space) if not snapshots.is_ready(each))
-        waiting += [each for each in taken if snapshots.source(each, "persistentVolumeClaimName") == meta.name(obj)]
+        waiting += snapshot.index(KIND, space, _awaited_claim).get(meta.name(obj), ())
     if waiting:
         next_step = "it goes once that is made or deleted", snapshot.why(space, subject(waiting[0]))
         cause = f"{listed(map(subject, waiting))} is still to be made of it"

@@ -1,0 +1,45 @@
+"""A list of names that finds those similar to a given one without scanning them all."""
+
+from __future__ import annotations
+
+import bisect
+from functools import cached_property
+from typing import Final
+
+NEIGHBOURS: Final = 15
+"""How many names on each side of a given one are compared with it."""
+
+
+class Names(list[str]):
+    """Must not be changed once `around` has been called."""
+
+    def around(self, name: str) -> dict[str, str]:
+        """Return the candidates for a lower-case name, by their own lower-case form.
+
+        A misspelling leaves the start or the end of a name intact, so in a long list the candidates are its
+        neighbours when names are sorted forwards and when they are sorted backwards.
+        """
+        if len(self) <= 4 * NEIGHBOURS:
+            return self._by_lower
+        near = [
+            *_neighbours(self._forwards, name),
+            *(each[::-1] for each in _neighbours(self._backwards, name[::-1])),
+        ]
+        return {each: self._by_lower[each] for each in near}
+
+    @cached_property
+    def _by_lower(self) -> dict[str, str]:
+        return {each.lower(): each for each in self}
+
+    @cached_property
+    def _forwards(self) -> list[str]:
+        return sorted(self._by_lower)
+
+    @cached_property
+    def _backwards(self) -> list[str]:
+        return sorted(each[::-1] for each in self._by_lower)
+
+
+def _neighbours(names: list[str], name: str) -> list[str]:
+    at = bisect.bisect(names, name)
+    return names[max(0, at - NEIGHBOURS) : at + NEIGHBOURS]

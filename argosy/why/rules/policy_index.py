@@ -1,0 +1,55 @@
+"""Finds the NetworkPolicies that select a pod without testing every policy against every pod."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Callable, Hashable, Mapping, Sequence
+from typing import TypeVar
+
+from argosy.network_policy.policy import Policy, policy_of
+from argosy.objects import meta
+from argosy.objects.selectors import Operator, Requirement, Selector
+from argosy.objects.types import JsonObject
+from argosy.why.snapshot import Snapshot
+
+T = TypeVar("T")
+
+
+def derive(snapshot: Snapshot, pod: JsonObject, compute: Callable[[Snapshot, Sequence[Policy]], T]) -> T:
+    """Return `compute` of the policies that select the pod. Pods with the same policies share the result."""
+    if meta.spec(pod).get("hostNetwork"):
+        return compute(snapshot, ())
+    namespace, labels = meta.namespace(pod), meta.labels(pod)
+    index = snapshot.cached(("policies", namespace), lambda: _Index(snapshot.all("NetworkPolicy", namespace)))
+    selectors = snapshot.cached((index, *labels.items()), lambda: index.matching(labels))
+    return snapshot.cached((index, compute, selectors), lambda: compute(snapshot, index.policies(selectors)))
+
+
+class _Index:
+    """The policies of one namespace. Each distinct selector is filed under its rarest required label."""
+
+    def __init__(self, objects: Sequence[JsonObject]) -> None:
+        self._policies = [policy_of(each) for each in objects]
+        self._positions: dict[Selector, list[int]] = defaultdict(list)
+        for position, policy in enumerate(self._policies):
+            self._positions[policy.selector].append(position)
+        uses = Counter(each for selector in self._positions for each in selector.requirements)
+        self._by_label: dict[Hashable, list[Selector]] = defaultdict(list)
+        for selector in self._positions:
+            rarest = min(filter(_keys, selector.requirements), key=uses.__getitem__, default=None)
+            for key in _keys(rarest) if rarest else [None]:
+                self._by_label[key].append(selector)
+
+    def matching(self, labels: Mapping[str, str]) -> frozenset[Selector]:
+        candidates = (each for key in (None, *labels, *labels.items()) for each in self._by_label.get(key, ()))
+        return frozenset(each for each in candidates if each.matches(labels))
+
+    def policies(self, selectors: frozenset[Selector]) -> list[Policy]:
+        return [self._policies[at] for at in sorted(at for each in selectors for at in self._positions[each])]
+
+
+def _keys(requirement: Requirement) -> list[Hashable]:
+    """Return the labels, or the label key, of which a pod needs one to meet the requirement."""
+    if requirement.operator in (Operator.EQUALS, Operator.IN):
+        return [(requirement.key, value) for value in requirement.values]
+    return [requirement.key] if requirement.operator is Operator.EXISTS else []
