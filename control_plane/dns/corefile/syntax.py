@@ -20,6 +20,11 @@ MAX_DEPTH: Final = 8
 """Of blocks and imports within each other."""
 MAX_DIRECTIVES: Final = 100_000
 """With all imports, which could multiply each other."""
+MAX_CHARS: Final = 4 << 20
+"""The size of all directives after imports, which could repeat one long line."""
+MAX_PATTERNS: Final = 100
+MAX_PATTERN_CHARS: Final = 253
+MAX_COMPARISONS: Final = 100_000
 _TOKEN: Final = re.compile(r'(?P<end>\n)|#[^\n]*|"(?P<quoted>(?:[^"\\]|\\.)*)"|(?P<word>[^\s#]+)', re.DOTALL)
 _VARIABLE: Final = re.compile(r"\{[$%]\w+%?\}")
 
@@ -130,12 +135,19 @@ class _Imports:
         self._files = files
         self._snippets: dict[str, tuple[Directive, ...]] = {}
         self._left = MAX_DIRECTIVES
+        self._comparisons_left = MAX_COMPARISONS
+        self._patterns = 0
+        self._chars_left = MAX_CHARS
+        self._parsed: dict[str, tuple[Directive, ...]] = {}
+        self._matched: dict[str, tuple[Directive, ...]] = {}
+        """The directives of the files that each pattern matches."""
 
     def expand(self, directives: tuple[Directive, ...], depth: int) -> tuple[Directive, ...]:
         found: list[Directive] = []
         for item in directives:
             self._left -= 1
-            if self._left < 0 or depth > MAX_DEPTH:
+            self._chars_left -= sum(map(len, item.words)) + len(item.words)
+            if self._left < 0 or self._chars_left < 0 or depth > MAX_DEPTH:
                 raise item.error("too many imports, or imports in a circle")
             if item.name == "import":
                 found += self.expand(self._imported(item), depth + 1)
@@ -153,12 +165,31 @@ class _Imports:
         (wanted,) = item.arguments
         if wanted in self._snippets:
             return self._snippets[wanted]
-        folder, pattern = posixpath.split(path_of(wanted))
-        paths = [
+        if wanted not in self._matched:
+            paths = self._paths(item, wanted)
+            self._matched[wanted] = tuple(directive for path in paths for directive in self._file(path))
+        return self._matched[wanted]
+
+    def _paths(self, item: Directive, wanted: str) -> list[str]:
+        folder, pattern = posixpath.split(exact := path_of(wanted))
+        if not set(pattern) & set("*?["):
+            if exact not in self._files:
+                raise item.error(f"{wanted} is no snippet, and no key of the ConfigMaps coredns and coredns-custom")
+            return [exact]
+        self._comparisons_left -= len(self._files)
+        self._patterns += 1
+        if len(pattern) > MAX_PATTERN_CHARS or self._patterns > MAX_PATTERNS or self._comparisons_left < 0:
+            raise item.error(
+                f"at most {MAX_PATTERNS} different patterns of {MAX_PATTERN_CHARS} characters are supported, "
+                f"and {MAX_COMPARISONS:,} comparisons of a pattern with a file name"
+            )
+        return sorted(
             path
-            for path in sorted(self._files)
+            for path in self._files
             if posixpath.dirname(path) == folder and fnmatch.fnmatchcase(posixpath.basename(path), pattern)
-        ]
-        if not paths and not set(pattern) & set("*?["):
-            raise item.error(f"{wanted} is no snippet, and no key of the ConfigMaps coredns and coredns-custom")
-        return tuple(directive for path in paths for directive in _read(path, self._files[path]))
+        )
+
+    def _file(self, path: str) -> tuple[Directive, ...]:
+        if path not in self._parsed:
+            self._parsed[path] = _read(path, self._files[path])
+        return self._parsed[path]
