@@ -10,7 +10,7 @@ import msgspec
 
 from argosy.objects.types import JsonObject
 from argosy.recording import patches, redaction
-from argosy.recording.file import Line, encode
+from argosy.recording.file import Line
 
 MAX_PATCHES: Final = 32
 """In a row: so many a reader applies at most to have an object."""
@@ -21,17 +21,13 @@ EARLIER_LOG_LINES: Final = 20
 class Editor:
     def __init__(self, begun_s: float) -> None:
         self.last_s = round(begun_s, 6)
+        self._redactor = redaction.RecordingRedactor()
         self._objects: dict[str, tuple[str, JsonObject, int]] = {}
         """By the store's key: the file's key, the object, and how many patches led to it."""
 
     def edit(self, lines: Iterable[Line]) -> Iterator[Line]:
-        for line in lines:
-            if line["type"] in ("object", "change"):
-                edited = self._of_object(line)
-            elif redaction.is_suspect(encode(line)):
-                edited = redaction.scrub(line)
-            else:
-                edited = dict(line)
+        for line in self._redactor.redact(lines):
+            edited = self._of_object(line) if line["type"] in ("object", "change") else line
             if edited is None:
                 continue
             if line["type"] == "log" and line["t"] < self.last_s:

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import codecs
+import contextlib
 import json
 import os
-import stat
+import re
 import zlib
 from collections.abc import Iterable, Iterator
 from typing import BinaryIO, Final
@@ -14,24 +15,16 @@ import msgspec
 
 from argosy.errors import UserError
 from argosy.objects.types import JsonObject
+from argosy.recording import line_types, private_files
 
 VERSION: Final = 1
 CHUNK_BYTES: Final = 256 << 10
 MAX_LINE_BYTES: Final = 64 << 20
+_TEXT: Final = re.compile(rb"\S.*\n")
 _GZIP_MAGIC: Final = b"\x1f\x8b"
 _GZIP: Final = 16 + zlib.MAX_WBITS
-_NEEDED: Final = {
-    "object": {"key", "rev", "object"},
-    "change": {"key", "rev", "op"},
-    "refusal": {"key", "verb", "code"},
-    "log": {"text"},
-    "process": {"name", "state"},
-    "fault": {"id", "state", "text"},
-    "usage": {"nodes"},
-    "step": {"id", "state", "name"},
-    "gap": {"what", "since", "text"},
-}
-"""Fields that readers count on."""
+_MAX_LINE_CONTAINERS: Final = 2_000_000
+"""Each object or array costs far more memory than the two bytes that it takes in a line."""
 
 Line = JsonObject
 Path = str | os.PathLike[str]
@@ -52,9 +45,7 @@ def encode(line: Line) -> bytes:
 def write(path: Path, lines: Iterable[Line]) -> None:
     """For its owner only, and compressed if the name ends in `.gz`. Raises OSError."""
     packer = zlib.compressobj(wbits=_GZIP) if os.fspath(path).lower().endswith(".gz") else None
-    with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600), "wb") as file:
-        if stat.S_ISREG(os.fstat(file.fileno()).st_mode):
-            os.fchmod(file.fileno(), 0o600)
+    with open(path, "wb", opener=private_files.opener) as file:
         for line in lines:
             file.write(packer.compress(encode(line)) if packer else encode(line))
         if packer:
@@ -67,23 +58,39 @@ def read(path: Path) -> Iterator[Line]:
     if os.path.isdir(name):
         from argosy.recording import follower
 
-        yield from follower.whole(name)
+        with reporting_damage(name):
+            yield from follower.whole(name)
         return
     is_empty = True
     with open(name, "rb") as file:
-        for number, text in enumerate(_texts(name, file), start=1):
+        for number, text in _texts(name, file):
             line = _decode(text)
-            if line is None and (not text.strip() or not text.endswith(b"\n")):
+            if line is None and not text.endswith(b"\n"):
                 continue
             if is_empty:
                 check_first(name, line)
-            elif line is None:
+            if line is None:
                 raise RecordingError(f"{name} is damaged: line {number} is not one of a recording")
-            assert line is not None
+            try:
+                line_types.check(line)
+            except ValueError as error:
+                raise RecordingError(f"{name} is damaged: line {number}: {error}") from None
             is_empty = False
             yield line
     if is_empty:
         check_first(name, None)
+
+
+@contextlib.contextmanager
+def reporting_damage(name: str) -> Iterator[None]:
+    """Turn errors from interpreting a recording into a RecordingError. `read` does not validate inside objects."""
+    try:
+        yield
+    except (LookupError, TypeError, AttributeError, ArithmeticError, RecursionError) as error:
+        raise RecordingError(
+            f"{name} is damaged: a field is missing, has the wrong type or is nested too deeply "
+            f"({type(error).__name__}: {error}). If Argosy wrote this file and nobody changed it, report a bug"
+        ) from error
 
 
 def check_first(name: str, line: Line | None) -> None:
@@ -98,23 +105,34 @@ def check_first(name: str, line: Line | None) -> None:
 
 
 def _decode(text: bytes) -> Line | None:
+    if len(text) > _MAX_LINE_CONTAINERS and text.count(b"[") + text.count(b"{") > _MAX_LINE_CONTAINERS:
+        return None
     try:
         line = msgspec.json.decode(text.removeprefix(codecs.BOM_UTF8))
     except (ValueError, RecursionError):
         return None
-    is_line = isinstance(line, dict) and isinstance(line.get("type"), str) and isinstance(line.get("t"), int | float)
-    return line if is_line and line.keys() >= _NEEDED.get(line["type"], set()) else None
+    return line if isinstance(line, dict) else None
 
 
-def _texts(name: str, file: BinaryIO) -> Iterator[bytes]:
-    """Lines with their ends; the last has none."""
-    rest = b""
+def _texts(name: str, file: BinaryIO) -> Iterator[tuple[int, bytes]]:
+    """Yield the number and the text of each line that is not blank. Only the last can lack its line end."""
+    number, pending = 1, bytearray()
     for chunk in _chunks(name, file):
-        *whole, rest = (rest + chunk).split(b"\n")
-        yield from (text + b"\n" for text in whole)
-        if len(rest) > MAX_LINE_BYTES:
+        if number == 1 and not pending and chunk.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+            raise RecordingError(f"{name} is in UTF-16, but a recording must be in UTF-8; convert it")
+        end = chunk.rfind(b"\n") + 1
+        if end:
+            whole, at = bytes(pending) + chunk[:end], 0
+            pending.clear()
+            for match in _TEXT.finditer(whole):
+                number += whole.count(b"\n", at, match.start())
+                at = match.start()
+                yield number, match[0]
+            number += whole.count(b"\n", at)
+        pending += chunk[end:]
+        if len(pending) > MAX_LINE_BYTES:
             raise RecordingError(f"{name} is not a recording: it has a line of more than {MAX_LINE_BYTES >> 20} MiB")
-    yield rest
+    yield number, bytes(pending)
 
 
 def _chunks(name: str, file: BinaryIO) -> Iterator[bytes]:

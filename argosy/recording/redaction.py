@@ -1,7 +1,7 @@
-"""What a recording leaves out: Secrets' data, and tokens and private keys wherever they stand.
+"""Removes Secrets' data, literal environment values, tokens and private keys from objects and recording lines.
 
-An API server takes a Secret's data out before anything is written. The rest is looked for when the parts are merged,
-which the cluster does not pay for.
+An API server removes a Secret's data before anything is written. The rest is removed when the parts are merged, so
+the cluster does not pay for it.
 """
 
 from __future__ import annotations
@@ -9,33 +9,28 @@ from __future__ import annotations
 import base64
 import contextlib
 import re
+from collections.abc import Iterable, Iterator
 from typing import Any, Final
 
 import msgspec
 
 from argosy.objects.types import JsonObject
+from argosy.recording import credentials
+from argosy.recording.credentials import LEFT_OUT as LEFT_OUT
+from argosy.recording.text_redaction import LineRedactor, redact_text, without_key_end
 
-LEFT_OUT: Final = "(left out)"
 SHORTEST_VALUE: Final = 6
 """What is shorter stands in other texts by chance."""
 _DATA: Final = ("data", "stringData")
 _COPY: Final = re.compile(r"applied|original", re.IGNORECASE)
 """In the names of annotations in which tools keep what they sent, some of them compressed."""
-_CREDENTIAL: Final = re.compile(
-    r"(?<![\w-])eyJ[\w-]{8,}\.eyJ[\w-]{8,}\.[\w-]*"  # a JSON Web Token
-    r"|(?<![\w.-])[a-z0-9]{6}\.(?=[a-z]*[0-9])[a-z0-9]{16}(?![\w-]|\.\w)"  # a bootstrap token
-    r"|-----BEGIN [A-Z ]*PRIVATE KEY-----[^-]*(?:-----END [A-Z ]*PRIVATE KEY-----)?"
-    r"|(?<=client-key-data: )[\w+/=]+"
-)
-_COMMAND: Final = re.compile(r"""\b(?:create|patch)["', ]+(?:(?:-n|--namespace)["', =]+[\w-]+["', ]+)?secrets?\b.*""")
-_CONTENT: Final = re.compile(
-    r"""(--from-literal[= ]'?[\w.-]+=|--docker-password[= ]|(?<!\w)(?:-p|--patch)[= '"]).*"""
-)
-"""In a command of kubectl that writes a Secret, up to the end of its line: nobody knows how it was quoted."""
-_SUSPECT_WORDS: Final = (b".eyJ", b"Secret", b"PRIVATE KEY", b"client-key-data")
-_SUSPECT_TOKEN: Final = re.compile(rb"\.[a-z0-9]{16}(?![\w-])")
-_SECRET_AS_YAML: Final = re.compile(r"^\s*kind: Secret\s*$", re.MULTILINE)
-_DATA_AS_YAML: Final = re.compile(r"^([ \t]*)(data|stringData):.*(?:\n(?:\1[ \t].*|[ \t\r]*$))*", re.MULTILINE)
+_MAX_COMPARED_CHARS: Final = 1 << 24
+"""Searching annotations for values costs their product. Beyond this, all annotations are left out instead."""
+_MAX_JSON_LEVELS: Final = 3
+"""How often JSON within a string is parsed, within itself."""
+_MAX_STREAMS: Final = 4096
+_OWN_FIELDS: Final = ("type", "key", "pod", "uid", "container")
+"""The fields of a line that identify something. They hold no credentials."""
 
 
 def secret(obj: JsonObject) -> JsonObject:
@@ -48,7 +43,11 @@ def secret(obj: JsonObject) -> JsonObject:
             values += [form for value in data.values() for form in _forms(str(value)) if len(form) >= SHORTEST_VALUE]
     metadata = obj.get("metadata")
     if isinstance(metadata, dict) and isinstance(annotations := metadata.get("annotations"), dict):
-        kept = {name: LEFT_OUT if _repeats(name, str(text), values) else text for name, text in annotations.items()}
+        is_costly = len(values) * sum(len(str(text)) + 32 for text in annotations.values()) > _MAX_COMPARED_CHARS
+        kept = {
+            name: LEFT_OUT if is_costly or _repeats(name, str(text), values) else text
+            for name, text in annotations.items()
+        }
         bare["metadata"] = {**metadata, "annotations": kept}
     return bare
 
@@ -67,34 +66,104 @@ def _repeats(name: str, text: str, values: list[str]) -> bool:
 
 
 def is_suspect(encoded: bytes) -> bool:
-    """Whether `scrub` could find anything in this JSON; much quicker than that."""
-    if b"secret" in encoded and (b"create" in encoded or b"patch" in encoded):
-        return True
-    return any(word in encoded for word in _SUSPECT_WORDS) or _SUSPECT_TOKEN.search(encoded) is not None
+    """Return False if `scrub` is certain to change nothing in this JSON. This is much faster than `scrub`."""
+    return any(word in encoded for word in (b"env", b"data:", b"Data", b'data\\"')) or credentials.may_contain(
+        encoded
+    )
 
 
-def scrub(value: Any) -> Any:
-    """JSON without tokens and private keys, and without the data of Secrets that stand within it."""
+def scrub(value: Any, level: int = 0) -> Any:
+    """Return JSON without credentials. `level` counts the strings that this JSON was parsed from."""
     if isinstance(value, str):
-        return _scrub_text(value)
+        return _scrub_text(value, level)
     if isinstance(value, list):
-        return [scrub(item) for item in value]
+        return [LEFT_OUT if _follows_flag(value, at) else scrub(item, level) for at, item in enumerate(value)]
     if not isinstance(value, dict):
         return value
-    is_event = value.get("kind") == "Event"
-    if value.get("kind") == "Secret":
+    kind = value.get("kind")
+    if kind == "Secret" or "stringData" in value:
         value = secret(value)
-    # An Event is named by its object and 16 hexadecimal digits, which can look like a bootstrap token.
-    return {key: item if is_event and key == "metadata" else scrub(item) for key, item in value.items()}
+    elif kind == "SecretList" and isinstance(value.get("items"), list):
+        value = {**value, "items": [secret(item) if isinstance(item, dict) else item for item in value["items"]]}
+    kept: JsonObject = {}
+    for key, item in value.items():
+        name = value.get("name") if key == "value" else key
+        if item and isinstance(item, str) and isinstance(name, str) and credentials.is_sensitive(name):
+            kept[key] = LEFT_OUT
+        elif kind == "Event" and key == "metadata" and isinstance(item, dict) and "name" in item:
+            # An Event's name ends in 16 hexadecimal digits, which can look like a bootstrap token.
+            kept[key] = {**scrub(item, level), "name": item["name"]}
+        else:
+            kept[key] = scrub(list(map(_variable, item)) if key == "env" and isinstance(item, list) else item, level)
+    return kept
 
 
-def _scrub_text(text: str) -> str:
-    if '"Secret"' in text and text.lstrip().startswith(("{", "[")):
-        with contextlib.suppress(ValueError):
-            found = msgspec.json.decode(text)
-            if (bare := scrub(found)) != found:
-                return msgspec.json.encode(bare).decode()
-    if _SECRET_AS_YAML.search(text):
-        text = _DATA_AS_YAML.sub(rf"\1\2: {LEFT_OUT}", text)
-    text = _COMMAND.sub(lambda command: _CONTENT.sub(rf"\1{LEFT_OUT}", command[0]), text)
-    return _CREDENTIAL.sub(LEFT_OUT, text)
+def _follows_flag(words: list[Any], at: int) -> bool:
+    """Return whether the item is the value of a flag such as `--token`."""
+    flag, word = words[at - 1] if at else None, words[at]
+    if not isinstance(flag, str) or not isinstance(word, str) or word.startswith("-"):
+        return False
+    return flag.startswith("-") and "=" not in flag and credentials.is_sensitive(flag)
+
+
+def _variable(item: Any) -> Any:
+    """Return an environment variable without its literal value, unless that is as short as `true` or `8080`."""
+    is_long = isinstance(item, dict) and len(str(item.get("value") or "")) >= SHORTEST_VALUE
+    return {**item, "value": LEFT_OUT} if is_long else item
+
+
+def _scrub_text(text: str, level: int) -> str:
+    scrubbed = _scrub_json(text, level)
+    return redact_text(text) if scrubbed is None else scrubbed
+
+
+def _scrub_json(text: str, level: int) -> str | None:
+    """Scrub text that is a JSON object or array, such as a last-applied annotation. Return None for other text."""
+    if level >= _MAX_JSON_LEVELS or not text.lstrip().startswith(("{", "[")):
+        return None
+    try:
+        found = msgspec.json.decode(text)
+        bare = scrub(found, level + 1)
+        return text if bare == found else msgspec.json.encode(bare).decode()
+    except (ValueError, RecursionError):
+        return None
+
+
+def scrub_log_line(text: str, redactor: LineRedactor) -> str:
+    """Return the next line of the redactor's log without credentials."""
+    text = redactor.redact(text)
+    return (_scrub_json(text, 0) if '"env' in text else None) or text
+
+
+class RecordingRedactor:
+    """Redacts the lines of one recording, in order. It follows each log separately."""
+
+    def __init__(self) -> None:
+        self._streams: dict[tuple[object, ...], LineRedactor] = {}
+
+    def redact(self, lines: Iterable[JsonObject]) -> Iterator[JsonObject]:
+        """Yield copies of the lines without credentials."""
+        held: JsonObject | None = None
+        for line in lines:
+            if held is not None:
+                if held["type"] == line["type"] == "log" and _stream(held) == _stream(line):
+                    held["text"] = without_key_end(held["text"], line["text"])
+                yield held
+            held = self._line(line)
+        if held is not None:
+            yield held
+
+    def _line(self, line: JsonObject) -> JsonObject:
+        if line["type"] == "log":
+            whose = _stream(line)
+            self._streams[whose] = redactor = self._streams.pop(whose, None) or LineRedactor()
+            if len(self._streams) > _MAX_STREAMS:
+                del self._streams[next(iter(self._streams))]
+            source = {"source": redact_text(line["source"])} if "source" in line else {}
+            return {**line, **source, "text": scrub_log_line(line["text"], redactor)}
+        # An object that is still a `msgspec.Raw` passes through. The editor scrubs it when it decodes it.
+        return {name: value if name in _OWN_FIELDS else scrub(value) for name, value in line.items()}
+
+
+def _stream(line: JsonObject) -> tuple[object, ...]:
+    return tuple(map(line.get, ("uid", "container", "restart", "stream", "source")))

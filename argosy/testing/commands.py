@@ -6,7 +6,6 @@ import bisect
 import contextlib
 import os
 import shlex
-import shutil
 import signal
 import subprocess
 import tempfile
@@ -121,8 +120,12 @@ class Spawned:
         return os.pread(self._output.fileno(), most_bytes, max(0, size - most_bytes)).decode(errors="replace")
 
     def save_output(self, file: Path) -> None:
-        with open(f"/proc/self/fd/{self._output.fileno()}", "rb") as source, file.open("wb") as target:
-            shutil.copyfileobj(source, target)
+        """Write what the program has printed to a private file, without credentials."""
+        from argosy.recording import log_files, private_files
+
+        output = f"/proc/self/fd/{self._output.fileno()}"
+        with open(output, "rb") as source, open(file, "wb", opener=private_files.opener) as target:
+            log_files.copy_redacted(source, target)
 
     def stop(self) -> None:
         """SIGTERM, and SIGKILL to what is left after ten seconds."""

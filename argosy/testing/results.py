@@ -48,12 +48,13 @@ def remove_old(results: Path, now_s: float) -> None:
 def writing(folder: Path) -> Iterator[None]:
     """It is there and marked as ours; afterwards it belongs to who typed `sudo`. Raises OSError."""
     from argosy.deploy.lifecycle import export
+    from argosy.recording import private_files
 
     is_first = not folder.parent.exists()
-    folder.mkdir(parents=True, exist_ok=True)
+    private_files.make_directory(folder)
     try:
-        (folder / MARK).touch()
-        (folder / ".gitignore").write_text("*\n")
+        (folder / MARK).touch(mode=0o600)
+        export.write_file(f"{folder}/.gitignore", "*\n")
         yield
     finally:
         export.give(str(folder.parent if is_first else folder), os.environ)
@@ -61,9 +62,12 @@ def writing(folder: Path) -> Iterator[None]:
 
 def keep(folder: Path, report: str, clusters: Sequence[Cluster]) -> None:
     """Adds to what another phase of the same test has left. Raises OSError, CommandFailed."""
+    from argosy.recording import private_files
+    from argosy.recording.text_redaction import redact_text
+
     with writing(folder):
-        with (folder / "report.txt").open("a", encoding="utf-8", errors="backslashreplace") as file:
-            file.write(report)
+        with open(folder / "report.txt", "ab", opener=private_files.opener) as file:
+            file.write(redact_text(report).encode(errors="backslashreplace"))
         for cluster in clusters:
             logs = folder / ("cluster" if len(clusters) == 1 else f"cluster-{cluster.name}")
             for number, spawned in enumerate(cluster.spawned, start=1):

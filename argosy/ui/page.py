@@ -8,10 +8,10 @@ from __future__ import annotations
 
 import base64
 import hashlib
-import os
 from collections.abc import Iterable
 from importlib import resources
 
+from argosy.recording import private_files
 from argosy.recording.file import Line, Path
 from argosy.recording.history import resolved
 from argosy.ui.story.packs import packed
@@ -22,9 +22,7 @@ def write(lines: Iterable[Line], path: Path) -> None:
     """The page of a recording, for its owner only as the recording is. Raises RecordingError, OSError."""
     story = packed(Story().tell(resolved(lines)))
     text = _html(policy(), f'<script id="story" type="text/plain">{story}</script>')
-    with open(
-        path, "w", encoding="utf-8", newline="", opener=lambda name, flags: os.open(name, flags, 0o600)
-    ) as file:
+    with open(path, "w", encoding="utf-8", newline="", opener=private_files.opener) as file:
         file.write(text)
 
 

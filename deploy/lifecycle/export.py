@@ -1,11 +1,14 @@
 """What a bug report or a CI job keeps of a cluster, of a broken or stopped one too: `argosy export logs`.
 
-Logs, tables of objects, facts of the machine. No keys and no Secrets: audit logs, which can hold them, stay out, and
-so do passwords in the configuration. A pod can write to its node's logs, so links there are not followed.
+Logs, tables of objects, facts of the machine. Everything is redacted as a recording is, and only the owner can read
+the result. Audit logs, which can hold Secrets, stay out. A pod can write to its node's logs, so links there are not
+followed.
 """
 
 from __future__ import annotations
 
+import contextlib
+import gzip
 import json
 import os
 import platform
@@ -13,6 +16,7 @@ import re
 import shutil
 import stat
 import subprocess
+import zlib
 from collections.abc import Callable, Iterator, Mapping
 from typing import Final
 
@@ -24,6 +28,9 @@ from argosy.errors import UserError
 from argosy.kinds import ALL
 from argosy.kinds.kind import Kind
 from argosy.objects.types import JsonObject
+from argosy.recording import private_files, redaction
+from argosy.recording.log_files import copy_redacted
+from argosy.recording.text_redaction import redact_text
 
 OBJECTS: Final = (
     *("nodes", "namespaces", "pods", "events", "services", "endpointslices", "persistentvolumes"),
@@ -54,29 +61,31 @@ def make_folder(folder: str) -> None:
         os.makedirs(folder, exist_ok=True)
         if os.listdir(folder):
             raise ExportError(f"{folder} is not empty: give a new folder")
+        if os.stat(folder).st_uid == os.geteuid() or os.geteuid() == 0:
+            private_files.make_directory(folder)
     except OSError as error:
         raise ExportError(f"{folder}: {error.strerror}") from None
 
 
 def copy_logs(layout: Layout, folder: str) -> int:
     """Of processes to `processes/`, of pods to `pods/NODE/`, laid as on a node; how many files."""
-    copied = _copy(layout.logs, f"{folder}/processes")
+    copied = _copy(layout.logs, folder, "processes")
     nodes = f"{layout.state}/nodes"
     for node in sorted(os.listdir(nodes)) if os.path.isdir(nodes) else ():
-        copied += _copy(f"{nodes}/{node}/var/log/pods", f"{folder}/pods/{node}")
+        copied += _copy(f"{nodes}/{node}/var/log/pods", folder, f"pods/{node}")
     return copied
 
 
-def _copy(source: str, target: str) -> int:
+def _copy(source: str, folder: str, place: str) -> int:
     """Files as such; neither links nor what they lead to, nor audit logs."""
     copied = 0
     for above, _, names in os.walk(source):
         for name in names:
-            if AUDIT_LOG.search(name):
+            if AUDIT_LOG.search(name) or name.endswith(".tmp"):  # A log that is being compressed.
                 continue
-            at = os.path.join(target, os.path.relpath(above, source), name)
-            os.makedirs(os.path.dirname(at), exist_ok=True)
-            copied += _copy_file(os.path.join(above, name), os.path.normpath(at))
+            at = os.path.normpath(os.path.join(folder, place, os.path.relpath(above, source), name))
+            private_files.make_directories_below(os.path.normpath(folder), os.path.dirname(at))
+            copied += _copy_file(os.path.join(above, name), at)
     return copied
 
 
@@ -89,15 +98,30 @@ def _copy_file(source: str, target: str) -> bool:
     with open(found, "rb") as reader:
         if not stat.S_ISREG(os.fstat(found).st_mode):
             return False
-        with open(target, "wb") as writer:
-            shutil.copyfileobj(reader, writer)
+        with open(target, "wb", opener=private_files.opener) as writer:
+            if not source.endswith(".gz"):
+                copy_redacted(reader, writer)
+                return True
+            # A damaged archive is copied as far as it can be read.
+            with (
+                contextlib.suppress(EOFError, zlib.error, gzip.BadGzipFile),
+                gzip.open(reader) as plain,
+                gzip.open(writer, "wb", compresslevel=1) as compressed,
+            ):
+                copy_redacted(plain, compressed)
     return True
+
+
+def write_file(path: str, text: str) -> None:
+    """Write text that is already redacted to a file that only its owner can read."""
+    with open(path, "w", encoding="utf-8", errors="backslashreplace", opener=private_files.opener) as file:
+        file.write(text)
 
 
 def configuration(layout: Layout) -> str:
     """What the cluster is to be, without passwords. Raises OSError."""
     with open(layout.config_file, encoding="utf-8") as file:
-        return _NAMED.sub(r"\1…", _IN_URL.sub("…", file.read()))
+        return redact_text(_NAMED.sub(r"\1…", _IN_URL.sub("…", file.read())))
 
 
 async def list_objects(api: Client, found: dict[str, list[JsonObject]]) -> None:
@@ -109,15 +133,16 @@ async def list_objects(api: Client, found: dict[str, list[JsonObject]]) -> None:
 
 def write_objects(found: Mapping[str, list[JsonObject]], folder: str, now_s: float) -> None:
     """A table for each plural that has objects, as `kubectl get -A -o wide` shows it."""
-    os.makedirs(f"{folder}/objects", exist_ok=True)
-    for plural, items in found.items():
-        if not items:
+    private_files.make_directory(f"{folder}/objects")
+    for plural, listed in found.items():
+        if not listed:
             continue
-        with open(f"{folder}/objects/{plural}.txt", "w", encoding="utf-8") as file:
-            file.writelines(f"{line}\n" for line in _table(_kind(plural), items, now_s))
+        kind = _kind(plural)
+        items = [redaction.scrub({"kind": kind.kind, **item}) for item in listed]
+        write_file(f"{folder}/objects/{plural}.txt", "".join(f"{line}\n" for line in _table(kind, items, now_s)))
         if plural in WHOLE:
-            with open(f"{folder}/objects/{plural}.json", "w", encoding="utf-8") as file:
-                json.dump({"apiVersion": "v1", "kind": "List", "items": items}, file, indent=1)
+            whole = {"apiVersion": "v1", "kind": "List", "items": items}
+            write_file(f"{folder}/objects/{plural}.json", json.dumps(whole, indent=1))
 
 
 def _kind(plural: str) -> Kind:

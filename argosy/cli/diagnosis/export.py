@@ -37,6 +37,8 @@ def logs(
     Secrets. The cluster may be broken, stopped or removed."""
     from argosy.deploy.lifecycle import export
     from argosy.deploy.spec.layout import Layout
+    from argosy.recording.redaction import scrub
+    from argosy.recording.text_redaction import redact_text
 
     layout = Layout(name)
     if not os.path.isdir(layout.logs) and not os.path.isdir(layout.state):
@@ -58,11 +60,9 @@ def logs(
                 problems[part] = getattr(error, "strerror", None) or str(error) or type(error).__name__
                 continue
             if not part.endswith("/"):
-                with open(f"{folder}/{part}", "w", encoding="utf-8") as file:
-                    file.write(text)
+                export.write_file(f"{folder}/{part}", redact_text(text))
         if problems:
-            with open(f"{folder}/missing.json", "w", encoding="utf-8") as file:
-                json.dump(problems, file, indent=1)
+            export.write_file(f"{folder}/missing.json", json.dumps(scrub(problems), indent=1))
     finally:
         export.give(folder, os.environ)
     without = f", but for {', '.join(problems)}: missing.json says why" if problems else ""

@@ -55,7 +55,7 @@ def show(
 ) -> None:
     """Show what there was at a moment, by default at the end, or what changed between two."""
     from argosy.cli.recordings import views
-    from argosy.recording.file import read
+    from argosy.recording.file import read, reporting_damage
     from argosy.recording.history import History
 
     verb, *rest = words or [""]
@@ -76,7 +76,8 @@ def show(
     asked = views.Question(history, rest, at_s, from_s, space, output, selector, container, previous)
     if verb:
         _warn_of_gaps(history, from_s if "--from" in takes else at_s, at_s, "logs" if verb == "logs" else "objects")
-    getattr(views, view)(asked)
+    with reporting_damage(file):
+        getattr(views, view)(asked)
 
 
 def _moment(history: History, text: str, flag: str) -> float:

@@ -38,7 +38,6 @@ def ui(
 ) -> None:
     """Show a running cluster, or a recording, in the browser, until Ctrl-C."""
     from argosy.recording import file
-    from argosy.ui import page
     from argosy.ui.feed import Feed
 
     if recording and getattr(context.get_parameter_source("name"), "name", "") == "COMMANDLINE":
@@ -50,13 +49,14 @@ def ui(
             raise ValueError("--html needs a recording: `argosy record save FILE` writes one")
         if os.path.exists(html) and os.path.samefile(html, recording):
             raise ValueError(f"--html {html} is the recording itself: name another file")
-        page.write(file.read(recording), html)
+        _write_html(recording, html)
         print(f"Wrote {html}.")
         return
     # Each ends it in order, so that a recording that it started is stopped.
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.default_int_handler)
-    source = contextlib.nullcontext((Feed.of(file.read(recording)), None)) if recording else _live(name)
+    with file.reporting_damage(recording):
+        source = contextlib.nullcontext((Feed.of(file.read(recording)), None)) if recording else _live(name)
     with (
         source as (feed, actions),
         _listen(port, feed, actions) as server,
@@ -67,6 +67,19 @@ def ui(
         if browser:
             _open_browser(server.url, Path(folder))
         server.serve_forever()
+
+
+def _write_html(recording: str, html: str) -> None:
+    from argosy.deploy.lifecycle import export
+    from argosy.recording import file
+    from argosy.recording.redaction import RecordingRedactor
+    from argosy.ui import page
+
+    with file.reporting_damage(recording):
+        # Earlier releases left more in their recordings, and a page is made to be passed on.
+        page.write(RecordingRedactor().redact(file.read(recording)), html)
+    if os.path.isfile(html) and not os.path.islink(html):
+        export.give(html, os.environ)
 
 
 @contextlib.contextmanager

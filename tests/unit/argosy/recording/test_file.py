@@ -72,6 +72,13 @@ def test_text_that_is_no_unicode_is_written(tmp_path: Path) -> None:
         (file.encode({**FIRST, "version": 2}), "of version 2, and this release reads version 1"),
         (file.encode(FIRST) + b"{oops\n", "damaged: line 2"),
         (file.encode(FIRST) + b'{"type":"change","t":2}\n', "damaged: line 2"),
+        (file.encode(FIRST) + b'\n\n{"type":"log","t":2,"text":"x","pod":"a/b"}\n', "line 4: .* field `uid`"),
+        (
+            file.encode(FIRST) + b'{"type":"log","t":2,"text":5}\n',
+            r"line 2: Expected `str`, got `int` - at `\$.text`",
+        ),
+        (file.encode(FIRST) + b'{"type":"end","t":1e300}\n', r"line 2: .* at `\$.t`"),
+        (file.encode(FIRST).decode().encode("utf-16"), "is in UTF-16"),
         (gzip.compress(file.encode(FIRST))[:12] + b"\xff" * 60, "damaged|not a recording"),
     ],
 )
@@ -91,3 +98,9 @@ def test_what_a_release_recorded_is_read(archive: Path, name: str, tmp_path: Pat
     assert (deleted["op"], deleted["user"]) == ("delete", "system:node:node-1")
     assert pod is not None and [line["text"] for line in history.log(pod, "web", history.end_s)] == ["hello"]
     assert {"refusal", "process", "fault", "usage", "end"} <= {line["type"] for line in history.lines}
+
+
+def test_a_line_that_is_too_long_is_rejected(tmp_path: Path) -> None:
+    (tmp_path / "r").write_bytes(gzip.compress(file.encode(FIRST) + bytes(file.MAX_LINE_BYTES + 1), 1))
+    with pytest.raises(RecordingError, match="a line of more than 64 MiB"):
+        list(file.read(tmp_path / "r"))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gzip
 import json
 import os
 from pathlib import Path
@@ -89,3 +90,31 @@ def test_logs_stay_until_another_cluster_has_the_name(broken: Layout) -> None:
     assert Path(broken.log("etcd-1")).exists()
     cleanup.forget_logs(broken)
     assert not Path(broken.logs).exists()
+
+
+def test_credentials_are_removed_and_only_the_owner_can_read_the_rest(broken: Layout, tmp_path: Path) -> None:
+    pieces = (
+        "P Authorization: Bearer hun",
+        "F ter2",
+        "F -----BEGIN PRIVATE KEY-----",
+        "F hunter2HUNTER2hunter2",
+        "F ok",
+    )
+    log = "".join(f"2026-01-01T00:00:00Z stdout {piece}\n" for piece in pieces).encode()
+    pods = Path(broken.node("node-1"), "var/log/pods/shop_web_1/app")
+    (pods / "0.log").write_bytes(log)
+    (pods / "0.log.1.gz").write_bytes(gzip.compress(log))
+    Path(broken.log("etcd-1")).write_bytes(b"\xff started with --token=hunter2 -v")
+    folder = tmp_path / "taken"
+    folder.mkdir(mode=0o755)
+    logs(str(folder), broken.name)
+    pod = {**POD, "spec": {"containers": [{"name": "app", "env": [{"name": "DSN", "value": "hunter2"}]}]}}
+    event = {"metadata": {"name": "web"}, "message": "hook printed token=hunter2"}
+    export.write_objects({"pods": [pod], "events": [event]}, str(folder), 0.0)
+    for path in (folder, *folder.rglob("*")):
+        assert path.stat().st_mode & 0o777 == (0o700 if path.is_dir() else 0o600), path
+        assert path.is_dir() or b"ter2" not in path.read_bytes(), path
+    copied = folder / "pods/node-1/shop_web_1/app"
+    assert gzip.decompress((copied / "0.log.1.gz").read_bytes()) == (copied / "0.log").read_bytes()
+    assert (copied / "0.log").read_text().endswith("stdout F ok\n")
+    assert (folder / "processes/etcd-1.log").read_bytes() == b"\xff started with --token=(left out) -v"
