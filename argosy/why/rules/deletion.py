@@ -69,8 +69,8 @@ def findings(snapshot: Snapshot, obj: JsonObject) -> list[Finding]:
     held = meta.finalizers(obj)
     wait = "wait for it", about(snapshot, "wait", obj, "--for=delete")
     if storage.PVC_PROTECTION in held:
-        pods = snapshot.all("Pod", meta.namespace(obj))
-        if users := [pod for pod in pods if meta.name(obj) in storage.pod_claim_names(pod)]:
+        by_claim = snapshot.index("Pod", meta.namespace(obj), storage.pod_claim_names)
+        if users := by_claim.get(meta.name(obj)):
             next_step = "it goes when its pods have gone", about(snapshot, "delete", users[0])
             cause = f"it is still used by {listed(map(subject, users))}"
             return [

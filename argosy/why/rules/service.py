@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Final
+from collections.abc import Callable, Hashable, ItemsView, Iterator, Mapping
+from functools import partial
+from typing import Final, TypeVar
 
 from argosy.network_policy.policy import Ports
 from argosy.objects import endpoint_slice, meta, selectors
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, Reason
+from argosy.why.names import Names
 from argosy.why.rules import pod as pod_rules
 from argosy.why.rules import pod_network, workload
 from argosy.why.rules.phrases import Verdict, about, count, last_message, listed, nearest, pairs, replacement, subject
@@ -17,12 +19,20 @@ from argosy.why.snapshot import Snapshot
 
 _CONTROLLER: Final = "endpointslice-controller.k8s.io"
 _WORKLOADS: Final = ("Deployment", "StatefulSet", "DaemonSet")
+T = TypeVar("T")
 
 
 def pods_of(snapshot: Snapshot, service: JsonObject) -> list[JsonObject]:
     selector = meta.spec(service).get("selector")
     pods = snapshot.pods(meta.namespace(service), selectors.from_labels(selector)) if selector else []
-    return [pod for pod in pods if not pod_rules.is_over(pod)]
+    return _shared(snapshot, service, "pods", lambda: [pod for pod in pods if not pod_rules.is_over(pod)])
+
+
+def _shared(snapshot: Snapshot, service: JsonObject, what: Hashable, compute: Callable[[], T]) -> T:
+    """Compute something about a Service's pods once for all Services that have the same pods."""
+    spec = meta.spec(service)
+    same = meta.namespace(service), pairs(spec.get("selector") or {}), spec.get("publishNotReadyAddresses")
+    return snapshot.cached(("pods of a Service", *same, what), compute)
 
 
 def _declared(pod: JsonObject) -> list[JsonObject]:
@@ -76,14 +86,16 @@ def judge(snapshot: Snapshot, service: JsonObject) -> Verdict:
         if labels and not snapshot.knows("Pod", meta.namespace(service), labels=labels):
             return Verdict("its pods are not known")
         return Verdict("it has no endpoints", _no_pods(snapshot, service))
-    ready = [pod for pod in pods if pod_rules.is_ready(pod) or spec.get("publishNotReadyAddresses")]
+    takes_all = spec.get("publishNotReadyAddresses")
+    ready = _shared(snapshot, service, "ready", lambda: [pod for pod in pods if takes_all or pod_rules.is_ready(pod)])
     summary = f"{len(ready)} of {count(len(pods), 'pod')} behind it ready"
     found = [*_wrong_ports(snapshot, service, ready or pods), *_no_address(snapshot, service)]
     entrances = [entrance(snapshot, (ready or pods)[0], port) for port in spec.get("ports") or ()]
     found += [closed for each in entrances if (closed := each.closed(service))]
-    found += pod_network.cut_off(snapshot, ready)
+    found += _shared(snapshot, service, "cut off", lambda: pod_network.cut_off(snapshot, ready))
     if not ready:
-        found += pod_rules.of_many(snapshot, pods) or [_not_yet(snapshot, service, "all its pods are stopping")]
+        of_pods = _shared(snapshot, service, "findings", lambda: pod_rules.of_many(snapshot, pods))
+        found += of_pods or [_not_yet(snapshot, service, "all its pods are stopping")]
     elif has_endpoints is False and not found:
         found.append(_not_yet(snapshot, service, "its endpoints have not been written yet"))
     if found:
@@ -114,15 +126,23 @@ def _no_address(snapshot: Snapshot, service: JsonObject) -> list[Finding]:
     return [Finding(Reason.NO_CONTROLLER, subject(service), cause, evidence, "meanwhile, reach it this way", command)]
 
 
-def _is_served(pod: JsonObject, port: JsonObject) -> bool:
-    """Whether the pod declares that port or has it probed."""
+def _probed(pod: JsonObject) -> list[int | str | None]:
     probes = [
         each.get(f"{kind}Probe") or {}
         for each in meta.spec(pod).get("containers") or ()
         for kind in ("readiness", "liveness")
     ]
-    probed = [(probe.get(how) or {}).get("port") for probe in probes for how in ("httpGet", "tcpSocket", "grpc")]
-    is_probed = isinstance(_target(port), int) and _target(port) in probed
+    return [(probe.get(how) or {}).get("port") for probe in probes for how in ("httpGet", "tcpSocket", "grpc")]
+
+
+def _with_distinct_ports(pods: list[JsonObject]) -> list[JsonObject]:
+    """Return one pod for each combination of declared and probed ports."""
+    return list({repr((_declared(pod), _probed(pod))): pod for pod in pods}.values())
+
+
+def _is_served(pod: JsonObject, port: JsonObject) -> bool:
+    """Whether the pod declares that port or has it probed."""
+    is_probed = isinstance(_target(port), int) and _target(port) in _probed(pod)
     return is_probed or any(_is_target(each, port) for each in _declared(pod))
 
 
@@ -136,9 +156,10 @@ def _wrong_ports(snapshot: Snapshot, service: JsonObject, pods: list[JsonObject]
     leads to."""
     ports, found = meta.spec(service).get("ports") or (), []
     spare = [each for each in _declared(pods[0]) if not any(_is_target(each, port) for port in ports)]
+    distinct = _shared(snapshot, service, "distinct", lambda: _with_distinct_ports(pods))
     for at, port in enumerate(ports):
         target = _target(port)
-        if any(_is_served(pod, port) for pod in pods) or (isinstance(target, int) and not spare):
+        if any(_is_served(pod, port) for pod in distinct) or (isinstance(target, int) and not spare):
             continue
         what = "is not a port that its pods declare" if isinstance(target, int) else "names no port of its pods"
         cause = f"its targetPort {target} {what}"
@@ -155,6 +176,17 @@ def _wrong_ports(snapshot: Snapshot, service: JsonObject, pods: list[JsonObject]
     return found
 
 
+def _template_labels(obj: JsonObject) -> ItemsView[str, str]:
+    return meta.labels(meta.spec(obj).get("template") or {}).items()
+
+
+def _workloads_with(snapshot: Snapshot, namespace: str, selector: Mapping[str, str]) -> Iterator[JsonObject]:
+    """Yield the workloads whose pod template has the selector's rarest label."""
+    for kind in _WORKLOADS:
+        by_label = snapshot.index(kind, namespace, _template_labels)
+        yield from min((by_label.get(label, []) for label in selector.items()), key=len)
+
+
 def _no_pods(snapshot: Snapshot, service: JsonObject) -> list[Finding]:
     namespace, selector = meta.namespace(service), meta.spec(service).get("selector") or {}
     if not selector:
@@ -164,10 +196,13 @@ def _no_pods(snapshot: Snapshot, service: JsonObject) -> list[Finding]:
             snapshot.kubectl(namespace, "set", "selector", subject(service), "KEY=VALUE"),
         )
         return [Finding(Reason.NO_ENDPOINTS, subject(service), cause, (), *next_step)]
-    for each in (each for kind in _WORKLOADS for each in snapshot.all(kind, namespace)):
-        if selector.items() <= meta.labels(meta.spec(each).get("template") or {}).items():
+    for each in _workloads_with(snapshot, namespace, selector):
+        if selector.items() <= _template_labels(each):
             if meta.spec(each).get("replicas") != 0:
-                found = list(workload.judge(snapshot, each).findings)
+                verdict = snapshot.cached(
+                    ("workload", subject(each), namespace), partial(workload.judge, snapshot, each)
+                )
+                found = list(verdict.findings)
                 return found or [_not_yet(snapshot, service, "it has no pods yet")]
             next_step = "give it a pod", about(snapshot, "scale", each, "--replicas=1")
             return [Finding(Reason.NO_ENDPOINTS, subject(service), f"{subject(each)} is scaled to 0", (), *next_step)]
@@ -192,7 +227,8 @@ def _near_miss(
     corrected = []
     for key, value in selector.items():
         rest = {each: selector[each] for each in selector if each != key}
-        if near := nearest(value, [each for each in values.get(key, ()) if each != value]):
+        known = snapshot.cached(("label values", namespace, key), partial(Names, values.get(key, ())))
+        if near := nearest(value, [each for each in known.around(value.lower()).values() if each != value]):
             corrected.append(rest | {key: near})
         corrected += [rest | {other: value} for other in values if other != key and value in values[other]]
     corrected += [{each: selector[each] for each in selector if each != key} for key in selector]
