@@ -155,10 +155,15 @@ async def _resource(api: Client, obj: dict[str, Any]) -> tuple[Resource, bool]:
     built_in = KINDS.kind(group, str(obj["kind"]))
     if built_in is not None:
         return api.resource(group, version, built_in.plural), built_in.namespaced
-    for each in (await discover(api)).resources:
-        if (each.group, each.kind) == (group, obj["kind"]):
-            return api.resource(group, version, each.plural), each.namespaced
-    return await api.resource_of(obj), False
+    resource = None
+    while True:
+        for each in (await discover(api)).resources:
+            if (each.group, each.kind) == (group, obj["kind"]):
+                return api.resource(group, version, each.plural), each.namespaced
+        if resource is not None:
+            return resource, False
+        # This raises NotFound, unless the CRD was established just now. Then discovery knows its scope too.
+        resource = await api.resource_of(obj)
 
 
 def _mark(layout: Layout) -> str:

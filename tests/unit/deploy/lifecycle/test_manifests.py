@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -70,3 +72,26 @@ def test_a_kustomization_is_rejected_with_the_command_that_renders_it(tmp_path: 
     for path in (tmp_path, tmp_path / name):
         with pytest.raises(ManifestError, match=f"`kubectl kustomize {tmp_path} > rendered.yaml`"):
             manifests.read([str(path)])
+
+
+def test_an_object_gets_a_namespace_when_its_crd_has_only_just_been_served(monkeypatch: pytest.MonkeyPatch) -> None:
+    served, applied = [], []
+
+    async def apply(obj: dict, **_: object) -> None:
+        applied.append(obj["metadata"])
+
+    async def resource_of(_: dict) -> SimpleNamespace:
+        served.append(SimpleNamespace(group="example.dev", kind="Widget", plural="widgets", namespaced=True))
+        return SimpleNamespace(apply=apply)
+
+    async def discover(_: object) -> SimpleNamespace:
+        return SimpleNamespace(resources=list(served))
+
+    monkeypatch.setattr(manifests, "discover", discover)
+    widget = {"apiVersion": "example.dev/v1", "kind": "Widget", "metadata": {"name": "one"}}
+    asyncio.run(
+        manifests._apply(
+            SimpleNamespace(resource_of=resource_of, resource=lambda *_: SimpleNamespace(apply=apply)), widget
+        )
+    )
+    assert applied == [{"name": "one", "namespace": "default"}]
