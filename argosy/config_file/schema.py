@@ -14,6 +14,7 @@ from typing import Any
 
 from argosy.config_file.documents import Document, Mistake, Path, shown
 
+MAX_MISTAKES = 100
 _FORMERLY_TEXT = re.compile(r"[yYnN]|0[0-7]*+[89][0-9]*|0o[0-7]+|[0-9]+[eE][-+]?[0-9]+")
 """Unquoted booleans and numbers that earlier releases read as strings. Text fields still accept them."""
 
@@ -117,8 +118,12 @@ class Findings:
         self.mistakes: list[str] = []
         self.lacking: list[str] = []
         self.notes: list[str] = []
+        self._seen: set[str] = set()
 
     def mistake(self, path: Path, text: str) -> None:
+        """Record a mistake. Raises Mistake once there are too many to be worth listing."""
+        if len(self.mistakes) >= MAX_MISTAKES:
+            self.close()
         self._add(self.mistakes, path, text)
 
     def lack(self, path: Path, text: str) -> None:
@@ -131,7 +136,8 @@ class Findings:
     def _add(self, lines: list[str], path: Path, text: str) -> None:
         """Once, though a patch is read for every node."""
         line = f"{self.document.where(path)}: {text}"
-        if line not in lines:
+        if line not in self._seen:
+            self._seen.add(line)
             lines.append(line)
 
     def close(self, skip: bool = False) -> None:

@@ -12,7 +12,8 @@ from typing import Any, Final, NamedTuple
 from argosy.yaml_io import scalars
 from argosy.yaml_io.errors import YamlError
 
-MAX_DEPTH: Final = 256
+MAX_DEPTH: Final = 240
+"""orjson writes at most 255 levels, and managedFields and lists add some to those of an object."""
 MAX_NODES: Final = 1_000_000
 MAX_ALIASED_NODES: Final = 100_000
 MAX_ALIASED_CHARS: Final = 4 << 20

@@ -107,11 +107,25 @@ def _parse_yaml(text: str, builder: Builder) -> Iterator[Parsed]:
     except yaml.MarkedYAMLError as error:
         problem = error.problem or error.context or "invalid syntax"
         if error.problem_mark:  # libyaml puts the end of the input on a line of its own.
-            line = min(error.problem_mark.line + 1, len(text.splitlines()))
+            lines = text.splitlines()
+            line = min(error.problem_mark.line + 1, len(lines))
+            problem += _hint(lines[max(0, line - 2) : line])
         # Since PyYAML 6.0.4, libyaml has a depth limit of its own, which it can reach first.
         raise YamlError(TOO_DEEP if "nesting depth" in problem else problem, line) from None
     except (yaml.YAMLError, ValueError) as error:
         raise YamlError(str(error).partition("\n")[0], line) from None
+
+
+def _hint(lines: list[str]) -> str:
+    """Name what editors and web pages leave in the last of these lines, or the one before, that breaks YAML."""
+    for line in reversed(lines):
+        if line.lstrip(" ").startswith("\t"):
+            return "; indent with spaces, not tabs"
+        if "\xa0" in line:
+            return "; replace the no-break space (U+00A0) in this line or the one above with a space"
+        if line.startswith("```"):
+            return "; remove the Markdown fence (```)"
+    return ""
 
 
 class _Pairs(list[tuple[str, Any]]):

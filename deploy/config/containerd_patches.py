@@ -23,6 +23,14 @@ _CRI: Final = "io.containerd.grpc.v1.cri"
 def read(found: Findings, path: Path, text: str, registries: dict[str, Any]) -> str:
     """What is left of a patch to be merged; registries go to `registries`. What cannot be goes to `found`."""
     try:
+        return _read(found, path, text, registries)
+    except RecursionError:
+        found.mistake(path, "the TOML is nested too deeply")
+        return ""
+
+
+def _read(found: Findings, path: Path, text: str, registries: dict[str, Any]) -> str:
+    try:
         patch = tomllib.loads(text)
     except tomllib.TOMLDecodeError as error:
         found.mistake(path, f"no TOML: {error}")

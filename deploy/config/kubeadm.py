@@ -9,9 +9,10 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
+from functools import lru_cache
 from typing import Any, Final
 
-from argosy.config_file.documents import Mistake, Path, documents
+from argosy.config_file.documents import Document, Mistake, Path, documents
 from argosy.config_file.schema import Findings
 from argosy.deploy.config import checks, features, kubelet
 from argosy.deploy.config.kubelet import DEBUG_FROM, NO_EFFECT, NodePatch, written
@@ -70,7 +71,7 @@ class Patches:
 
     def _read(self, path: Path, text: str) -> Iterator[tuple[str, dict[str, Any]]]:
         try:
-            found = documents("the patch", text)
+            found = _documents(text)
         except Mistake as error:
             self._found.mistake(path, str(error))
             return
@@ -294,3 +295,9 @@ def _flags(process: str) -> dict[str, str]:
     else:
         from argosy.control_plane.scheduler.config import Config as found  # type: ignore[assignment]
     return {item.name: str(item.type) for item in dataclasses.fields(found) if not item.name.startswith(_OWN_WORK)}
+
+
+@lru_cache(maxsize=16)
+def _documents(patch: str) -> list[Document]:
+    """Parse a patch once, although it applies to every node and aliases can repeat it."""
+    return documents("the patch", patch)

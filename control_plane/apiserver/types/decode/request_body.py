@@ -31,7 +31,7 @@ MAX_SHOWN = 30
 MAX_DUPLICATES = 100
 MAX_PATH = 4096
 """Paths are made for every field, and a key of a megabyte may stand over thousands."""
-MAX_DEPTH = 256
+MAX_DEPTH = yaml_io.MAX_DEPTH
 """Deeper nesting is refused (upstream: 10,000): every later pass over an object recurses."""
 
 

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from argosy.control_plane.apiserver.types.decode.request_body import (
+    MAX_DEPTH,
     depth,
     duplicate_fields,
     media_type,
@@ -27,8 +28,6 @@ MERGE_PATCH = "application/merge-patch+json"
 STRATEGIC_MERGE_PATCH = "application/strategic-merge-patch+json"
 APPLY_PATCH = "application/apply-patch+yaml"
 PATCH_TYPES = (JSON_PATCH, MERGE_PATCH, STRATEGIC_MERGE_PATCH, APPLY_PATCH)
-
-MAX_DEPTH = 256
 
 
 @dataclass(slots=True)

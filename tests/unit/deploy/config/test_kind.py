@@ -213,6 +213,8 @@ def test_another_version_is_said_once() -> None:
         ("kubeadmConfigPatches: ['kind: Nonsense']", "kubeadm has no Nonsense"),
         ("kubeadmConfigPatchesJSON6902: [{kind: x}]", "JSON patches are not taken"),
         ("containerdConfigPatches: ['plugins = 3']", "plugins: a table is wanted, not 3"),
+        pytest.param(f"containerdConfigPatches: ['a = {'[' * 3000}']", "nested too deeply", id="deep TOML arrays"),
+        pytest.param(f"containerdConfigPatches: ['{'a.' * 1100}a = 1']", "nested too deeply", id="deep TOML keys"),
         ("containerdConfigPatches: ['[x']", r"containerdConfigPatches\[0\]: no TOML"),
         ("name: dev\nname: dev", "line 4, name: is there a second time, after line 3"),
         ("nodes: [", "invalid YAML"),
@@ -312,3 +314,10 @@ def test_ipv6_is_taken_with_its_ranges_and_addresses() -> None:
 def test_the_addresses_of_node_ports_become_the_proxys_flag() -> None:
     wanted = read('kubeadmConfigPatches: ["{kind: KubeProxyConfiguration, nodePortAddresses: [primary]}"]')
     assert wanted.flags["flag"] == ["proxy:--nodeport-addresses=primary"]
+
+
+def test_mistakes_that_aliases_repeat_are_listed_up_to_a_limit() -> None:
+    fields = ", ".join(f"k{at}: 1" for at in range(200))
+    with pytest.raises(Mistake) as raised:
+        read(f"nodes: [&a {{{fields}}}{', *a' * 200}]")
+    assert str(raised.value).count("there is no such field") == 100

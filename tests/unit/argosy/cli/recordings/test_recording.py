@@ -10,6 +10,8 @@ from pathlib import Path
 
 import pytest
 import yaml
+from hypothesis import given, settings
+from hypothesis import strategies as st
 from typer.testing import CliRunner
 
 from argosy import extra
@@ -172,3 +174,22 @@ def test_it_needs_nothing_of_the_cluster_extra(path: Path) -> None:
     line = [sys.executable, "-c", without, "recording", "show", str(path), "get", "ct"]
     done = subprocess.run(line, capture_output=True, text=True, check=False)
     assert "@daily" in done.stdout, done.stderr
+
+
+@settings(derandomize=True, max_examples=60, deadline=None)
+@given(st.data())
+def test_a_damaged_field_is_shown_or_reported_without_a_traceback(path: Path, data: st.DataObject) -> None:
+    lines = list(file.read(path))
+    holder = data.draw(st.sampled_from(lines))
+    key = data.draw(st.sampled_from(list(holder)))
+    while isinstance(holder[key], dict) and holder[key] and data.draw(st.booleans()):
+        holder, key = holder[key], data.draw(st.sampled_from(list(holder[key])))
+    holder[key] = data.draw(st.sampled_from([..., None, 5, 1e300, "x", [1], {}]))
+    if holder[key] is ...:
+        del holder[key]
+    file.write(damaged := path.with_name("damaged.jsonl"), lines)
+    verb = data.draw(st.sampled_from(["", "get pods", "events", "why", "changes", "diff", "ui"]))
+    words = ["recording", "show", str(damaged), *verb.split()]
+    words = ["ui", str(damaged), "--html", f"{damaged}.html"] if verb == "ui" else words
+    failure = CliRunner().invoke(app_of(words[:1]), words).exception
+    assert failure is None or isinstance(failure, file.RecordingError | ValueError | SystemExit)

@@ -64,3 +64,13 @@ def test_the_token_is_not_on_the_browsers_command_line(tmp_path: Path, monkeypat
     _open_browser("http://127.0.0.1:1/#token=secret", tmp_path)
     assert asked.get(timeout=30) == (tmp_path / "open.html").as_uri()
     assert "url=http://127.0.0.1:1/#token=secret" in (tmp_path / "open.html").read_text()
+
+
+def test_a_page_is_private_and_without_what_an_older_recording_kept() -> None:
+    first, *_ = Run().lines
+    for name, text in (("kept", "token=hunter2"), ("clean", "token=(left out)")):
+        file.write(name, [first, {"type": "log", "t": first["t"], "source": "stdout", "text": text}])
+        Path(f"{name}.html").touch(mode=0o644)
+        ui(name, "--html", f"{name}.html")
+    assert Path("kept.html").read_text() == Path("clean.html").read_text()
+    assert Path("kept.html").stat().st_mode & 0o777 == 0o600

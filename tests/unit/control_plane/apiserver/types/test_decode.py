@@ -208,3 +208,8 @@ def test_repeated_fields_are_named_within_bounds():
     assert len(found) == bodies.MAX_DUPLICATES
     assert max(map(len, found)) < 2 * bodies.MAX_PATH
     assert len(decode(b"a: 1\n" * MANY, "application/yaml").duplicates) == bodies.MAX_DUPLICATES
+
+
+@pytest.mark.parametrize("media", ["application/json", "application/yaml"])
+def test_a_body_too_deep_to_store_with_its_managed_fields_is_rejected(media: str) -> None:
+    assert "exceeded max depth" in _refusal(b'{"a":' * 253 + b"1" + b"}" * 253, media).message
