@@ -22,8 +22,8 @@ from tests.root import ROOT
 
 RESOLUTIONS = {"lowest": "lowest-direct", "newest": "highest"}
 EXTRAS = ("cluster", "keda", "aws", "gcp", "azure")
-TOOLS = ("pytest", "pytest-timeout", "hypothesis", "dnslib", "confluent-kafka", "moto", "flask-cors")
-"""What the tests below need from the dev extra. These are always as new as the libraries allow."""
+TOOLS = ("pip", "pytest", "pytest-timeout", "hypothesis", "dnslib", "confluent-kafka", "moto", "flask-cors")
+"""What the tests below need beyond the libraries. These are always as new as the libraries allow."""
 
 _API_SERVER = "control_plane/apiserver"
 _TRIGGERS = "control_plane/autoscaler/event_driven/triggers"
