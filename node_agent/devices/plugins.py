@@ -16,6 +16,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from argosy import background, logs
+from argosy.errors import message_of
 from argosy.host import Clock
 from argosy.node_agent.devices.inventory import Device
 from argosy.node_agent.plugins.plugin import Plugin, PluginError
@@ -128,7 +129,7 @@ class DevicePlugins:
         if plugin.name in self._following:
             self._following[plugin.name].cancel()
         following = self._follow(plugin.name, source, client)
-        self._following[plugin.name] = background.essential(following, f"devices {plugin.name}")
+        self._following[plugin.name] = background.spawn(following, f"devices {plugin.name}")
         log.info("device plug-in registered", resource=plugin.name, endpoint=plugin.endpoint)
 
     async def deregister(self, plugin: Plugin) -> None:
@@ -145,6 +146,9 @@ class DevicePlugins:
             self._lose(resource, source, "it has ended its list")
         except Unexpected as error:
             self._lose(resource, source, error.cause)
+        except Exception as error:  # Its devices must not stay on offer while nobody follows them.
+            self._lose(resource, source, message_of(error))
+            raise
         finally:
             await client.close()
 

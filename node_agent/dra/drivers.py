@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Callable, Coroutine
+import functools
+from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Final
 
 from argosy import background, logs
@@ -103,7 +104,10 @@ class Drivers:
         service = next(name for name in plugin.versions if name in SERVICES)
         channel = self._network.dial(f"unix:{plugin.endpoint}")
         connection = Connection(plugin.name, service, channel, self._clock, self._calls)
-        self._connections[plugin.name, plugin.endpoint] = connection, _start(self._watch(connection), plugin.name)
+        self._connections[plugin.name, plugin.endpoint] = (
+            connection,
+            _start(functools.partial(self._watch, connection), plugin.name),
+        )
         self._review(plugin.name)
         self._came()
 
@@ -141,7 +145,7 @@ class Drivers:
                 wipe.cancel()
         elif driver not in self._wipes:
             self._health.forget_driver(driver)
-            self._wipes[driver] = _start(self._wipe(driver), driver)
+            self._wipes[driver] = _start(functools.partial(self._wipe, driver), driver)
 
     async def _wipe(self, driver: str) -> None:
         while True:
@@ -158,5 +162,5 @@ class Drivers:
                 self._store.keep(KIND, driver, None)
 
 
-def _start(job: Coroutine[object, object, None], driver: str) -> asyncio.Task[None]:
-    return background.essential(job, f"driver {driver}")
+def _start(job: Callable[[], Awaitable[None]], driver: str) -> asyncio.Task[None]:
+    return background.keep_running(job, f"driver {driver}")

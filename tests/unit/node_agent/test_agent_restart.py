@@ -4,6 +4,8 @@ import asyncio
 
 import pytest
 
+from argosy.background import EssentialTaskFailed
+from argosy.node_agent.hollow.hollow_agent import hollow_agent
 from argosy.node_agent.runtime.interface import State
 from argosy.node_agent.runtime.shield import finish_despite_cancel
 from argosy.objects import conditions
@@ -12,6 +14,19 @@ from tests.scene import scene
 from tests.unit.node_agent.node_world import NODE, World, make_pod, play
 
 READY = {"name": "main", "image": "busybox:1", "readinessProbe": {"httpGet": {"port": 80}, "periodSeconds": 5}}
+
+
+@scene(play)
+async def test_the_agent_ends_when_its_relister_fails(world: World) -> None:
+    await world.stop()
+    agent = hollow_agent(NODE, "10.77.3.1", world.host, world.client, world.runtime)
+
+    async def fail() -> None:
+        raise KeyError("a bug")
+
+    setattr(agent.relister, "run", fail)  # noqa: B010
+    with pytest.raises(EssentialTaskFailed, match="'relist' failed"):
+        await asyncio.wait_for(agent.run(), 60)
 
 
 @scene(play)
