@@ -30,13 +30,13 @@ _TRIGGERS = "control_plane/autoscaler/event_driven/triggers"
 UNIT_TESTS = (
     "test_library_internals.py",
     "deploy/machine/test_kubectl.py",
-    *(f"argosy/{name}" for name in ("test_extra.py", "test_pki.py", "cel", "wire/http2/test_headers.py")),
+    *(f"argosy/{name}" for name in ("test_extra.py", "test_pki.py", "cel", "yaml_io", "wire/http2/test_headers.py")),
     *(
         f"argosy/{name}"
         for name in ("wire/test_http.py", "wire/test_rpc.py", "cli/test_app.py", "cli/test_app_help.py")
     ),
     *(f"{_API_SERVER}/edges/rest/test_{name}.py" for name in ("authorities", "bodies", "connections", "http2")),
-    *(f"{_API_SERVER}/edges/rest/test_{name}.py" for name in ("long_lists", "yaml_text")),
+    *(f"{_API_SERVER}/edges/rest/test_{name}.py" for name in ("long_lists", "watches")),
     f"{_API_SERVER}/edges/streaming/test_routes.py",
     f"{_API_SERVER}/types/patch/test_json_patch.py",
     f"{_API_SERVER}/types/schema/test_definitions.py",

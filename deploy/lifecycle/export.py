@@ -22,7 +22,7 @@ from typing import Final
 
 from argosy.client import Client
 from argosy.deploy.linux import cgroups
-from argosy.deploy.machine import packages
+from argosy.deploy.machine import kubectl, packages
 from argosy.deploy.spec.layout import Layout
 from argosy.errors import UserError
 from argosy.kinds import ALL
@@ -179,8 +179,10 @@ def machine_facts(version: str) -> str:
 
 def _first_line(command: list[str]) -> str:
     try:
+        if command[0] == "kubectl":
+            kubectl.which()  # This verifies the packaged one before it runs.
         done = subprocess.run(command, capture_output=True, text=True, timeout=30, check=False)
-    except (OSError, subprocess.TimeoutExpired) as error:
+    except (OSError, subprocess.TimeoutExpired, kubectl.ChecksumMismatch) as error:
         return f"{command[0]}: {error}"
     return f"{command[0]}: {next(iter((done.stdout or done.stderr).splitlines()), '')}"
 

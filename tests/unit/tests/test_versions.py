@@ -1,0 +1,9 @@
+"""`make test-versions` is not part of `make test`, so a test file that moves must not break it unnoticed."""
+
+from tests import versions
+from tests.root import ROOT
+
+
+def test_every_test_that_it_names_exists() -> None:
+    paths = [versions.CLUSTER_TEST, *(f"tests/unit/{path}" for path in versions.UNIT_TESTS)]
+    assert [path for path in paths if not (ROOT / path).exists()] == []
