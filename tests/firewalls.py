@@ -10,6 +10,14 @@ def docker(iptables: str = "iptables") -> str:
 """
 
 
+DOCKER_REMOVAL = """
+iptables -P FORWARD ACCEPT
+iptables -D FORWARD -j DOCKER-USER
+iptables -D FORWARD -i docker0 -j ACCEPT
+iptables -X DOCKER-USER
+"""
+
+
 def ufw(iptables: str = "iptables") -> str:
     """Return the script for ufw with its defaults. `ufw allow` appends to the chain `ufw-user-input`."""
     name = "ufw6" if iptables.startswith("ip6") else "ufw"

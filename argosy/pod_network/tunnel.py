@@ -147,10 +147,15 @@ class Tunnel:
         change("ip", [*addresses, f"link set {TUNNEL} up"])
 
 
+def far_ends() -> dict[str, Address]:
+    """Return the addresses of the tunnel's other ends, by their MAC addresses. Raises KernelError."""
+    (entries,) = show("bridge", f"fdb show dev {TUNNEL}")
+    return {item["mac"]: ipaddress.ip_address(item["dst"]) for item in entries if "dst" in item}
+
+
 def _keep_ends(ends: Collection[Address], versions: Collection[int]) -> None:
     """From a route's gateway to a MAC, and from that to the far end. Nothing is learnt, and nothing flooded."""
-    (entries,) = show("bridge", f"fdb show dev {TUNNEL}")
-    known = {item["mac"]: ipaddress.ip_address(item["dst"]) for item in entries if "dst" in item}
+    known = far_ends()
     wanted = {mac_of(end): end for end in ends}
     lines = [f"fdb del {mac} dev {TUNNEL}" for mac in known.keys() - wanted.keys()]
     lines += [f"fdb replace {mac} dev {TUNNEL} dst {end}" for mac, end in wanted.items() if known.get(mac) != end]

@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import ipaddress
 from collections.abc import Iterator
+from typing import Final
 
 from argosy.deploy.spec.addon_objects import METRICS_PORT, WEBHOOK_PORT
 from argosy.deploy.spec.cluster import ClusterConfig
@@ -23,6 +24,9 @@ from argosy.pod_network.firewall.flows import Block, Flow, Link
 
 Port = tuple[str, int, str]
 """Protocol, number and purpose."""
+VXLAN: Final[Port] = ("udp", tunnel.PORT, "VXLAN")
+MAX_TUNNEL_ENDS: Final = 20
+"""Bounds the work and the message in a large cluster."""
 
 
 def applies_to(config: ClusterConfig) -> bool:
@@ -66,6 +70,9 @@ def _flows(config: ClusterConfig, link: Link) -> Iterator[Flow]:
     is_beside_server = link.address in _server_addresses(config)
     for port in (*(() if is_beside_server else _ports_for_pods(config)), *_ports_for_machines(config, link)):
         yield flows.to_port(link, *port)
+    if tunnel.is_there():
+        for end in sorted(tunnel.far_ends().values())[:MAX_TUNNEL_ENDS]:
+            yield flows.from_peer(flows.to_port(link, *VXLAN), str(end))
     if config.has_control_plane and config.has_own_cni and tunnel.has_link(POD_BRIDGE):
         for port in _ports_for_pods(config):
             yield flows.to_port(link, *port, from_pods=True)
@@ -89,9 +96,9 @@ def _ports_for_machines(config: ClusterConfig, link: Link) -> Iterator[Port]:
     if config.endpoint is not None:
         yield from (("tcp", port, "etcd") for port in (ETCD_CLIENT_PORT, ETCD_PEER_PORT))
         yield from (("tcp", METRICS_PORT, "metrics server"), ("tcp", WEBHOOK_PORT, "autoscaler webhook"))
-    has_far_peers = len(link.peer_cidrs) > 1 or tunnel.is_there()
-    if config.cni == "vxlan" or (config.has_own_cni and has_far_peers):
-        yield "udp", tunnel.PORT, "VXLAN"
+    has_far_server = len(link.peer_cidrs) > 1
+    if not tunnel.is_there() and (config.cni == "vxlan" or (config.has_own_cni and has_far_server)):
+        yield VXLAN
 
 
 def _server_addresses(config: ClusterConfig) -> list[str]:

@@ -68,7 +68,8 @@ def _ufw(block: Block) -> list[str]:
     allow = "prepend allow" if "-user-" in block.chain else "allow"  # The first matching rule wins.
     if flow.port:
         return [f"ufw {allow} from {cidr} to any port {flow.port} proto {flow.protocol}" for cidr in flow.sources]
-    return [f"ufw route {allow} from {pods}", f"ufw route {allow} to {pods}"]
+    # Naming the bridge also keeps ufw from skipping the rule as a duplicate of `ufw route deny from CIDR`.
+    return [f"ufw route {allow} in on {POD_BRIDGE} from {pods}", f"ufw route {allow} out on {POD_BRIDGE} to {pods}"]
 
 
 def _firewalld(block: Block) -> list[str]:

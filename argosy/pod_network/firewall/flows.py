@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from argosy.places import POD_BRIDGE, TUNNEL
@@ -59,7 +59,7 @@ def pod_flows(link: Link) -> list[Flow]:
     pods, bridge, outside = [rules.addresses(link.pod_cidr)], [POD_BRIDGE], [link.device, TUNNEL]
     packets = {
         "traffic between pods": _packet(link, saddr=pods, daddr=pods, iifname=bridge, oifname=bridge),
-        "traffic from pods": _packet(link, saddr=pods, iifname=bridge, oifname=outside),
+        "traffic from pods": _packet(link, saddr=pods, daddr=_peers(link), iifname=bridge, oifname=outside),
         "traffic to pods": _packet(link, saddr=pods, daddr=pods, iifname=outside, oifname=bridge),
     }
     return [Flow(description, link, "forward", packet) for description, packet in packets.items()]
@@ -93,6 +93,12 @@ def to_port(link: Link, protocol: str, port: int, purpose: str, *, from_pods: bo
     return Flow(
         description, link, "input", packet, (link.pod_cidr,) if from_pods else link.peer_cidrs, protocol, port
     )
+
+
+def from_peer(flow: Flow, address: str) -> Flow:
+    """Narrow the connections to a port down to those of one machine."""
+    packet = {**flow.packet, "saddr": [rules.addresses(address)]}
+    return replace(flow, description=f"{flow.description} from {address}", packet=packet, sources=(address,))
 
 
 def blocked(flows: Iterable[Flow], tables: Sequence[Table]) -> list[Block]:

@@ -22,6 +22,7 @@ from argosy.deploy.linux.polling import wait_until
 from argosy.host import RealClock
 from argosy.places import TUNNEL
 from argosy.testing import Cluster, CommandFailed
+from tests import firewalls
 from tests.e2e import clients
 from tests.e2e.machines import GATEWAY, Machine, deployment, segment
 
@@ -170,6 +171,21 @@ def test_logs_and_exec_go_through_the_api_server(joined: Site, web: list[dict]) 
         name = pod["metadata"]["name"]
         assert joined.kubectl("logs", name) == "up\n"
         assert joined.kubectl("exec", name, "--", "hostname").strip() == name
+
+
+def test_pods_keep_their_network_when_rules_are_flushed_and_docker_starts(joined: Site, web: list[dict]) -> None:
+    def tables(machine: Machine) -> set[str]:
+        return set(re.findall(r"\S+ (?:argosy|kube-proxy)\S*", machine.run("nft", "list", "tables").stdout))
+
+    before = {number: tables(machine) for number, machine in joined.machines.items()}
+    for machine in joined.machines.values():
+        machine.run("sh", "-ec", "nft flush ruleset" + firewalls.docker())
+    assert wait_until(lambda: all(before[number] <= tables(joined.machines[number]) for number in before), 5.0, 0.2)
+    for pod in web:
+        asking = ("exec", pod["metadata"]["name"], "--", "timeout", "3", "wget", "-qO-", "http://web/")
+        joined.cluster.eventually(lambda asking=asking: joined.kubectl(*asking, check=False)[:4], equals="web-")
+    for machine in joined.machines.values():
+        machine.run("sh", "-ec", firewalls.DOCKER_REMOVAL)
 
 
 def test_pods_get_out_under_their_machines_address(joined: Site, web: list[dict]) -> None:

@@ -75,6 +75,19 @@ def test_a_start_is_refused_until_the_printed_commands_are_run(rules: str) -> No
     assert commands(DUAL_STACK) == commands(SERVER) == []
 
 
+def test_the_tunnel_port_must_be_open_to_each_machine_at_the_other_end() -> None:
+    shell(firewalls.ufw() + "iptables -A ufw-user-input -s 10.9.0.0/24 -j ACCEPT")
+    shell("ip link add argosy.vxlan type vxlan id 1 dstport 4789")
+    shell("bridge fdb add 02:00:00:00:00:09 dev argosy.vxlan dst 10.9.1.7")
+    assert commands(SERVER) == ["ufw allow from 10.9.1.7 to any port 4789 proto udp"]
+
+
+def test_pods_that_may_reach_only_each_other_are_blocked() -> None:
+    shell(firewalls.ufw() + "iptables -A ufw-user-forward -d 10.244.0.0/16 -j ACCEPT")
+    shell("iptables -A ufw-user-forward -s 10.244.0.0/16 -j DROP")
+    assert commands(NODE)[0] == "ufw route prepend allow in on cni0 from 10.244.0.0/16"
+
+
 def test_firewalld_gets_commands_for_the_zone_of_the_interface() -> None:
     shell(firewalls.FIREWALLD)
     found = commands(NODE)
