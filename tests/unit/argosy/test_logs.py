@@ -17,7 +17,9 @@ def run(path: Path, code: str) -> str:
 
 
 def test_a_log_rotates_and_keeps_three_older_files(tmp_path: Path) -> None:
-    assert run(tmp_path / "x.log", "logs.MAX_FILE_BYTES = 50\nfor n in range(6): log.info('line', n=n)") == ""
+    assert (
+        run(tmp_path / "x.log", "logs.log_file.MAX_FILE_BYTES = 50\nfor n in range(6): log.info('line', n=n)") == ""
+    )
     assert [path.read_text()[-4:] for path in sorted(tmp_path.iterdir())] == ["n=5\n", "n=4\n", "n=3\n", "n=2\n"]
 
 
