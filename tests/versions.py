@@ -26,10 +26,12 @@ TOOLS = ("pip", "pytest", "pytest-timeout", "hypothesis", "dnslib", "confluent-k
 """What the tests below need beyond the libraries. These are always as new as the libraries allow."""
 
 _API_SERVER = "control_plane/apiserver"
-_TRIGGERS = "control_plane/autoscaler/event_driven/triggers"
+_MACHINE = "deploy/machine"
+_EVENT_DRIVEN = "control_plane/autoscaler/event_driven"
+_TRIGGERS = f"{_EVENT_DRIVEN}/triggers"
 UNIT_TESTS = (
     "test_library_internals.py",
-    "deploy/machine/test_kubectl.py",
+    f"{_MACHINE}/test_kubectl.py",
     *(f"argosy/{name}" for name in ("test_extra.py", "test_pki.py", "cel", "yaml_io", "wire/http2/test_headers.py")),
     *(
         f"argosy/{name}"
@@ -41,7 +43,7 @@ UNIT_TESTS = (
     f"{_API_SERVER}/types/patch/test_json_patch.py",
     f"{_API_SERVER}/types/schema/test_definitions.py",
     *(f"{_TRIGGERS}/test_{name}.py" for name in ("redis", "kafka", "mysql", "postgresql", "rabbitmq")),
-    "control_plane/autoscaler/event_driven/scaled_objects/test_modifiers.py",
+    f"{_EVENT_DRIVEN}/scaled_objects/test_modifiers.py",
     *(f"control_plane/autoscaler/clouds/test_{name}.py" for name in ("aws", "azure", "gce")),
     "control_plane/dns",
 )

@@ -23,6 +23,7 @@ from argosy.deploy.linux.children import Running
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.supervisor import adoption
+from argosy.places import which
 
 START: Final = (sys.executable, "-P", "-m", "argosy.cli", "start", "--wait", "2m", "--name")
 RETRY_PAUSES_S: Final = (5.0, 30.0, 120.0)
@@ -68,7 +69,8 @@ class Service:
             if _exits(supervisor, pause_s):
                 return self._exit_code(supervisor)
             is_ready = self._start_cluster()
-        self._notify("The cluster is running." if is_ready else "The cluster was not ready; see `argosy status`.")
+        not_ready = f"The cluster was not ready; see `argosy status{which(self._layout.name)}`."
+        self._notify("The cluster is running." if is_ready else not_ready)
         _exits(supervisor)
         return self._exit_code(supervisor)
 

@@ -22,6 +22,8 @@ def test_every_test_is_in_one_session() -> None:
     files = [path.relative_to(ROOT) for path in (ROOT / "tests").rglob("test_*.py")]
     assert len(files) > 100
     for path in files:
+        if path.is_relative_to("tests/host"):
+            continue  # These need a VM, and run in `make test-host`.
         having = [arguments for arguments in SESSIONS.values() if chosen(path, arguments)]
         markers = sorted(item[item.index("-m") + 1] if "-m" in item else "" for item in having)
         assert markers in (["apart", "not apart"], [""]), path
