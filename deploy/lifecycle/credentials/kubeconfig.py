@@ -14,7 +14,7 @@ import stat
 from collections.abc import Iterator
 from typing import Any, Final
 
-from argosy import yaml_io
+from argosy import atomic_file, yaml_io
 from argosy.deploy.linux import locks
 from argosy.deploy.spec.layout import Layout
 from argosy.errors import UserError
@@ -149,20 +149,11 @@ def _write(file: str, config: Content) -> None:
 
 def _replace(file: str, text: str, before: os.stat_result | None) -> None:
     """At once, so that nobody reads a half, and a full disk leaves the old one."""
-    temporary = f"{file}.argosy-new"
-    with contextlib.suppress(FileNotFoundError):
-        os.unlink(temporary)
-    fd = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
-    try:
-        with os.fdopen(fd, "w", encoding="utf-8") as stream:
-            if before is not None:
-                os.fchown(fd, before.st_uid, before.st_gid)
-                os.fchmod(fd, stat.S_IMODE(before.st_mode))
-            stream.write(text)
-        os.rename(temporary, file)
-    except OSError:
-        os.unlink(temporary)
-        raise
+    with atomic_file.replacing(file, 0o600, suffix=".argosy-new") as stream:
+        if before is not None:
+            os.fchown(stream.fileno(), before.st_uid, before.st_gid)
+            os.fchmod(stream.fileno(), stat.S_IMODE(before.st_mode))
+        stream.write(text.encode())
 
 
 @contextlib.contextmanager
