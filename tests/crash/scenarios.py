@@ -1,0 +1,293 @@
+"""For every command that changes something: how to run it, undo it, and see what it has done."""
+
+from __future__ import annotations
+
+import base64
+import json
+import re
+import shutil
+import subprocess
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from argosy import pki
+from argosy.deploy.lifecycle import launch
+from argosy.deploy.lifecycle.credentials import user_kubeconfigs
+from argosy.deploy.lifecycle.store import store_members
+from argosy.deploy.lifecycle.store.cluster_service import Store
+from argosy.deploy.linux import netns
+from argosy.deploy.network.network import topology_of
+from argosy.deploy.spec.layout import AGENT_PORT
+from argosy.host import real_host
+from argosy.recording import file as recording_file
+from argosy.testing import run
+from tests.crash.sites import Site
+from tests.crash.sweep import Scenario
+from tests.e2e import clients
+
+SMALL = "up --nodes 1 --stores 1 --no-uplink --store-disk 256Mi --port {port}"
+API_ONLY = "up --api-only --port {port} --hollow-nodes 1 --manifests {in}/objects.yaml"
+JOIN = "join {server} --token {token} --node-name joined"
+VIRTUAL_IP = "10.9.0.100"
+
+READ_ONLY = {
+    "addons list", "chaos status", "clusters", "doctor", "export logs", "image list", "logs", "node list",
+    "recording show", "service url", "status", "store get", "store keys", "store members", "store watch",
+    "token list", "ui", "why",
+}  # fmt: skip
+"""They change no cluster."""
+NOT_SWEPT = {
+    "addons enable": "It is another name for `addons add`.",
+    "addons disable": "It is another name for `addons remove`.",
+    "envtest-assets": "It writes programs into a directory, and no cluster is involved.",
+    "examples": "It copies files into a directory, and no cluster is involved.",
+    "setup": "It installs packages, and no cluster is involved.",
+    "image from-packages": "It builds an archive; `--load` then does what `image load` does.",
+    "node exec": "It becomes the user's command.",
+    "node cp": "It runs tar and, like cp, may leave a partial copy of the user's files.",
+}
+
+
+def kubectl(site: Site, *words: str) -> str:
+    line = [clients.newest(), f"--kubeconfig={site.kubeconfig}", f"--cache-dir={site.directory}/cache", *words]
+    return run(line).stdout
+
+
+def exec_works(site: Site) -> None:
+    """Assert that the pod of the small cluster runs, without waiting for it."""
+    assert kubectl(site, "exec", "sleeper", "--", "echo", "up") == "up\n"
+
+
+def kubelet_listens(site: Site) -> None:
+    assert netns.accepts(site.namespace, site.values["address"], AGENT_PORT)
+
+
+def await_healthy(site: Site) -> None:
+    """Wait for a process that a fault has ended. `launch.await_well` does not wait in a cluster that had faults."""
+    shutil.rmtree(site.layout.chaos, ignore_errors=True)
+    launch.await_well(site.layout)
+
+
+def remove_output(site: Site) -> None:
+    Path(site.values["out"], "saved").unlink()
+
+
+def is_readable_recording(site: Site) -> bool:
+    path = Path(site.values["out"], "saved")
+    return path.exists() and list(recording_file.read(path))[-1]["type"] == "end"
+
+
+def faults(site: Site) -> object:
+    """Return the faults that Argosy lists, and their effects as the machine shows them."""
+    listed = [item["what"] for item in json.loads(site.ask("chaos", "status", "-o", "json")[1])["faults"]]
+    lan = ["ip", "netns", "exec", site.layout.namespace("lan")]
+    shown = "".join(
+        subprocess.run([*lan, *line], capture_output=True, text=True, check=False).stdout
+        for line in (("nft", "--stateless", "list", "ruleset"), ("tc", "qdisc"), ("bridge", "link"))
+    )
+    rules = sorted(re.findall(r"drop|netem|tbf|d-[\w-]+(?=:)", shown))
+    controls = {
+        path.name: path.read_bytes()
+        for path in Path(site.layout.controls("")).glob("*.*")
+        if path.suffix == ".hold" or any(path.read_bytes())
+    }
+    pids = {item["name"]: item["pid"] for item in launch.status(site.layout, memory=False)["processes"]}
+    paused = bool(pids["scheduler-1"]) and "(stopped)" in _read(f"/proc/{pids['scheduler-1']}/status")
+    fillers = len(list(Path(site.layout.store("etcd-1")).glob(".argosy-chaos-fill*")))
+    return listed, rules, controls, paused, fillers
+
+
+def fault(line: str, **named: object) -> Scenario:
+    return Scenario(f"chaos {line}", **{"undo": ["chaos heal"], "observe": faults, **named})
+
+
+def registry_hosts(site: Site) -> str:
+    return site.run("node exec node-1 -- cat /etc/containerd/certs.d/example.test/hosts.toml")
+
+
+def etcd_members(site: Site) -> list[tuple[str, bool]]:
+    """Return each member's peer URL, and whether it is a learner, as etcd lists them."""
+    found: list[tuple[str, bool]] = []
+
+    async def ask(store: Store) -> None:
+        found.extend((member.peerURLs[0], member.isLearner) for member in await store.members())
+
+    store_members._ask(site.layout, topology_of(site.layout, launch.current(site.layout)), ask)
+    return sorted(found)
+
+
+def resizing(line: str, undo: Sequence[str] = (), **named: Any) -> Scenario:
+    return Scenario(line, undo, observe=etcd_members, **named)
+
+
+def tokens(site: Site) -> list[str]:
+    return [item["token"] for item in json.loads(site.ask("token", "list", "-o", "json")[1])]
+
+
+def new_token(site: Site) -> None:
+    site.values["doomed"] = site.run("token create").split()[-1]
+
+
+def unit(site: Site) -> object:
+    """Return the unit files, and what the stand-in for systemctl has loaded, enabled and started."""
+    return {
+        str(path.relative_to(site.directory)): path.read_text() for path in site.directory.glob("systemd/*/*.service")
+    }
+
+
+def age_certificates(site: Site) -> None:
+    """Make two certificates due for renewal, by replacing them with ones whose life is nearly over."""
+    authority = pki.Authority(pki.KeyPair.read(f"{site.layout.pki}/ca"), real_host())
+    for name, user in (("admin", "kubernetes-admin"), ("dns", "system:kube-dns")):
+        path = f"{site.layout.pki}/{name}"
+        key = pki.KeyPair.read(path).key
+        authority.issue(user, organizations=["system:masters"], key=key, life_s=100.0).write(path)
+    user_kubeconfigs.renew(site.layout)
+
+
+def certificates_are_renewed(site: Site) -> None:
+    (user,) = yaml.safe_load(site.kubeconfig.read_text())["users"]
+    copy = base64.b64decode(user["user"]["client-certificate-data"])
+    for certificate in (
+        copy,
+        *(pki.KeyPair.read(f"{site.layout.pki}/{name}").certificate for name in ("admin", "dns")),
+    ):
+        begin_s, end_s = pki.validity(certificate)
+        assert end_s - begin_s > 86_400
+
+
+def unpack_stored(site: Site) -> None:
+    shutil.copytree(site.directory / "in" / "cluster", site.layout.state, symlinks=True)
+
+
+def _read(path: str) -> str:
+    try:
+        return Path(path).read_text()
+    except OSError:
+        return ""
+
+
+ALL = [
+    # A small cluster that is running, with one pod.
+    Scenario("stop", ["start", exec_works], sample=1),
+    Scenario("start", ["stop"], prepare=["stop"], restore=["start"], verify=exec_works),
+    Scenario(
+        "up --registry example.test=http://10.77.0.9:2 --snapshots",
+        ["up --registry example.test=http://10.77.0.9:1", "addons remove snapshots"],
+        prepare=["up --registry example.test=http://10.77.0.9:1"],
+        observe=lambda site: site.listed_as() == "running" and registry_hosts(site),
+        label="up with changed flags",
+    ),
+    Scenario("node add", ["node remove node-2 --force"], sample=1),
+    Scenario("node remove node-2", ["node add"], prepare=["node add"], restore=["node remove node-2 --force"]),
+    Scenario("node crash node-1", ["node start node-1"]),
+    Scenario(
+        "node start node-1",
+        ["node crash node-1"],
+        prepare=["node crash node-1"],
+        restore=["node start node-1"],
+        verify=exec_works,
+    ),
+    Scenario("addons add snapshots", ["addons remove snapshots"]),
+    Scenario(
+        "addons remove snapshots",
+        ["addons add snapshots"],
+        prepare=["addons add snapshots"],
+        restore=["addons remove snapshots"],
+    ),
+    Scenario("record start", ["record stop"]),
+    Scenario("record stop", ["record start"], prepare=["record start"], restore=["record stop"]),
+    Scenario(
+        "record save {out}/saved",
+        [remove_output],
+        prepare=["record start"],
+        restore=["record stop"],
+        observe=is_readable_recording,
+    ),
+    Scenario("export kubeconfig --merge"),
+    Scenario(
+        "-m argosy.deploy.lifecycle.credentials.renewal",
+        [age_certificates],
+        prepare=[age_certificates],
+        restore=["up"],
+        verify=certificates_are_renewed,
+        label="certificate renewal",
+    ),
+    Scenario("image load {in}/image.tar", ["image remove crash.test/loaded:1"], reports=False),
+    Scenario(
+        "image remove crash.test/loaded:1",
+        ["image load {in}/image.tar"],
+        prepare=["image load {in}/image.tar"],
+        restore=["image remove crash.test/loaded:1"],
+        reports=False,
+    ),
+    Scenario("backup {out}/saved", [remove_output]),
+    fault("pause scheduler-1 --for 1h"),
+    fault("partition node-1"),
+    fault("loss node-1 --percent 1"),
+    fault("delay node-1 --by 1ms"),
+    fault("rate node-1 --to 100mbit"),
+    fault("fill-disk etcd-1 --percent 60"),
+    fault("slow-disk etcd-1 --by 1ms"),
+    fault("skew-clock scheduler-1 --by 1s"),
+    fault("kill scheduler-1 --hold", undo=["chaos heal", await_healthy]),
+    Scenario("chaos restart scheduler-1", [await_healthy]),
+    Scenario("chaos random --seed 1 --duration 3s --faults 1 --kinds loss", ["chaos heal"], reports=False),
+    Scenario(
+        "chaos heal",
+        ["chaos pause scheduler-1 --for 1h"],
+        prepare=["chaos pause scheduler-1 --for 1h"],
+        restore=["chaos heal"],
+        observe=faults,
+    ),
+    resizing("store add", ["store remove etcd-2"]),
+    resizing("store remove etcd-2", ["store add"], prepare=["store add"], restore=["store remove etcd-2"]),
+    resizing("store replace etcd-2", prepare=["store add"], restore=["store remove etcd-2"]),
+    resizing("up --stores 3", ["up --stores 1"], prepare=["store add", "store remove etcd-2"]),
+    # No cluster.
+    Scenario(API_ONLY, ["down"], site="empty", sample=2, label="up --api-only"),
+    Scenario("down", [API_ONLY], prepare=[API_ONLY], site="empty", label="down of --api-only"),
+    Scenario("stop", ["start"], prepare=[API_ONLY], site="empty", label="stop of --api-only"),
+    Scenario("up --like-kind --stores 1 --no-uplink --port {port}", ["down"], site="empty", label="up"),
+    Scenario("down", [SMALL], prepare=[SMALL], site="empty"),
+    Scenario(
+        "restore {in}/backup",
+        ["down"],
+        prepare=[SMALL, "image load {in}/image.tar", "backup {in}/backup", "down"],
+        site="empty",
+    ),
+    Scenario(
+        "start", ["down", unpack_stored], prepare=[unpack_stored], site="stored", label="start of a stored format"
+    ),
+    Scenario("service install", ["service remove"], site="systemd", observe=unit, reports=False),
+    Scenario(
+        "service remove",
+        ["service install"],
+        prepare=["service install"],
+        site="systemd",
+        observe=unit,
+        reports=False,
+    ),
+    # Several machines.
+    Scenario("server", ["down"], site="machine"),
+    Scenario("token create", site="server"),
+    Scenario(
+        "token delete {doomed}",
+        [new_token],
+        prepare=[new_token],
+        site="server",
+        observe=lambda site: site.values["doomed"].partition(".")[0] in tokens(site),
+    ),
+    Scenario(JOIN, ["down"], site="second", verify=kubelet_listens, label="join"),
+    Scenario("server --join {server} --token {server_token}", ["down"], site="second", label="server --join"),
+    Scenario(
+        "down",
+        ["server --join {server} --token {server_token}"],
+        prepare=["server --join {server} --token {server_token}"],
+        site="second",
+        label="down of a control plane",
+    ),
+]
