@@ -396,6 +396,7 @@ async def edge(pki: Pki, pod: dict[str, Any], node: dict[str, Any]) -> AsyncIter
     tls.load_cert_chain(*serving)
     await web.TCPSite(runner, "127.0.0.1", 0, ssl_context=tls).start()
     context = ssl.create_default_context(cafile=pki.ca)
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # The default from Python 3.13 on; Go clients are not strict.
     try:
         yield Edge(dialer, pki, f"https://127.0.0.1:{runner.addresses[0][1]}", context)
     finally:
