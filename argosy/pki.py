@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from argosy import atomic_file
+from argosy.files import atomic_file
 from argosy.host import Host
 
 AUTHORITY_S = 3650 * 86400.0

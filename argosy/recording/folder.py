@@ -10,7 +10,7 @@ from typing import Final
 
 import msgspec
 
-from argosy import atomic_file
+from argosy.files import atomic_file
 from argosy.recording.file import VERSION, RecordingError
 
 SETTINGS: Final = "recording.json"

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 from argosy.deploy.images.catalog import Catalog
@@ -26,9 +26,9 @@ UNKNOWN: Final = ""
 class ImportFailed(UserError):
     """containerd did not accept images from one archive."""
 
-    def __init__(self, node: str, archive: str, names: list[str], reason: str) -> None:
-        super().__init__(f"{node}: cannot import {', '.join(names)} from {archive}: {reason}")
-        self.archive, self.names = archive, names
+    def __init__(self, message: str, archive: str = "", names: Sequence[str] = ()) -> None:
+        super().__init__(message)
+        self.archive, self.names = archive, list(names)
 
 
 def builtin_archive(layout: Layout) -> str:
@@ -75,7 +75,8 @@ def sync(layout: Layout, catalog: Catalog, node: str, ctr: Ctr) -> list[ImportFa
         except RuntimeUnavailable:
             raise
         except CtrError as error:
-            failures.append(ImportFailed(node, archive, names, str(error)))
+            message = f"{node}: cannot import {', '.join(names)} from {archive}: {error}"
+            failures.append(ImportFailed(message, archive, names))
             versions |= dict.fromkeys(names, UNKNOWN)
     _write_checkpoint(layout, node, versions)
     return failures

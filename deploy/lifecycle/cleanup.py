@@ -13,7 +13,6 @@ import shutil
 import signal
 from collections.abc import Callable
 
-from argosy import atomic_file
 from argosy.deploy.linux import cgroups, children, netns
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.network.network import every_network
@@ -21,6 +20,7 @@ from argosy.deploy.nodes import loop_devices, mount_leftovers
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import is_supervisor
 from argosy.errors import UserError
+from argosy.files import atomic_file
 
 KILL_TIMEOUT_S = 10.0
 REMOVED = "removed"

@@ -14,7 +14,6 @@ from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any, Final
 
-from argosy import atomic_file
 from argosy.deploy.spec import restore_marker
 from argosy.deploy.spec.layout import (
     CLUSTER_CIDR,
@@ -27,6 +26,7 @@ from argosy.deploy.spec.layout import (
 )
 from argosy.deploy.spec.port_mapping import PortMapping
 from argosy.errors import UserError
+from argosy.files import atomic_file
 from argosy.ip_families import Family, family_of, host_port
 from argosy.places import RUN_ROOT, STATE_ROOT, which
 

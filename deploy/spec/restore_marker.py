@@ -14,9 +14,8 @@ import os
 from collections.abc import Iterator
 from dataclasses import asdict, dataclass
 
-from argosy import atomic_file
-from argosy.daemon import open_files
 from argosy.deploy.spec.layout import Layout
+from argosy.files import atomic_file, open_files
 
 
 @dataclass(frozen=True)

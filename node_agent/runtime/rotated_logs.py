@@ -11,7 +11,7 @@ import shutil
 import tempfile
 from typing import Final
 
-from argosy import atomic_file
+from argosy.files import atomic_file
 
 PACKED: Final = ".gz"
 _GONE: Final = " (deleted)"

@@ -62,9 +62,9 @@ def save(
     name: NameOption = DEFAULT_NAME,
 ) -> None:
     """Write what is recorded so far, of a stopped or broken cluster too, without Secrets' data and tokens."""
-    from argosy import atomic_file
     from argosy.deploy.lifecycle import export, recording
     from argosy.deploy.spec.layout import Layout
+    from argosy.files import atomic_file
 
     if os.path.lexists(file):
         raise ValueError(f"{file} is there already: give another name")

@@ -14,8 +14,6 @@ from contextlib import closing, contextmanager, suppress
 from dataclasses import replace
 from typing import Final
 
-from argosy import atomic_file
-from argosy.daemon import open_files
 from argosy.daemon.flags import parse
 from argosy.deploy.images import local_registry
 from argosy.deploy.join import discovery
@@ -34,6 +32,7 @@ from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.port_mapping import PortMapping
 from argosy.deploy.spec.restore_marker import Marker
 from argosy.deploy.spec.topology import LOOPBACK
+from argosy.files import atomic_file, open_files
 from argosy.host import real_host
 from argosy.objects import times
 from argosy.objects.load_balancer import LEASE_NAMESPACE

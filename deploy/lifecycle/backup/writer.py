@@ -9,9 +9,9 @@ import tarfile
 from collections.abc import Callable, Iterator
 from typing import IO, Final
 
-from argosy.daemon import open_files
 from argosy.deploy.lifecycle.backup import checksum, tar_members
 from argosy.deploy.lifecycle.backup.errors import BackupError
+from argosy.files import open_files
 
 CHUNK_BYTES: Final = 1 << 20
 MAX_DEPTH: Final = 500

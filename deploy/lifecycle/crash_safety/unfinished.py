@@ -16,11 +16,11 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any, Final
 from urllib.parse import quote
 
-from argosy import atomic_file
 from argosy.deploy.linux import children
 from argosy.deploy.spec import restore_marker
 from argosy.deploy.spec.layout import Layout
 from argosy.errors import UserError
+from argosy.files import atomic_file
 from argosy.places import which
 
 STARTS: Final = ("up", "server", "join")

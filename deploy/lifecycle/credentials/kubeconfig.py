@@ -14,10 +14,11 @@ import stat
 from collections.abc import Iterator
 from typing import Any, Final
 
-from argosy import atomic_file, yaml_io
+from argosy import yaml_io
 from argosy.deploy.linux import locks
 from argosy.deploy.spec.layout import Layout
 from argosy.errors import UserError
+from argosy.files import atomic_file
 from argosy.places import context_name as context_name
 
 Content = dict[str, Any]

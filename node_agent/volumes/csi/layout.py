@@ -23,7 +23,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from argosy import atomic_file, logs
+from argosy import logs
+from argosy.files import atomic_file
 from argosy.node_agent.volumes.csi.source import DEVICES, OWN_FOLDER, VOLUMES
 from argosy.objects import storage
 

@@ -18,8 +18,8 @@ import stat
 from collections.abc import Iterator
 from typing import Final
 
-from argosy.daemon.open_files import HANDLE, data_ranges, entries, extended_attributes, opened, path_of
-from argosy.daemon.open_files import sync_file_system as _sync_file_system
+from argosy.files.open_files import HANDLE, data_ranges, entries, extended_attributes, opened, path_of
+from argosy.files.open_files import sync_file_system as _sync_file_system
 
 FICLONE: Final = 0x40049409
 CHUNK_BYTES: Final = 16 << 20
