@@ -1,1 +1,1 @@
-"""The wires: HTTP, gRPC and streams become calls of the pipeline."""
+"""The API server's network front ends, which turn HTTP, gRPC and streaming requests into pipeline calls."""

@@ -1,1 +1,1 @@
-"""What is stored and served: the store, its cache, and which resources there are."""
+"""The API server's state: etcd storage, the watch cache and the table of served resources."""

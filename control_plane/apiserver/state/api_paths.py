@@ -1,6 +1,6 @@
-"""API paths: `/api/v1/namespaces/NS/pods/NAME/log` and its kin, taken apart.
+"""Parses resource paths such as `/api/v1/namespaces/NS/pods/NAME/log`, including the deprecated `/watch/` forms.
 
-Rules: k8s.io/apiserver `endpoints/request/requestinfo.go`. The old `/watch/` forms are understood too.
+Upstream: k8s.io/apiserver `endpoints/request/requestinfo.go`.
 """
 
 from __future__ import annotations
@@ -25,14 +25,15 @@ class ApiPath:
 
 
 def parse(path: str, *, tails: bool = False) -> ApiPath | None:
-    """What a path names; clients come to the same ones again and again."""
+    """Parse a resource path as `_parse` does. Short paths are cached, since clients repeat them."""
     return _parse_again(path, tails) if len(path) <= KEPT_CHARS else _parse(path, tails)
 
 
 def _parse(path: str, tails: bool) -> ApiPath | None:
-    """None when the path names no resource. `tails`: anything may follow a subresource, not only of `proxy`.
+    """Parse a resource path, or return None if it does not name a resource.
 
-    Where anything may follow, another server reads the path next: one in Go, which takes `%2F` for a slash.
+    Normally only `proxy` may be followed by more segments. With `tails`, any subresource may. That mode is for paths
+    that a Go server will read next, so it also treats `%2F` as a slash, as Go does.
     """
     parts = unquote(path).strip("/").split("/") if tails else [unquote(part) for part in path.strip("/").split("/")]
     if parts[0] == "api" and len(parts) >= 3:
@@ -44,7 +45,7 @@ def _parse(path: str, tails: bool) -> ApiPath | None:
     watch = parts[0] == "watch"
     if watch:
         parts = parts[1:]
-    # Behind `proxy` an empty part is the business of who is asked.
+    # Empty segments are allowed only after `proxy`, where the backend interprets them.
     if not parts or not all(parts[: 5 if parts[0] == "namespaces" else 3]):
         return None
     found = _resource(group, version, parts, tails)

@@ -1,6 +1,7 @@
-"""Discovery: which groups, versions and resources there are, in the plain and the aggregated form.
+"""Builds the discovery documents that list API groups, versions and resources, in legacy and aggregated form.
 
-Shapes: apimachinery meta/v1 (APIVersions, APIGroupList, APIResourceList) and apidiscovery.k8s.io v2 (KEP-3352).
+The formats are apimachinery meta/v1 (APIVersions, APIGroupList, APIResourceList) and apidiscovery.k8s.io v2
+(KEP-3352).
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ GROUP_ORDER: Final = (
 
 
 class Discovery:
-    """Built from the resources when asked, anew after a custom resource came or went."""
+    """Builds discovery documents on demand and caches them until the set of served resources changes."""
 
     def __init__(self, resources: Resources, address: str) -> None:
         self._resources = resources
@@ -57,14 +58,14 @@ class Discovery:
         return body
 
     def groups(self) -> list[tuple[str, Sequence[str]]]:
-        """Named groups with their versions, in upstream's order."""
+        """Return the groups other than the core group, with their versions, in upstream's order."""
         found = self._resources.groups()
         builtin = [group for group in GROUP_ORDER if group in found]
         rest = sorted(group for group in found if group not in GROUP_ORDER)
         return [(group, found[group]) for group in (*builtin, *rest) if group]
 
     def core_versions(self) -> bytes:
-        """GET /api."""
+        """Return the body of GET /api."""
         return self._made.get("/api") or self._once(
             "/api",
             {
@@ -75,7 +76,7 @@ class Discovery:
         )
 
     def group_list(self) -> bytes:
-        """GET /apis."""
+        """Return the body of GET /apis."""
         self._refresh()
         return self._made.get("/apis") or self._once(
             "/apis",
@@ -87,14 +88,14 @@ class Discovery:
         )
 
     def group(self, name: str) -> bytes | None:
-        """GET /apis/GROUP."""
+        """Return the body of GET /apis/GROUP, or None if the group is not served."""
         versions = self._resources.groups().get(name)
         if not name or versions is None:
             return None
         return orjson.dumps({"kind": "APIGroup", "apiVersion": "v1", **_group(name, versions)})
 
     def resources(self, group: str, version: str) -> bytes | None:
-        """GET /api/v1 or /apis/GROUP/VERSION."""
+        """Return the body of GET /api/v1 or /apis/GROUP/VERSION, or None if the group version is not served."""
         self._refresh()
         key = f"{group}/{version}"
         if key in self._made:
@@ -117,7 +118,7 @@ class Discovery:
         )
 
     def aggregated(self, core: bool, version: str) -> tuple[bytes, str]:
-        """(body, ETag) of GET /api or /apis as apidiscovery.k8s.io `version` (v2, v2beta1)."""
+        """Return (body, ETag) of aggregated discovery for /api (if `core`) or /apis. `version` is v2 or v2beta1."""
         self._refresh()
         key = f"aggregated/{core}/{version}"
         body = self._made.get(key)
@@ -158,7 +159,7 @@ def _group(name: str, versions: Sequence[str]) -> JsonObject:
 
 
 def _storage_hash(served: ServedResource) -> str:
-    """Clients compare it to notice that the stored version changed."""
+    """Return the storageVersionHash, which clients compare to detect a change of the storage version."""
     import base64
 
     text = f"{served.kind.group}/{served.kind.version}/{served.kind.kind}"

@@ -1,4 +1,4 @@
-"""Lists as JSON bytes, joined from those of their objects, for both edges."""
+"""Builds the JSON of lists from their items' cached JSON, for both REST and gRPC."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from argosy.objects.types import JsonObject
 
 
 def list_json(answer: ListAnswer) -> bytes:
-    """The list as JSON, joined from the objects' own bytes, which are copied once."""
+    """Return a list's JSON by joining its items' cached bytes, without encoding them again."""
     served, metadata = answer.served, list_metadata(answer)
     head = orjson.dumps({"kind": served.kind.list_kind, "apiVersion": served.api_version, "metadata": metadata})
     texts = list(answer.texts()) or [b""]
@@ -19,7 +19,7 @@ def list_json(answer: ListAnswer) -> bytes:
 
 
 def list_metadata(answer: ListAnswer) -> JsonObject:
-    """meta/v1 ListMeta."""
+    """Return a list's meta/v1 ListMeta."""
     metadata: JsonObject = {"resourceVersion": answer.resource_version} if answer.resource_version else {}
     if answer.continue_:
         metadata["continue"] = answer.continue_

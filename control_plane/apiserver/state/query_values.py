@@ -1,4 +1,4 @@
-"""Booleans and numbers as queries write them, read as upstream reads them."""
+"""Parses boolean and integer query parameters exactly as upstream does."""
 
 from __future__ import annotations
 
@@ -9,12 +9,15 @@ MAX_INT64 = (1 << 63) - 1
 
 
 def boolean(text: str) -> bool:
-    """Every text but these is true, even an empty one (apimachinery `runtime.Convert_Slice_string_To_bool`)."""
+    """Parse a boolean. Anything but "0" and "false" is true, even an empty string.
+
+    Upstream: apimachinery `runtime.Convert_Slice_string_To_bool`.
+    """
     return text.lower() not in ("0", "false")
 
 
 def integer(text: str) -> int:
-    """A 64-bit number. Raises ApiError 400 with Go's words."""
+    """Parse a signed 64-bit integer. Raises ApiError 400, with Go's error message, if it is invalid."""
     digits = text[1:] if text[:1] in ("+", "-") else text
     if not digits.isascii() or not digits.isdigit():
         raise errors.bad_request(f'strconv.ParseInt: parsing "{text}": invalid syntax')

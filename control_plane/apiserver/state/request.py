@@ -1,6 +1,6 @@
-"""What a call to the API is, once a wire has been left behind: who asks for what, with which options.
+"""The protocol-independent form of an API request and its result.
 
-REST and gRPC build a `Request`; the pipeline answers with an `Answer`, a `ListAnswer` or a `WatchAnswer`.
+REST and gRPC build a `Request`, and the pipeline returns an `ObjectAnswer`, a `ListAnswer` or a `WatchAnswer`.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from argosy.control_plane.apiserver.access.flow.priority_level import Flow
 
 MAX_WARNINGS: Final = 256
-"""Fewer fit into an answer's headers."""
+"""The limit on warnings per request, which is already more than fit in a response's headers."""
 
 
 @dataclass(frozen=True)
@@ -44,7 +44,7 @@ class PatchType(Enum):
 
 @dataclass(frozen=True)
 class ListOptions:
-    """meta/v1 ListOptions as sent; `list_options.py` says what they mean together."""
+    """The meta/v1 ListOptions as the client sent them. `list_options.py` interprets their combinations."""
 
     label_selector: str = ""
     field_selector: str = ""
@@ -52,11 +52,11 @@ class ListOptions:
     resource_version_match: str = ""
     limit: int = 0
     limit_bytes: int = 0
-    """Of our own wire, which has a limit of its own: about so much is given at a time, at any resourceVersion."""
+    """For gRPC, whose messages are limited in size: the approximate size of a page, at any resourceVersion."""
     metadata_only: bool = False
-    """Also of our own wire: what is given of each object is its outline."""
+    """For gRPC: return only each object's outline (see `Entry.outline`)."""
     without_managed_fields: bool = False
-    """Likewise."""
+    """For gRPC: return objects without their managedFields."""
     fail_early: bool = False
     """For gRPC: a watch from a resourceVersion that is too old or in the future fails with a status code."""
     continue_: str = ""
@@ -69,10 +69,10 @@ class WriteOptions(NamedTuple):
     dry_run: bool = False
     field_manager: str = ""
     field_validation: str = ""
-    """Ignore, Warn, Strict; empty is Warn."""
+    """Ignore, Warn or Strict. Empty means Warn."""
     force: bool | None = None
     unknown_dry_run: tuple[str, ...] = ()
-    """Values of dryRun that mean nothing, for the refusal."""
+    """The dryRun values if any of them is unsupported, kept for the validation error."""
 
 
 NO_LIST_OPTIONS: Final = ListOptions()
@@ -83,29 +83,29 @@ NO_WRITE_OPTIONS: Final = WriteOptions()
 class Request:
     user: User
     verb: str
-    """get, list, watch, create, update, patch, delete, deletecollection."""
+    """One of get, list, watch, create, update, patch, delete and deletecollection."""
     served: ServedResource
     namespace: str = ""
     name: str = ""
     subresource: str = ""
     body: bytes = b""
     read_body: Callable[[], Awaitable[bytes]] | None = None
-    """Where the body is still to come: it is only taken of those who may ask. Raises ApiError."""
+    """Reads a body that has not arrived yet. It is called only after authorization, and can raise ApiError."""
     content_type: str = "application/json"
     patch_type: PatchType | None = None
     options: ListOptions = NO_LIST_OPTIONS
     write: WriteOptions = NO_WRITE_OPTIONS
     delete_options: JsonObject | None = None
-    """DeleteOptions from the query; the body's are merged over them."""
+    """DeleteOptions from the query string. Those in the body override them."""
     user_agent: str = ""
     warnings: list[str] = field(default_factory=list)
-    """What the answer is to warn of; `Warning` headers on REST."""
+    """Warnings for the client, which REST sends as `Warning` headers."""
     audit: Record | None = None
-    """Where the audit log wants to know of it."""
+    """The audit record, or None if the request is not audited."""
     size: int = 0
-    """Of the JSON that it is about, as far as it is known: `offload` works on large objects beside the loop."""
+    """The JSON size in bytes of the object involved, as far as known. `offload` moves large ones to a thread."""
     flow: Flow | None = None
-    """What it belongs to by its FlowSchema; set on its way."""
+    """The priority and fairness flow, set once the request has been matched to a FlowSchema."""
 
     def __post_init__(self) -> None:
         self.size = max(self.size, len(self.body))
@@ -116,7 +116,7 @@ class Request:
 
 
 class ObjectAnswer(NamedTuple):
-    """One object; `raw` is its JSON, `code` the HTTP code."""
+    """A result with one object. `raw` is its JSON, and `code` is the HTTP status code."""
 
     obj: JsonObject
     raw: bytes
@@ -132,7 +132,7 @@ class ListAnswer:
     remaining: int | None = None
 
     def objects(self) -> Iterator[JsonObject]:
-        """As the version that was asked for has them."""
+        """Iterate over the objects, converted to the requested API version."""
         served = self.served
         if served.is_stored_form:
             return map(attrgetter("obj"), self.entries)
@@ -140,7 +140,7 @@ class ListAnswer:
         return (entry.form(convert, version)[0] for entry in self.entries)
 
     def texts(self) -> Iterator[bytes]:
-        """Their JSON."""
+        """Iterate over the objects' JSON in the requested API version."""
         served = self.served
         if served.is_stored_form:
             return map(attrgetter("raw"), self.entries)
@@ -155,7 +155,7 @@ class WatchAnswer:
 
 
 class WatchItem(NamedTuple):
-    """An event of a watch: a `CachedEvent`, or a bookmark or error with its own object."""
+    """One watch event: a `CachedEvent`, a bookmark's object or an error's Status."""
 
     item: CachedEvent | None = None
     bookmark: JsonObject | None = None

@@ -1,6 +1,6 @@
-"""The resources that this server serves: every kind in every version, with its place in the store and its cache.
+"""The table of served resources: every kind in every API version, with its etcd key prefix and its watch cache.
 
-The table is made from `argosy.kinds.ALL` at start; custom resources are added and removed while it runs.
+It is built from `argosy.kinds.ALL` at startup, and custom resources are added and removed at runtime.
 """
 
 from __future__ import annotations
@@ -25,15 +25,15 @@ INDEXED_FIELDS: Final = {
 
 
 def prefix_of(kind: Kind) -> str:
-    """The store's prefix of a kind's keys."""
+    """Return the prefix of a kind's keys in etcd."""
     return f"{ROOT}{kind.group}/{kind.plural}/" if kind.group else f"{ROOT}{kind.plural}/"
 
 
 class Custom(Protocol):
-    """How the objects of a custom resource are kept (`crd.custom_codec`)."""
+    """Converts a custom resource's objects between their stored and served versions (`crd.custom_codec`)."""
 
     terminating: bool
-    """No new objects are taken."""
+    """True while the CRD is being deleted, when no new objects can be created."""
 
     async def prepare(self, entries: Iterable[Entry], api_version: str) -> None: ...
 
@@ -54,13 +54,13 @@ class ServedResource:
     group: str
     version: str
     convert: Version | None
-    """None: served as it is stored."""
+    """The conversion from and to the storage version, or None if this is the storage version."""
     cache: ResourceCache
-    """Empty for virtual kinds."""
+    """The watch cache, shared by all versions. It stays empty for virtual kinds."""
     custom: Custom | None = None
-    """Of custom resources, whose kind is that of one version."""
+    """The codec of a custom resource, whose `kind` describes only this version. None for built-in resources."""
     listed: bool = True
-    """In discovery; not while its definition waits for the authority of its conversion webhook."""
+    """Whether discovery lists the resource. False while its CRD awaits the CA bundle of its conversion webhook."""
 
     @cached_property
     def api_version(self) -> str:
@@ -68,7 +68,7 @@ class ServedResource:
 
     @cached_property
     def is_stored_form(self) -> bool:
-        """Objects are served as they are stored; custom ones may be in any version."""
+        """Whether objects are served unconverted. Never true of custom ones, which may be stored in any version."""
         return self.convert is None and self.custom is None
 
     @cached_property
@@ -77,7 +77,7 @@ class ServedResource:
 
     @property
     def fields(self) -> Mapping[str, FieldGetter]:
-        """Field selector labels of this version."""
+        """The field selector labels of this version, with their getters."""
         if self.convert is not None and self.convert.fields is not None:
             return self.convert.fields
         return self.kind.fields
@@ -107,7 +107,7 @@ class ServedResource:
 
 
 class Resources:
-    """Look-ups by (group, version, plural); iteration in registration order."""
+    """The served resources, keyed by (group, version, plural) and iterated in registration order."""
 
     def __init__(self, kinds: Iterable[Kind]) -> None:
         self._table: dict[tuple[str, str, str], ServedResource] = {}
@@ -115,12 +115,12 @@ class Resources:
         self._stored: dict[tuple[str, str], ServedResource] = {}
         self._groups: dict[str, list[str]] | None = None
         self.generation = 0
-        """Counts what is added and removed: what is made from the table is made anew then."""
+        """Incremented on every addition and removal, so that data derived from the table can be invalidated."""
         for kind in kinds:
             self.add(kind)
 
     def add(self, kind: Kind) -> ServedResource:
-        """Serve a kind in all its versions; gives the stored one."""
+        """Serve a kind in all its versions, and return the resource of its storage version."""
         self.generation += 1
         fields: dict[str, FieldGetter] = {
             name: kind.fields[name]
@@ -138,7 +138,7 @@ class Resources:
         return stored
 
     def put(self, stored: ServedResource, served: Iterable[ServedResource]) -> None:
-        """Serve a custom resource, in the place of what was served of it. `stored` may be in no served version."""
+        """Add or replace a custom resource. The storage version `stored` need not be among the served versions."""
         self.remove(stored.group, stored.plural)
         self._stored[stored.group, stored.plural] = stored
         for item in served:
@@ -164,18 +164,18 @@ class Resources:
         return self._by_kind.get((group, version, kind))
 
     def storage_resource(self, group: str, plural: str) -> ServedResource | None:
-        """A resource as it is stored, whatever versions are served."""
+        """Return a resource in its storage version, whether or not that version is served."""
         return self._stored.get((group, plural))
 
     def require(self, group: str, plural: str) -> ServedResource:
-        """A resource that the server itself needs. Raises LookupError when no such kind is there."""
+        """Return a resource that the server depends on, in its storage version. Raises LookupError if missing."""
         found = self._stored.get((group, plural))
         if found is None:
             raise LookupError(f"the kind {plural}.{group} is not served")
         return found
 
     def caches(self) -> Iterator[ResourceCache]:
-        """The caches to feed: one per stored kind."""
+        """Yield the caches that the feeder must fill, one for each kind that is stored in etcd."""
         for served in self._stored.values():
             if not served.kind.virtual:
                 yield served.cache
@@ -187,7 +187,7 @@ class Resources:
         return (served for served in self._table.values() if served.listed)
 
     def groups(self) -> Mapping[str, Sequence[str]]:
-        """Served groups with their versions, best first: the core group first, versions as Kubernetes ranks them."""
+        """Return the served groups in registration order, each with its versions in Kubernetes' priority order."""
         if self._groups is None:
             found: dict[str, list[str]] = {}
             for served in self.listed():
@@ -201,7 +201,7 @@ class Resources:
 
 
 def version_rank(version: str) -> tuple[int, int, int]:
-    """v2 before v1 before v1beta2 before v1beta1 before v1alpha1 (k8s.io/apimachinery `pkg/version`)."""
+    """Return a sort key that orders v2, v1, v1beta2, v1beta1, v1alpha1 (k8s.io/apimachinery `pkg/version`)."""
     body = version.removeprefix("v")
     for stage, word in enumerate(("", "beta", "alpha")):
         major, found, minor = body.partition(word) if word else (body, "", "")

@@ -1,8 +1,8 @@
-"""Where a Service's servers are: its ready endpoints' addresses, for what the API server itself asks.
+"""Resolves a Service to the addresses of its ready endpoints, for requests that the API server itself makes.
 
-Webhooks and aggregated APIs name a Service. Its VIP only works where a proxy runs, and the API server runs on no
-node, so it dials the endpoints (as upstream with `--enable-aggregator-routing`; rules: k8s.io/apiserver
-`pkg/util/proxy`, ResolveEndpoint).
+Webhooks and aggregated APIs are addressed by Service. A ClusterIP works only where kube-proxy runs, and the API
+server does not run on a node, so it dials the endpoints directly. Upstream does the same with
+`--enable-aggregator-routing` (ResolveEndpoint in k8s.io/apiserver `pkg/util/proxy`).
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from argosy.objects.endpoint_slice import SERVICE_LABEL
 from argosy.objects.types import JsonObject
 
 Address = tuple[str, int]
-"""Host, port."""
+"""A host and a port."""
 
 
 class ServiceEndpoints:
@@ -26,7 +26,10 @@ class ServiceEndpoints:
         self._rng = rng
 
     def resolve(self, namespace: str, name: str, port: int) -> list[Address]:
-        """Every ready address, from a random one on, at least one. Raises ApiError 404, 503."""
+        """Return all ready addresses of a Service port, rotated to start at a random one.
+
+        Raises ApiError 404 if the Service does not exist, and 503 if it has no such port or no ready endpoints.
+        """
         entry = self._services.get(f"{namespace}/{name}")
         if entry is None:
             raise errors.not_found("", "services", name)
@@ -45,7 +48,7 @@ class ServiceEndpoints:
     def addresses(
         self, namespace: str, name: str, port_name: str, accept: Callable[[JsonObject], bool] = bool
     ) -> list[Address]:
-        """The ready addresses of one of a service's ports, of those endpoints that `accept` agrees to."""
+        """Return the addresses of a named Service port, from the ready endpoints for which `accept` is true."""
         found: list[Address] = []
         for entry in self._slices.select(namespace):
             if meta.labels(entry.obj).get(SERVICE_LABEL) != name or entry.obj.get("addressType") == "FQDN":
@@ -57,7 +60,7 @@ class ServiceEndpoints:
 
 
 def port_name_of(spec: JsonObject, number: int) -> str | None:
-    """The name of a service's port, by its number; None when it has no such port."""
+    """Return the name of the Service port with this number, or None if there is no such port."""
     for port in spec.get("ports") or ():
         if port.get("port") == number:
             return str(port.get("name") or "")
@@ -72,7 +75,7 @@ def _slice_port(item: JsonObject, name: str) -> int | None:
 
 
 def _ready(item: JsonObject, accept: Callable[[JsonObject], bool]) -> list[str]:
-    """A condition that is not set counts as ready (discovery/v1)."""
+    """Return the addresses of a slice's ready, accepted endpoints. An unset condition means ready (discovery/v1)."""
     return [
         str(endpoint["addresses"][0])
         for endpoint in item.get("endpoints") or ()

@@ -1,1 +1,1 @@
-"""What objects are, as functions of their input: schemas, bodies, patches, protobuf, expressions."""
+"""Stateless operations on API objects: schemas, body decoding, patches, managed fields, protobuf, OpenAPI and CEL."""

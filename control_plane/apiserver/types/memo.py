@@ -1,5 +1,7 @@
-"""Results that are asked for again and again, where `functools.lru_cache` does not fit: the key is not the
-arguments, or the results are forgotten when something changes."""
+"""A small bounded cache for cases where `functools.lru_cache` does not fit.
+
+Use it when the key is not the function's arguments, or when the cache must be cleared on a change.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +12,7 @@ V = TypeVar("V")
 
 
 class Memo(dict[K, V]):
-    """A dict that begins anew when it is full, so that a hit costs no bookkeeping. Threads may share it."""
+    """A dict that is cleared when it is full, so that a hit needs no bookkeeping. Threads may share it."""
 
     __slots__ = ("_most",)
 
@@ -19,7 +21,7 @@ class Memo(dict[K, V]):
         self._most = most
 
     def keep(self, key: K, value: V) -> V:
-        """Gives `value` back."""
+        """Store `value` under `key` and return it."""
         if len(self) >= self._most:
             self.clear()
         self[key] = value

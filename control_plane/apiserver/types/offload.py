@@ -1,14 +1,14 @@
-"""Long work on one object, done beside the event loop, so that everybody else's requests go on meanwhile.
+"""Runs CPU-heavy work on large objects in threads, so that the event loop keeps serving other requests.
 
-Decoding, checking and bookkeeping take some microseconds for each value, and a body of 3 MiB has a million. A piece
-of work cannot be interrupted, so nobody may have to wait until another's ends:
+Decoding, validation and managedFields take microseconds per value, and a 3 MiB body has a million values. A job
+cannot be interrupted, so jobs are scheduled to keep one user from blocking the others:
 
-- Callers take turns, and each has one piece under way at a time, however many wait.
-- Of one caller's requests the oldest comes first. What is decoded of them is thirty times as large as their bodies,
-  and Python's search for garbage stops everything while it goes through all of that: few shall be half done.
-- Pieces that can take seconds have threads of their own, one more than a single caller can fill.
+- Users take turns, and each has one job running at a time, however many are queued.
+- A user's oldest request goes first, so that few are half done. Decoded objects are thirty times the size of their
+  bodies, and Python's garbage collector pauses everything while it scans them.
+- Jobs that can take seconds have their own pool, with one more thread than a single user can occupy.
 
-There are no more threads than that: the interpreter runs one at a time, and the loop waits for each that wants to.
+There are no more threads than that, because the GIL runs one at a time and the event loop waits for each.
 """
 
 from __future__ import annotations
@@ -26,35 +26,38 @@ from typing import Any, Final, TypeVar
 from weakref import WeakValueDictionary
 
 LARGE_BYTES: Final = 32 << 10
-"""What is smaller takes less long than it would have to wait."""
+"""Work on less JSON than this runs inline, because it is quicker than waiting for a thread."""
 HUGE_BYTES: Final = 256 << 10
-"""What is larger can take seconds."""
+"""Work on more JSON than this can take seconds, and uses the pool for long jobs."""
 SWITCH_S: Final = 0.00005
-"""For so long the loop waits for a thread, each time that both want to run. It does with each 16 KiB that it reads or
-writes by TLS: with ten times as much, others waited two seconds while sixty bodies of 2.6 MB came in."""
+"""The GIL switch interval, which is how long the event loop waits for a thread whenever both are runnable.
+
+The loop pays it for every 16 KiB of TLS that it reads or writes. At ten times this value, sixty concurrent 2.6 MB
+bodies delay other requests by two seconds.
+"""
 
 T = TypeVar("T")
 Piece = tuple[int, int, Future[Any], Callable[[], Any]]
-"""The number of its request, its own, and the work."""
+"""A queued job: its request's number, its own number, its future and its function."""
 
 _numbers: Final = count()
 _request: ContextVar[tuple[str, int]] = ContextVar("request", default=("", 0))
-"""Whom the current task works for, and the request's number. Nobody: the server itself."""
+"""The user and request number that the current task works for. An empty user is the server itself."""
 
 
 def begin(caller: str) -> None:
-    """What the current task has done from now on is of a new request of this user."""
+    """Attribute the current task's offloaded work from now on to a new request by `caller`."""
     _request.set((caller, next(_numbers)))
 
 
 class FairExecutor:
-    """Threads whose work is chosen by whose turn it is, not by who came first."""
+    """A thread pool that serves callers round-robin rather than in order of submission."""
 
     def __init__(self, name: str, threads: int) -> None:
         self._threads = ThreadPoolExecutor(threads, name, partial(sys.setswitchinterval, SWITCH_S))
         self._lock = threading.Lock()
         self._waiting: dict[str, list[Piece]] = {}
-        """A heap for each caller, in the order of their turns."""
+        """A heap of jobs for each caller. The dict's order is the order of their turns."""
         self._served: set[str] = set()
 
     def submit(self, caller: str, request: int, work: Callable[[], T]) -> Future[T]:
@@ -65,7 +68,7 @@ class FairExecutor:
         return future
 
     def _serve(self) -> None:
-        """Work until nothing may begin: who waits for an own piece to end is served by the thread that does it."""
+        """Run jobs until none can start. A job queued behind its caller's running job is picked up when that ends."""
         while (turn := self._take()) is not None:
             caller, (_, _, future, work) = turn
             if future.set_running_or_notify_cancel():
@@ -92,8 +95,10 @@ _LONG: Final = FairExecutor("aside-long", 2)
 
 
 async def run(size: int, work: Callable[[], T]) -> T:
-    """What `work` gives or raises. `size` is that of the JSON it goes through; it may change only what nobody else
-    sees, and it is not ended when its caller is."""
+    """Run `work` and return its result, in a thread if `size`, the bytes of JSON that it processes, is large.
+
+    `work` must not modify shared state, and it runs to completion even if the calling task is cancelled.
+    """
     if size < LARGE_BYTES:
         return work()
     turns = _SHORT if size < HUGE_BYTES else _LONG
@@ -101,11 +106,13 @@ async def run(size: int, work: Callable[[], T]) -> T:
 
 
 _lines: Final[WeakValueDictionary[tuple[asyncio.AbstractEventLoop, str], asyncio.Lock]] = WeakValueDictionary()
-"""By caller, as long as one of their tasks waits."""
+"""A lock per event loop and caller, kept only while one of the caller's tasks is in `turn`."""
 
 
 async def turn(caller: str) -> None:
-    """Wait before a piece of work that is done on the loop itself: of a caller's tasks one goes on in a round of the
-    loop, however many wait. Nothing is held afterwards, so a client that reads slowly keeps nobody waiting."""
+    """Wait before doing heavy work on the event loop, so that each caller runs one such task per loop iteration.
+
+    No lock is held after this returns, so a client that reads slowly blocks no other request.
+    """
     async with _lines.setdefault((asyncio.get_running_loop(), caller), asyncio.Lock()):
         await asyncio.sleep(0)

@@ -1,1 +1,1 @@
-"""The Kubernetes REST API over HTTPS: paths and headers to pipeline requests, answers to bodies."""
+"""Serves the Kubernetes REST API over HTTPS: builds pipeline requests and encodes their results as responses."""

@@ -1,4 +1,8 @@
-"""The HTTPS server: every request goes through `Rest._respond`, and ends in an answer or a Status, never a trace."""
+"""The HTTPS server of the REST API.
+
+Every request, over HTTP/1.1 or HTTP/2, goes through `Rest._respond`, which authenticates, audits and dispatches it. A
+failure reaches the client as a Status, never as a traceback.
+"""
 
 from __future__ import annotations
 
@@ -46,9 +50,9 @@ SHUTDOWN_S: Final = 2.0
 MAX_FIELD_BYTES: Final = 64 << 10
 BACKLOG: Final = 1024
 UNSENT_BYTES: Final = 256 << 10
-"""So much the system keeps for a connection beyond what is on its way; without a bound it takes megabytes."""
+"""The limit on unsent data in a connection's kernel buffer. Without it, one connection can hold megabytes."""
 SERVED: Final = web.RequestKey("served", bool)
-"""Of a request that came to a resource, where it is counted."""
+"""Set on a request that reached the pipeline, which counts it in the per-resource metrics."""
 log = logs.get("apiserver.edges.rest.app")
 
 Streamer = Callable[[web.BaseRequest, api_paths.ApiPath, User], Awaitable[web.StreamResponse]]
@@ -77,7 +81,7 @@ class Rest:
             max_line_size=MAX_REQUEST_LINE_BYTES,
             max_field_size=MAX_FIELD_BYTES,
             handler_cancellation=True,
-            # Bodies are taken as they are sent, as upstream does; a packed one could grow without bound.
+            # Like upstream, do not decompress request bodies: a compressed body could expand without limit.
             auto_decompress=False,
             lingering_time=0,
         )
@@ -85,10 +89,10 @@ class Rest:
         self._listening: list[asyncio.AbstractServer] = []
 
     async def listen(self, sockets: list[socket.socket], tls: ssl.SSLContext) -> None:
-        """Serve on sockets that are bound already."""
+        """Start serving on sockets that are already bound."""
         loop = asyncio.get_running_loop()
         for item in sockets:
-            # Connections take it over from the socket that they come to.
+            # Accepted connections inherit this option from the listening socket.
             item.setsockopt(socket.IPPROTO_TCP, syscalls.TCP_NOTSENT_LOWAT, UNSENT_BYTES)
             server = await loop.create_server(
                 lambda: http2.AlpnProtocol(self._one, self._two), sock=item, ssl=tls, backlog=BACKLOG
@@ -103,7 +107,7 @@ class Rest:
         await asyncio.gather(self._one.shutdown(SHUTDOWN_S), self._two.end(SHUTDOWN_S))
 
     async def handle(self, http: web.BaseRequest) -> web.StreamResponse:
-        """Over HTTP/1.1."""
+        """Handle one HTTP/1.1 request."""
         assert isinstance(http.protocol, connections.Connection)
         http.protocol.asks()
         response = await self._respond(http)
@@ -182,7 +186,7 @@ class Rest:
         return await self._serve(http, self._routes.learn(http, request, limit_s), user, record)
 
     async def _serve(self, http: web.BaseRequest, route: Route, user: User, record: Record | None) -> http2.Answer:
-        """A request for a resource of this server's."""
+        """Serve a request for a resource that this API server serves itself, as opposed to an aggregated one."""
         request, wanted = route.request(http, user), route.wanted
         request.audit = record
         try:
@@ -211,7 +215,10 @@ class Rest:
             return responses.error(http, failure, request.warnings)
 
     async def _call_within(self, request: Request, limit_s: float) -> Result:
-        """Raises ApiError."""
+        """Call the pipeline with a time limit.
+
+        Raises ApiError 504 if the limit expires, or the pipeline's ApiError.
+        """
         try:
             async with asyncio.timeout(limit_s) as scope:
                 return await self._pipeline.call(request)
@@ -223,14 +230,17 @@ class Rest:
     async def _answer_other_path(
         self, http: web.BaseRequest, user: User, record: Record | None
     ) -> web.StreamResponse:
-        """A path that is no resource's."""
+        """Serve a non-resource URL, such as /healthz or a discovery document."""
         action = Action(user, http.method.lower(), path=http.path)
         async with self._seat(http, action):
             return await self._answer(http, action, record)
 
     @contextlib.asynccontextmanager
     async def _seat(self, http: web.BaseRequest, action: Action) -> AsyncIterator[None]:
-        """For requests that do not go through the pipeline, which seats its own. Raises ApiError 429."""
+        """Hold a priority and fairness seat for a request that bypasses the pipeline, which seats its own requests.
+
+        Raises ApiError 429 if the request gets no seat.
+        """
         flow = http[FLOW] = self._pipeline.flows.flow(action)
         await self._pipeline.flows.enter(flow)
         try:
@@ -251,7 +261,7 @@ class Rest:
         return await self._endpoints.answer(http)
 
     def _user(self, http: web.BaseRequest) -> User:
-        """Who asks. Raises ApiError 401."""
+        """Authenticate the request and return its user. Raises ApiError 401 if authentication fails."""
         certificate: User | None = None
         transport = http.transport
         if transport is not None:
@@ -267,7 +277,10 @@ class Rest:
             raise
 
     def _acting(self, http: web.BaseRequest, user: User, record: Record | None) -> User:
-        """As whom they ask. Raises ApiError 400, 403."""
+        """Return the user named by the Impersonate-* headers, or `user` if there are none.
+
+        Raises ApiError 400 if the headers are invalid, and 403 if `user` may not impersonate that user.
+        """
         if "\nimpersonate-" in "\n".join(("", *http.headers)).lower():
             headers: dict[str, list[str]] = {}
             for key, value in http.headers.items():
@@ -281,7 +294,10 @@ class Rest:
 
 
 def server_tls(ca: str, certificate: str, key: str) -> ssl.SSLContext:
-    """Clients may show a certificate of `ca`; without one they need a token. Raises OSError."""
+    """Return the server's TLS context. Raises OSError if a file cannot be loaded.
+
+    Client certificates are optional and are verified against `ca`. A client without one authenticates with a token.
+    """
     context = ServerContext(certificate, key)
     if ca:
         context.load_verify_locations(ca)

@@ -1,6 +1,6 @@
-"""Requests of the REST edge as the audit log has them: what they ask for, where they come from, how they end.
+"""Creates the audit records of REST requests, with each request's attributes, audit ID and source IPs.
 
-Rules: k8s.io/apiserver `pkg/endpoints/filters/{audit,authn_audit}.go`, apimachinery `pkg/util/net/http.go`
+Upstream: k8s.io/apiserver `pkg/endpoints/filters/{audit,authn_audit}.go` and apimachinery `pkg/util/net/http.go`
 (SourceIPs).
 """
 
@@ -25,7 +25,10 @@ NOBODY = User("")
 
 
 def identify(http: web.BaseRequest, rng: Rng) -> str:
-    """The request's id: the client's own, so that it can be followed from server to server; or a new one."""
+    """Assign the request its audit ID and return it.
+
+    A valid ID from the client is kept, so that a request can be traced across servers. Otherwise one is generated.
+    """
     given = http.headers.get(HEADER, "")
     found = given if given and given.isascii() and given.isprintable() else rng.uuid()
     http[AUDIT_ID] = found
@@ -37,7 +40,7 @@ class Auditing:
         self._auditor = auditor
 
     def begin(self, http: web.BaseRequest, user: User) -> Record | None:
-        """Once it is known who asks, and before it is known whether they may."""
+        """Start the audit record, after authentication and before authorization. Return None if it is not audited."""
         record = self._record(http, user)
         if record is not None:
             http[RECORD] = record
@@ -45,7 +48,7 @@ class Auditing:
         return record
 
     def turn_away(self, http: web.BaseRequest) -> None:
-        """Nobody knows who asks: their credentials are no good."""
+        """Audit a request that failed authentication."""
         record = self._record(http, NOBODY)
         if record is not None:
             record.turns_away(_requested_uri(http))
@@ -80,7 +83,7 @@ def _requested_uri(http: web.BaseRequest) -> str:
 
 
 def sources(http: web.BaseRequest) -> tuple[str, ...]:
-    """Those whom proxies name, who may be anybody, and last the one that is connected."""
+    """Return the request's source IPs: those in proxy headers, which a client can forge, and then the peer's own."""
     headers = http.headers
     found = [text for part in headers.get("X-Forwarded-For", "").split(",") if (text := _address(part))]
     real = _address(headers.get("X-Real-Ip", ""))
@@ -94,7 +97,7 @@ def sources(http: web.BaseRequest) -> tuple[str, ...]:
 
 @lru_cache(1024)
 def _address(text: str) -> str:
-    """Empty for what is none."""
+    """Return the IP address in canonical form, or an empty string if `text` is not one."""
     try:
         return str(ip_address(text.strip())) if text else ""
     except ValueError:

@@ -1,9 +1,9 @@
-"""Answers that are made as their client takes them, so that one which nobody reads holds hardly any memory.
+"""Produces large responses only as fast as the client reads them, so that an unread response holds little memory.
 
-Their parts are bytes that the cache has anyway, or are made one after another; a piece of them is joined, and packed,
-when the client has taken the one before. In one piece a list of some hundred megabytes would also be copied several
-times over, and to pack it would hold up everybody else for many seconds. Upstream writes lists object by object, too
-(KEP-5116).
+A body consists of parts, which are bytes from the watch cache or are generated lazily. The next piece is joined from
+those parts, and compressed, only after the client has read the previous one. Building a list of hundreds of megabytes
+at once would also copy it several times, and compressing it would block all other requests for many seconds. Upstream
+also encodes lists item by item (KEP-5116).
 """
 
 from __future__ import annotations
@@ -25,26 +25,29 @@ from argosy.control_plane.apiserver.types import offload
 
 PIECE_BYTES: Final = 512 << 10
 LEAST_BYTES: Final = 16 << 10
-"""Of a piece, however little the client takes at a time."""
+"""The minimum size of a piece, however small the client's window is."""
 WRITE_BYTES: Final = 128 << 10
-"""Written at a time over HTTP/1.1: a connection's buffers for TLS stay as large as they once were."""
+"""The size of one write over HTTP/1.1. It is small because a connection's TLS buffers never shrink."""
 MOST_FULL: Final = 50
-"""With so many connections of HTTP/1.1 that take no more for now, no large answer is sent whole."""
+"""Once this many HTTP/1.1 connections have full write buffers, every large response is sent in pieces."""
 MOST_AT_ONCE: Final = 100
-"""Answers that a user has under way; of more nothing is made before one of these is read, or given up."""
+"""The limit on one user's concurrent paced responses. Further ones wait until one is read or abandoned."""
 USER: Final = web.RequestKey("user", str)
-"""Who asks. Set by `rest.app`."""
+"""The name of the requesting user. Set by `rest.app`."""
 _PLACES: Final = CallerPlaces(MOST_AT_ONCE)
 SAMPLE_BYTES: Final = 4 << 10
 WORTHWHILE: Final = 0.7
-"""What a sample must get smaller to."""
+"""A piece is compressed only if a sample of it shrinks below this fraction of its size."""
 _GZIP_HEAD: Final = b"\x1f\x8b\x08\0\0\0\0\0\0\xff"
 
 
 class PacedResponse(web.StreamResponse):
-    """`parts` are made in a thread where that is much work: `aside`."""
+    """A response whose body is produced piece by piece as the client reads it.
 
-    _send_headers_immediately = False  # but with the first piece, as aiohttp's `Response` does
+    `packed` compresses the body with gzip. `aside` produces the pieces in a thread, for parts that are expensive.
+    """
+
+    _send_headers_immediately = False  # Send them with the first piece, as aiohttp's `Response` does.
 
     def __init__(
         self,
@@ -88,7 +91,7 @@ class PacedResponse(web.StreamResponse):
                     break
                 if data:
                     await writer.write(data)
-                await asyncio.sleep(0)  # others have their turn between two pieces
+                await asyncio.sleep(0)  # Let other tasks run between pieces.
             await super().write_eof(data)
 
     async def _make(self, room_bytes: int) -> bytes:
@@ -100,8 +103,10 @@ class PacedResponse(web.StreamResponse):
 
 
 def fits(http: web.BaseRequest, size: int) -> bool:
-    """Whether an answer may be sent whole, which is the fastest way: the client has room for it now. One of HTTP/1.1
-    does not say so, and is believed to read as long as most others do."""
+    """Return whether the client can take `size` bytes now, so that the response can be sent whole, which is fastest.
+
+    HTTP/1.1 has no flow-control window, so its clients are assumed to read unless many connections are full.
+    """
     protocol: object = http.protocol
     if isinstance(protocol, http2.StreamLink):
         return size <= min(protocol.room_bytes, PIECE_BYTES)
@@ -109,16 +114,19 @@ def fits(http: web.BaseRequest, size: int) -> bool:
 
 
 class Pieces:
-    """Parts, joined and cut to what the client has room for."""
+    """Joins and splits a body's parts into pieces of the size that the client can take."""
 
     def __init__(self, parts: Iterable[bytes]) -> None:
         self._parts = iter(parts)
         self._rest: bytes | memoryview = b""
         self.are_made = False
-        """All of them."""
+        """True once the last piece has been taken."""
 
     async def send(self, writer: AbstractStreamWriter) -> None:
-        """All, each once the client has taken the one before. Raises ConnectionError."""
+        """Send every piece, each after the client has read the previous one.
+
+        Raises ConnectionError if the client disconnects.
+        """
         while not self.are_made:
             if isinstance(writer, http2.ResponseWriter):
                 await writer.feed(self._next)
@@ -130,7 +138,7 @@ class Pieces:
         return self.take(room_bytes)
 
     def take(self, room_bytes: int) -> bytes:
-        """The next one, of at most `PIECE_BYTES`."""
+        """Return the next piece, aiming for `room_bytes` clamped between `LEAST_BYTES` and `PIECE_BYTES`."""
         size = min(max(room_bytes, LEAST_BYTES), PIECE_BYTES)
         found: list[bytes | memoryview] = [self._rest] if self._rest else []
         total = len(self._rest)
@@ -157,8 +165,11 @@ def _joined(parts: Sequence[bytes | memoryview]) -> bytes:
 
 
 class Gzip:
-    """Packs piece after piece, each by itself: one that hardly gets smaller, such as Secrets in base64, is not worth
-    the processor time, and goes as it is (RFC 1951 knows such blocks)."""
+    """Builds a gzip stream in which each piece is compressed independently.
+
+    A piece that barely compresses, such as base64 Secret data, is not worth the CPU time and is written as stored
+    blocks (RFC 1951).
+    """
 
     def __init__(self) -> None:
         self._checksum = self._size = 0
@@ -179,7 +190,7 @@ class Gzip:
 
 
 def pack(content: bytes) -> bytes:
-    """All at once."""
+    """Compress a whole body with gzip."""
     packer = isal_zlib.compressobj(1, isal_zlib.DEFLATED, 31)
     packed: bytes = packer.compress(content) + packer.flush()
     return packed

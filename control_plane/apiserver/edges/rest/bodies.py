@@ -1,7 +1,7 @@
-"""What clients send after a request's head: read only of those who may ask, and of each a few large bodies at a time.
+"""Reads request bodies, only after authorization and only a few large ones per user at a time.
 
-Sixty bodies of 3 MiB that arrive at once keep the loop from everybody else for seconds. Those that have no place yet
-wait where they are: at their client, as nothing is taken from its connection.
+Sixty 3 MiB bodies that arrive at once would block the event loop for seconds. A body that has to wait is not read
+from its connection, so it stays with the client and uses no memory here.
 """
 
 from __future__ import annotations
@@ -17,18 +17,21 @@ from argosy.control_plane.apiserver.types import offload
 from argosy.objects import errors
 
 TIMEOUT_S: Final = 34.0
-"""As long as upstream lets a write take (`requestTimeoutUpperBound`)."""
+"""The time limit for reading a body, equal to upstream's limit for a write (`requestTimeoutUpperBound`)."""
 LARGE_AT_ONCE: Final = 8
-"""Of one caller."""
+"""The number of large bodies that are read concurrently for one user."""
 _PLACES: Final = CallerPlaces(LARGE_AT_ONCE)
 
 
 async def read(request: web.BaseRequest, caller: str) -> bytes:
-    """Raises ApiError 400 for broken chunks, 413 past 3 MiB, 417 for an expectation that nobody meets, 504 when it
-    takes too long; ConnectionError."""
+    """Read and return the request's body.
+
+    Raises ApiError 400 for malformed chunks, 413 above 3 MiB, 417 for an unsupported Expect header and 504 on
+    timeout. Raises ConnectionError if the client disconnects.
+    """
     content = request.content
     if content.is_eof() and content.exception() is None and "Expect" not in request.headers:
-        return content.read_nowait()  # small bodies come with their heads
+        return content.read_nowait()  # A small body arrives together with the headers.
     length = request.content_length
     if length is not None and length > MAX_BODY_BYTES:
         raise too_large()
@@ -45,11 +48,14 @@ async def read(request: web.BaseRequest, caller: str) -> bytes:
 
 
 async def expect(request: web.BaseRequest) -> None:
-    """Tell a client that waits for it to go on with its body (RFC 9110, 10.1.1). Raises ApiError 417."""
+    """Send "100 Continue" if the client is waiting for it (RFC 9110, 10.1.1).
+
+    Raises ApiError 417 for any other expectation.
+    """
     expectation = request.headers.get("Expect", "").lower()
     if expectation == "100-continue" and request.version >= HttpVersion11:
         await request.writer.write(b"HTTP/1.1 100 Continue\r\n\r\n")
-        # What was written belongs to no body: the final answer's headers are still to come.
+        # The interim response is not part of the body, and the final response's headers are still to come.
         request.writer.output_size = 0
     elif expectation and expectation != "100-continue":
         raise errors.status_error(417, "", f"expectation failed: {expectation}")

@@ -1,4 +1,4 @@
-"""Places for what is large: each caller has so many, and waits for one of their own, not for others."""
+"""Per-user concurrency limits for large bodies, so that one user's requests never wait for another user's."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ from weakref import WeakValueDictionary
 
 class CallerPlaces:
     def __init__(self, most: int) -> None:
-        """`most` is how many a caller has."""
+        """Allow each caller `most` concurrent holders of its semaphore."""
         self._most = most
         self._taken: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
-        """By caller, as long as somebody holds one or waits for it."""
+        """Each caller's semaphore, kept only while a request holds it or waits for it."""
 
     def of(self, caller: str) -> asyncio.Semaphore:
         found = self._taken.get(caller)

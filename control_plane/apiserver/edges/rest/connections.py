@@ -1,6 +1,6 @@
-"""A client's HTTP connection where it is not as it should be: no HTTP, no request, or a body that nobody wants.
+"""Handles misbehaving HTTP/1.1 clients: invalid HTTP, silence, unread responses and unwanted request bodies.
 
-Rules: Go's `net/http/server.go`, which upstream serves by.
+The behaviour follows Go's `net/http/server.go`, which upstream uses.
 """
 
 from __future__ import annotations
@@ -19,17 +19,17 @@ from argosy.wire.http2.exchange import UNREAD_S
 from argosy.wire.tcp_acknowledged import acknowledged_bytes
 
 FIRST_HEAD_S: Final = 32.0
-"""How long a client may take over the head of its first request (upstream's `ReadHeaderTimeout`)."""
+"""The time a client has to send the headers of its first request (upstream's `ReadHeaderTimeout`)."""
 UNWANTED_BYTES: Final = 256 << 10
-"""So much of a body that nobody wants is read all the same, for clients that hear only once they have spoken."""
+"""How much of an unwanted body is read and discarded, since some clients read only after they finish sending."""
 LINGER_S: Final = 0.5
-"""The time that a client has for hearing the answer, before the connection ends with what it still sends."""
+"""The time a client that is still sending has to read the response before its connection is closed."""
 UNREAD_CHECK_S: Final = 5.0
 log = logs.get("apiserver.edges.rest.connections")
 
 
 class Server(web.Server):
-    """aiohttp's, with connections of our own."""
+    """An aiohttp server that uses this module's `Connection` class."""
 
     def __init__(
         self,
@@ -46,12 +46,12 @@ class Server(web.Server):
 
 
 FULL: Final[set[Connection]] = set()
-"""Those that take no more for now."""
+"""The connections whose write buffers are currently full."""
 
 
 class Connection(web.RequestHandler):
     is_lasting = False
-    """The answer takes as long as its client likes: a watch, a log."""
+    """True during a long-running response, such as a watch or a log, which the client may read arbitrarily slowly."""
     _silence: asyncio.TimerHandle | None = None
     _unread: asyncio.TimerHandle | None = None
 
@@ -81,7 +81,7 @@ class Connection(web.RequestHandler):
             self._unread = None
 
     def _check_unread(self, before: int, from_s: float) -> None:
-        """As long as the transport is full: a client that has taken nothing for a minute gets no more."""
+        """Abort the connection if the client has read nothing for `UNREAD_S`. Repeats while the buffer is full."""
         loop, taken = asyncio.get_running_loop(), acknowledged_bytes(self.transport)
         if taken > before or self.is_lasting:
             from_s = loop.time()
@@ -92,7 +92,7 @@ class Connection(web.RequestHandler):
             self.transport.abort()
 
     def asks(self) -> None:
-        """There is a request: from now on the limits are those of requests."""
+        """Record that a request has arrived: cancel the first-request timeout and clear `is_lasting`."""
         self.is_lasting = False
         if self._silence is not None:
             self._silence.cancel()
@@ -105,7 +105,7 @@ class Connection(web.RequestHandler):
         exc: BaseException | None = None,
         message: str | None = None,
     ) -> web.StreamResponse:
-        """What is no HTTP; all else is answered by `Rest.handle`."""
+        """Respond to input that is not valid HTTP. `Rest.handle` deals with all other errors."""
         self.asks()
         log.debug("a client sent no valid HTTP", peer=request.remote, reason=str(exc or message)[:200])
         text = "431 Request Header Fields Too Large" if isinstance(exc, LineTooLong) else "400 Bad Request"
@@ -115,26 +115,29 @@ class Connection(web.RequestHandler):
 
 
 def lasts(http: web.BaseRequest) -> None:
-    """The answer may take long, however little of it the client takes."""
+    """Mark the request as long-running, so that its response is not aborted when the client stops reading."""
     protocol: Any = http.protocol
     protocol.is_lasting = True
 
 
 def is_gone(http: web.BaseRequest) -> bool:
-    """Whether nobody waits for the answer any more."""
+    """Return whether the client has disconnected."""
     return http.transport is None or http.transport.is_closing()
 
 
 def nothing() -> web.Response:
-    """What a handler returns when the client is gone."""
+    """Return a placeholder response for a handler whose client has disconnected."""
     response = web.Response()
     response.force_close()
     return response
 
 
 async def dismiss(http: web.BaseRequest, response: web.StreamResponse) -> None:
-    """Answer a request whose body was not read to its end. The rest is dropped when it is short; else the connection
-    is closed, once the client could hear why."""
+    """Send the response to a request whose body was not fully read.
+
+    A short remainder is discarded. Otherwise the connection is closed after the client has had time to read the
+    response.
+    """
     if isinstance(response, Handover):
         return
     length = http.content_length
@@ -148,5 +151,5 @@ async def dismiss(http: web.BaseRequest, response: web.StreamResponse) -> None:
             async for chunk in http.content.iter_any():
                 unwanted += len(chunk)
                 if unwanted > UNWANTED_BYTES:
-                    # Not read, it soon stops the client from sending.
+                    # Stop reading until the timeout, so that TCP flow control stops the client from sending.
                     await asyncio.Event().wait()

@@ -1,6 +1,7 @@
-"""/healthz, /livez and /readyz, whole and check by check, by the names that upstream's dashboards and probes list.
+"""Serves /healthz, /livez and /readyz, and their individual checks.
 
-Upstream: apiserver `pkg/server/healthz`.
+The checks have upstream's names, because dashboards and probes refer to them. Upstream: apiserver
+`pkg/server/healthz`.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ STARTED: Final = (
     "poststarthook/start-kubernetes-service-cidr-controller",
     "poststarthook/start-service-ip-repair-controllers",
 )
-"""What is done before a server listens: it is well as soon as somebody can ask."""
+"""Upstream's post-start hooks. Their work is done before this server listens, so these checks always pass."""
 _READY_ONLY: Final = ("informer-sync", "shutdown")
 
 
@@ -44,7 +45,11 @@ def _is_done() -> bool:
 
 class Health:
     def __init__(self, is_synced: Check, are_keys_there: Check, is_serving: Check, aggregation: Progress) -> None:
-        """`is_synced`: the store was read; `are_keys_there`: what is encrypted can be read."""
+        """Build the checks.
+
+        `is_synced` reports that the caches were loaded from etcd, and `are_keys_there` that encrypted data can be
+        read.
+        """
         self._checks: dict[str, Check] = {
             "ping": _is_done,
             "log": _is_done,
@@ -58,7 +63,7 @@ class Health:
         self.metrics = HealthMetrics()
 
     def answer(self, http: web.BaseRequest, endpoint: str, name: str) -> web.StreamResponse:
-        """Of `healthz`, `livez` or `readyz`; `name` is that of one check, or empty."""
+        """Serve `healthz`, `livez` or `readyz`. Run only the check called `name`, or all checks if it is empty."""
         checks = {
             check_name: check
             for check_name, check in self._checks.items()

@@ -1,13 +1,13 @@
-"""REST over HTTP/2: each stream becomes the same aiohttp request that a connection of HTTP/1.1 gives, so that one
-handler answers both.
+"""Serves REST over HTTP/2 by turning each stream into an aiohttp request, so that one handler serves both protocols.
 
-Go's clients keep a single connection for all requests and watches then, instead of a handshake for each that finds no
-idle one. Upgrades (exec, attach, port-forward) stay with HTTP/1.1, for which their clients ask by ALPN.
+With HTTP/2, Go clients use a single connection for all requests and watches, instead of making a TLS handshake
+whenever no connection is idle. Upgrades (exec, attach, port-forward) stay on HTTP/1.1, which their clients select by
+ALPN.
 
-`AlpnProtocol` begins every connection and hands it to HTTP/1.1 or to a `RestConnection`. There `Edge` makes a `Head`
-of each request's fields, and a `RestStream` of each request, which runs the handler. To aiohttp, which knows HTTP/1.1
-only, `StreamLink` is the connection, `StreamTransport` its transport and `ResponseWriter` what answers are written
-to: each ends with its stream, and the connection goes on.
+`AlpnProtocol` accepts every connection and passes it to the HTTP/1.1 server or to a `RestConnection`. For the latter,
+`Edge` parses each request's headers into a `Head` and creates a `RestStream`, which runs the handler. aiohttp knows
+only HTTP/1.1, so it sees `StreamLink` as the connection, `StreamTransport` as the transport and `ResponseWriter` as
+the writer. All three end with their stream while the connection stays open.
 """
 
 from __future__ import annotations
@@ -38,11 +38,11 @@ if TYPE_CHECKING:
 
 
 class Brief(NamedTuple):
-    """An answer that needs nothing of aiohttp's."""
+    """A complete, already encoded response that bypasses aiohttp."""
 
     status: int
     fields: bytes
-    """Its header block, but for length and date."""
+    """The encoded header block, without Content-Length and Date."""
     body: bytes
 
 
@@ -50,14 +50,14 @@ Answer = web.StreamResponse | Brief
 Handler = Callable[[web.BaseRequest], Awaitable[Answer]]
 
 WINDOW_BYTES: Final = 256 << 10
-"""What a client may send of a body before its handler has taken it; nothing beyond the first window before that."""
+"""A stream's receive window. The client gets only the initial window until the handler starts to read the body."""
 CONNECTION_HEADERS: Final = frozenset(
     (b"connection", b"keep-alive", b"proxy-connection", b"transfer-encoding", b"upgrade")
 )
-"""They are of HTTP/1.1 only (RFC 9113, 8.2.2)."""
+"""Connection-specific headers, which HTTP/2 forbids (RFC 9113, 8.2.2)."""
 LINGER_S: Final = 0.25
 MOST_STREAMS: Final = 100
-"""Upstream's; its clients open another connection then."""
+"""The limit on concurrent streams per connection, as upstream. Go clients open another connection beyond it."""
 MOST_HEADERS: Final = 128
 _CONTINUE: Final = literal(b":status", b"100")
 _MISPLACED: Final = refusal(400, "pseudo-headers come first, and once")
@@ -68,16 +68,16 @@ log = logs.get("apiserver.edges.rest.http2")
 
 @dataclass(frozen=True)
 class Head:
-    """A request's head; clients send the same again and again."""
+    """A request's parsed headers. They are immutable and reusable, since clients send the same ones repeatedly."""
 
     message: RawRequestMessage
     expects: bool
-    """The client waits for 100 before it sends the body."""
+    """True if the client waits for "100 Continue" before it sends the body."""
 
 
 @dataclass(frozen=True)
 class Common:
-    """A head without its path: the same in most requests of a client."""
+    """A request's headers without the path. Most requests of one client share them."""
 
     method: str
     headers: CIMultiDictProxy[str]
@@ -87,7 +87,7 @@ class Common:
 
 @lru_cache(256)
 def _common(fields: tuple[Field, ...]) -> Common | bytes:
-    """Or what is answered to such a head."""
+    """Parse a request's headers other than `:path`. Return an encoded error response if they are invalid."""
     pseudo: dict[bytes, bytes] = {}
     headers: CIMultiDict[str] = CIMultiDict()
     raw: list[Field] = []
@@ -124,11 +124,11 @@ class RestConnection(Connection):
     def __init__(self, edge: Edge) -> None:
         super().__init__(edge)
         self.making = asyncio.Lock()
-        """Of pieces of answers that are made as the client takes them."""
+        """Held while a piece of a paced response is produced. See `ResponseWriter.feed`."""
 
 
 class Edge(ConnectionOwner):
-    """The HTTP/2 connections of the REST port."""
+    """Owns the HTTP/2 connections of the REST port and creates a stream object for each request."""
 
     most_streams = MOST_STREAMS
     slowness_s = UNREAD_S
@@ -138,7 +138,7 @@ class Edge(ConnectionOwner):
         self.handle = handle
 
     def read(self, fields: Fields) -> Head | bytes:
-        """The head, or what is answered to one that is no request."""
+        """Parse a request's headers. Return an encoded error response if they are not a valid request."""
         others: list[Field] = []
         path: bytes | None = None
         for field in fields:
@@ -166,7 +166,7 @@ class Edge(ConnectionOwner):
 
 
 class RestStream(Exchange):
-    """One request: its body in, its handler's task, the answer out."""
+    """One HTTP/2 request: receives the body, runs the handler in a task and sends the response."""
 
     __slots__ = ("_body", "_handle", "_head", "_link", "_task", "connection")
 
@@ -227,7 +227,7 @@ class RestStream(Exchange):
             self.cut()
 
     def refuse_more(self) -> None:
-        """A little later: curl takes an answer for lost that comes together with this."""
+        """Tell the client to stop sending, after a delay: curl discards a response that arrives with the reset."""
         self._connection.loop.call_later(LINGER_S, super().refuse_more)
 
     async def _run(self) -> None:
@@ -257,7 +257,7 @@ class RestStream(Exchange):
             await self.sent()
 
     def _reply(self, fields: bytes, body: bytes) -> None:
-        """What aiohttp would write of an answer that is at hand, in one piece where the client's windows allow."""
+        """Send a complete response as aiohttp would, in a single write if the client's windows allow it."""
         connection = self._connection
         fields += _field("Date", rfc822_formatted_time()) + literal(b"content-length", b"%d" % len(body))
         head = frames.header_block(self.id, 0, fields, connection.max_frame_bytes)
@@ -279,12 +279,12 @@ class RestStream(Exchange):
         ):
             log.error("an answer failed", path=self._head.message.path, error=repr(error))
         self.cut()
-        # They refer to us: without a cycle all is freed now, and the next request gets memory that is still warm.
+        # Break the reference cycle, so that memory is freed now and reused by the next request while still cached.
         del self._link, self._body
 
 
 def _is_whole(response: web.StreamResponse) -> TypeGuard[web.Response]:
-    """Whether nothing of an answer is written, and its body is as it is to be sent."""
+    """Return whether the response is still unsent and has a complete body that needs no further encoding."""
     return (
         type(response) is web.Response
         and not response.prepared
@@ -295,7 +295,7 @@ def _is_whole(response: web.StreamResponse) -> TypeGuard[web.Response]:
 
 
 def fields_of(status: int, headers: CIMultiDict[str]) -> bytes:
-    """The header block of an answer."""
+    """Return the encoded header block of a response."""
     return _status(status) + b"".join(starmap(_field, headers.items()))
 
 
@@ -306,13 +306,13 @@ def _status(status: int) -> bytes:
 
 @lru_cache(1024)
 def _field(name: str, value: str) -> bytes:
-    """A header as it is sent: nearly all are those of other answers, too. Empty for one that HTTP/2 does not have."""
+    """Encode one header, or return nothing if HTTP/2 forbids it. Cached, since most responses share their headers."""
     lower = name.lower().encode("latin-1")
     return b"" if lower in CONNECTION_HEADERS else literal(lower, value.encode("utf-8", "surrogateescape"))
 
 
 class ResponseWriter(AbstractStreamWriter):
-    """What aiohttp's responses write to."""
+    """The writer through which an aiohttp response writes to an HTTP/2 stream."""
 
     def __init__(self, stream: RestStream) -> None:
         self._stream = stream
@@ -328,7 +328,7 @@ class ResponseWriter(AbstractStreamWriter):
         connection.write(frames.header_block(stream.id, 0, block, connection.max_frame_bytes))
 
     async def write(self, chunk: bytes | bytearray | memoryview) -> None:
-        """Waits until it has left: a watcher that does not read holds up its own watch only."""
+        """Send a chunk and wait until it is sent, so that a watcher that does not read blocks only its own watch."""
         if self._stream.is_over:
             raise ConnectionResetError("the client went away")
         if chunk:
@@ -337,8 +337,10 @@ class ResponseWriter(AbstractStreamWriter):
             await self._stream.sent()
 
     async def feed(self, make: Callable[[int], Awaitable[bytes]]) -> None:
-        """Send what `make` gives once the client has room for it, of which it is told. It is asked for one stream of
-        a connection at a time: what it made takes the room from the others."""
+        """Wait for room in the client's window, call `make` with the available size and send the result.
+
+        Only one stream of a connection calls `make` at a time, because all streams share the connection's window.
+        """
         stream = self._stream
         size = 0
         while not size:
@@ -367,14 +369,14 @@ class ResponseWriter(AbstractStreamWriter):
         await self._stream.sent()
 
     def enable_chunking(self) -> None:
-        """Frames have their length."""
+        """Do nothing: HTTP/2 frames carry their own length."""
 
     def enable_compression(self, encoding: str = "deflate", strategy: int | None = None) -> None:
         raise NotImplementedError("bodies are packed before they are written")
 
 
 class StreamLink:
-    """What aiohttp, and handlers, ask of a request's connection, answered for its stream."""
+    """Presents one HTTP/2 stream as the connection object that aiohttp and the handlers expect."""
 
     __slots__ = ("_connection", "_reading_paused", "_stream", "is_lasting", "transport")
 
@@ -382,10 +384,11 @@ class StreamLink:
         self._stream = stream
         self._connection = connection
         self._reading_paused = True
-        """StreamReader looks at it: the first that is read of a body lets the client go on with it."""
+        """Checked by aiohttp's StreamReader. It starts as True, so that the first read of the body opens the window.
+        """
         self.transport = StreamTransport(stream, connection)
         self.is_lasting = False
-        """As `connections.Connection` has it."""
+        """True during a long-running response. See `connections.Connection.is_lasting`."""
 
     @property
     def is_held(self) -> bool:
@@ -415,7 +418,7 @@ class StreamLink:
 
 
 class StreamTransport(asyncio.Transport):
-    """Ends with its stream, not with the connection."""
+    """An asyncio transport for one HTTP/2 stream. Closing it ends the stream, not the connection."""
 
     __slots__ = ("_connection", "_stream")
 
@@ -438,7 +441,7 @@ class StreamTransport(asyncio.Transport):
 
 
 class AlpnProtocol(asyncio.Protocol):
-    """A connection whose handshake has just ended: from now on it is of the protocol that was agreed on."""
+    """Passes a new TLS connection to the HTTP/2 or HTTP/1.1 implementation, as negotiated by ALPN."""
 
     def __init__(self, server: Server, edge: Edge) -> None:
         self._server = server

@@ -1,4 +1,7 @@
-"""Lists as parts, for `backpressure`: each object's text is made, or taken from the cache, when its turn has come."""
+"""Splits large list responses into lazy parts for `backpressure`.
+
+Each item's JSON is generated, or taken from the watch cache, only when it is about to be sent.
+"""
 
 from __future__ import annotations
 
@@ -13,13 +16,13 @@ from argosy.control_plane.apiserver.state.request import ListAnswer
 from argosy.objects.types import JsonObject
 
 SHORT_BYTES: Final = 128 << 10
-"""What has no more is sent at once, with its length."""
+"""A list up to this size is sent immediately, with a Content-Length."""
 LONG_BYTES: Final = 480 << 10
-"""What has no more is put together at once, though not before the client takes it: it is one piece then."""
+"""A list up to this size is built as a single piece, but only when the client is ready to read it."""
 HUGE_BYTES: Final = 4 << 20
-"""What is longer is put together beside the loop."""
+"""A list above this size is built in a thread, off the event loop."""
 SMALL_AT_ONCE: Final = 50
-"""Rows or metadata that are written together: one by one it takes five times as long."""
+"""The number of Table rows or metadata objects encoded per call. Encoding them singly is five times slower."""
 _ITEM_INDENT: Final = b"\n    "
 
 
@@ -28,13 +31,16 @@ def size_of(answer: ListAnswer) -> int:
 
 
 def dumped(objects: Iterator[JsonObject], at_once: int) -> Iterator[bytes]:
-    """So many at a time, with commas between them."""
+    """Yield the objects as comma-separated JSON, in groups of `at_once`."""
     while group := list(islice(objects, at_once)):
         yield orjson.dumps(group)[1:-1]
 
 
 def filled(document: bytes, items: Iterable[bytes]) -> Iterator[bytes]:
-    """`document` is a list's JSON without its items, which are its last field."""
+    """Return the parts of a list's JSON, with `items` inserted into `document`.
+
+    `document` is the JSON of the empty list, whose last field must be the array of items.
+    """
     following = iter(items)
     return chain(
         (document.removesuffix(b"]}"), next(following, b"")),
@@ -44,7 +50,7 @@ def filled(document: bytes, items: Iterable[bytes]) -> Iterator[bytes]:
 
 
 def for_people(document: bytes, items: Iterable[bytes]) -> Iterator[bytes]:
-    """The same, in lines and indented as orjson does it."""
+    """Yield the parts of a list's JSON like `filled`, but pretty-printed with orjson's indentation."""
     yield orjson.dumps(orjson.loads(document), option=orjson.OPT_INDENT_2).removesuffix(b"]\n}")
     comma, end = b"", b"]\n}"
     for item in items:

@@ -1,4 +1,8 @@
-"""Accept headers: JSON, YAML or protobuf, and what an answer is to be made into (Table, PartialObjectMetadata…)."""
+"""Content negotiation: reads the Accept header to choose a response's media type and form.
+
+The media type is JSON, YAML or protobuf. The form is the plain object or a conversion such as Table or
+PartialObjectMetadata.
+"""
 
 from __future__ import annotations
 
@@ -24,14 +28,14 @@ class AnswerForm(Enum):
     PARTIAL_LIST = "PartialObjectMetadataList"
     DISCOVERY = "APIGroupDiscoveryList"
 
-    __hash__ = object.__hash__  # Enum's own is written in Python, and each request looks its forms up
+    __hash__ = object.__hash__  # Enum's __hash__ is slow Python code, and every request hashes its forms.
 
 
 @dataclass(frozen=True)
 class MediaChoice:
     form: AnswerForm = AnswerForm.PLAIN
     version: str = ""
-    """Of the form: v1, v1beta1, v2, v2beta1."""
+    """The API version of the form: v1, v1beta1, v2 or v2beta1."""
     media: str = JSON
 
 
@@ -50,7 +54,7 @@ def _weight(text: str) -> float:
 
 
 def _clauses(accept: str) -> list[_Clause]:
-    """The most wanted first (`q`), then as they stand."""
+    """Parse an Accept header into clauses, ordered by descending `q` and then by position."""
     found: list[_Clause] = []
     for text in accept.split(","):
         media, *rest = (part.strip() for part in text.split(";"))
@@ -74,7 +78,10 @@ def _acceptable(allowed: Sequence[AnswerForm], binary: Sequence[AnswerForm]) -> 
 
 
 def negotiate(accept: str, allowed: Sequence[AnswerForm], binary: Sequence[AnswerForm] = ()) -> MediaChoice:
-    """The first clause that can be served; `binary` are the forms that go in protobuf, too. Raises ApiError 406."""
+    """Return the client's most preferred choice that can be served. Raises ApiError 406 if there is none.
+
+    `binary` lists the forms that are also available in protobuf.
+    """
     if len(accept) <= KEPT_CHARS:
         return _negotiate_again(accept, tuple(allowed), tuple(binary))
     return _negotiate(accept, allowed, binary)
@@ -106,11 +113,11 @@ def _negotiate(accept: str, allowed: Sequence[AnswerForm], binary: Sequence[Answ
 
 
 _negotiate_again = lru_cache(512)(_negotiate)
-"""Clients say the same every time."""
+"""A cached `_negotiate`, since a client sends the same Accept header every time."""
 
 
 def choose_media(accept: str, offers: Sequence[str]) -> str | None:
-    """The media type that a client wants most; the first one for a client that takes any, None when none will do."""
+    """Return the offer that the client prefers, the first offer if it accepts any, or None if it accepts none."""
     for clause in _clauses(accept or "*/*"):
         for offer in offers:
             if clause.media in (offer, "*/*", offer.partition("/")[0] + "/*"):
@@ -119,7 +126,7 @@ def choose_media(accept: str, offers: Sequence[str]) -> str | None:
 
 
 def media_of_errors(accept: str) -> str:
-    """Errors have one form, whatever the client wants objects to be made into; JSON where it takes none of theirs."""
+    """Return the media type for an error response, or JSON if none matches. A Status is never converted to a form."""
     with contextlib.suppress(errors.ApiError):
         return negotiate(accept, (), (AnswerForm.PLAIN,)).media
     return JSON

@@ -1,4 +1,4 @@
-"""Everything that is no resource: version, health, discovery, OpenAPI, token issuer documents, metrics, flags."""
+"""Serves the non-resource URLs: version, health, discovery, OpenAPI, token issuer documents, metrics and flags."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from argosy.daemon import health_metrics
 from argosy.objects import errors
 
 PUBLIC: Final = ("/healthz", "/livez", "/readyz")
-"""Whoever asks is answered, whatever roles say (upstream's `--authorization-always-allow-paths`)."""
+"""Paths that are served without authorization (upstream's `--authorization-always-allow-paths`)."""
 VERSION: Final = {
     "major": str(RELEASE[0]),
     "minor": str(RELEASE[1]),
@@ -39,7 +39,7 @@ VERSION: Final = {
 }
 OPENAPI_V2_PB: Final = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 OPENAPI_V2_PB_ASKED: Final = ("application/com.github.proto-openapi.spec.v2@v1.0+protobuf", OPENAPI_V2_PB)
-"""Clients ask with an `@`, but cannot parse an answer that has one."""
+"""The accepted media types. Clients request the one with `@`, but cannot parse it in a Content-Type."""
 
 
 class NonResourceUrls:
@@ -67,7 +67,7 @@ class NonResourceUrls:
         return first in ("api", "apis", "version", "healthz", "livez", "readyz", "openapi", "metrics")
 
     async def answer(self, http: web.BaseRequest) -> web.StreamResponse:
-        """Raises ApiError."""
+        """Serve a non-resource URL. Raises ApiError 404 or 406 for an unknown or unacceptable discovery document."""
         path = http.path.rstrip("/") or "/"
         parts = path.strip("/").split("/")
         if parts[0] in ("healthz", "livez", "readyz"):
@@ -177,7 +177,7 @@ class NonResourceUrls:
 
 
 def _document(http: web.BaseRequest, content: bytes, media: str) -> web.StreamResponse:
-    """A document of discovery, given in JSON."""
+    """Return a response with a discovery document, converted from JSON to `media`."""
     if media == responses.JSON:
         return responses.json(http, content)
     return responses.body(http, _as_media(content, media), 200, media)
@@ -199,7 +199,7 @@ def _with_etag(http: web.BaseRequest, body: bytes, media: str) -> web.StreamResp
 
 
 def _flags(config: Config) -> str:
-    """What the server runs with, defaults included. Flags name the files of keys, never the keys."""
+    """Return the text of /flagz: every flag, defaults included. Flags hold the paths of keys, never the keys."""
     lines = ["kube-apiserver flagz"]
     for name, value in sorted(asdict(config).items()):
         shown = (

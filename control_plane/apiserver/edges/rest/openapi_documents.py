@@ -1,7 +1,8 @@
-"""The OpenAPI documents, made when first asked for: they are large and many clusters never need them.
+"""Builds the OpenAPI documents lazily, because they are large and many clusters never request them.
 
-Those of the built-in kinds stay; those of custom resources are made anew after one came, went or changed. v3 has a
-document per group and version, so that both stand side by side; v2 is one document of everything.
+Documents of built-in kinds are built once. Those of custom resources are rebuilt after a CRD is added, changed or
+removed. OpenAPI v3 has one document per group version, so the two sets stay separate, whereas v2 is a single document
+with everything.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ class ServedOpenApi:
 
 
 class CombinedOpenApi:
-    """Documents of the built-in kinds and of some custom ones."""
+    """The OpenAPI documents of the built-in kinds together with a fixed set of custom resources."""
 
     def __init__(
         self, builtin: OpenApi, kinds: tuple[Kind, ...], catalog: Catalog, versions: Sequence[CustomVersion]
@@ -67,7 +68,7 @@ class CombinedOpenApi:
         return orjson.dumps({"paths": {path: paths[path] for path in sorted(paths)}})
 
     def v3_group(self, path: str) -> tuple[bytes, str]:
-        """Raises KeyError for another path."""
+        """Return the v3 document of a group version and its ETag. Raises KeyError if the path is unknown."""
         if self._custom is not None and self._custom.has(path):
             return self._custom.v3_group(path)
         return self._builtin.v3_group(path)

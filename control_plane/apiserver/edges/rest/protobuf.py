@@ -1,7 +1,7 @@
-"""Answers and watch frames in protobuf, for clients that ask for it first.
+"""Encodes responses and watch events in protobuf, for clients that prefer it.
 
-Each object's message is kept beside its JSON (`Entry.item`), so that a list and every watcher join bytes that are
-there already. Metadata alone is written each time.
+Each object's protobuf is cached next to its JSON (`Entry.item`), so lists and watches only join existing bytes.
+PartialObjectMetadata is encoded for each request.
 """
 
 from __future__ import annotations
@@ -30,14 +30,17 @@ _STORED = attrgetter("listed")
 
 
 def answer(result: ObjectAnswer | ListAnswer, partial: str) -> bytes:
-    """The body; `partial` is the version of meta.k8s.io whose metadata is all that is wanted, or empty."""
+    """Return the protobuf body of an object or a list.
+
+    `partial` is the meta.k8s.io version if the client wants only metadata, and empty for whole objects.
+    """
     if isinstance(result, ListAnswer):
         return b"".join(list_parts(result, partial))
     return encode(tables.partial(result.obj, partial) if partial else result.obj)
 
 
 def list_parts(result: ListAnswer, partial: str) -> Iterator[bytes]:
-    """A list's body, to be joined; `partial` as for `answer`."""
+    """Return the protobuf body of a list as parts to be joined. See `answer` for `partial`."""
     served = result.served
     if not partial:
         items = [entry.item(served.convert, served.api_version) for entry in result.entries]
@@ -47,7 +50,7 @@ def list_parts(result: ListAnswer, partial: str) -> Iterator[bytes]:
 
 
 def list_at_hand(result: ListAnswer) -> Iterable[bytes] | None:
-    """`list_parts` of whole objects, if their messages are all there and have only to be put in a row."""
+    """Return the parts of a list of whole objects if every item's protobuf is already cached, or else None."""
     served, items = result.served, list(map(_STORED, result.entries))
     if not served.is_stored_form or not all(items):
         return None
@@ -55,7 +58,7 @@ def list_at_hand(result: ListAnswer) -> Iterable[bytes] | None:
 
 
 def frame(request: Request, item: WatchItem, partial: str) -> bytes:
-    """An event as it goes to a watcher; `partial` as for `answer`."""
+    """Return the protobuf frame of one watch event. See `answer` for `partial`."""
     if item.item is not None and not partial:
         return _frame(item.item, request.served)
     kind, shown, _ = line(request, item)
@@ -65,7 +68,7 @@ def frame(request: Request, item: WatchItem, partial: str) -> bytes:
 
 
 def _frame(item: CachedEvent, served: ServedResource) -> bytes:
-    """Of an object as it is, which all watchers of a change share."""
+    """Return the frame of an event with a whole object. It is encoded once and shared by all watchers."""
     key = (item.type, served.api_version, MEDIA_TYPE)
     line = item.change.lines.get(key) if item.change is not None else None
     if line is None:

@@ -1,4 +1,4 @@
-"""Pipeline answers as HTTP bodies: as they are, as Tables, or as metadata only; in JSON, YAML or protobuf."""
+"""Renders pipeline results as HTTP responses: whole objects, Tables or metadata only, in JSON, YAML or protobuf."""
 
 from __future__ import annotations
 
@@ -33,7 +33,11 @@ _AUDIT_ID: Final = HEADER.lower().encode()
 
 
 def wanted_of(http: web.BaseRequest, request: Request) -> MediaChoice:
-    """Raises ApiError 400, 406: also for a watch in YAML, which is no stream."""
+    """Negotiate the response's form and media type.
+
+    Raises ApiError 400 for an invalid includeObject, and 406 if nothing is acceptable. That includes a watch in YAML,
+    which has no stream format.
+    """
     table = () if request.served.kind.verbs == ("create",) else (AnswerForm.TABLE,)
     if request.verb in ("get", "list", "watch", "create", "update", "patch"):
         partial: tuple[AnswerForm, ...] = (AnswerForm.PARTIAL_LIST if request.verb == "list" else AnswerForm.PARTIAL,)
@@ -52,7 +56,7 @@ def wanted_of(http: web.BaseRequest, request: Request) -> MediaChoice:
 
 
 def _has_protobuf(request: Request) -> bool:
-    """Whether what a path answers has a form in protobuf."""
+    """Return whether the kind that the request returns has a protobuf encoding."""
     served = request.served
     found = served.subresource(request.subresource) if request.subresource else None
     if found is None:
@@ -61,12 +65,15 @@ def _has_protobuf(request: Request) -> bool:
 
 
 def is_plain(http: web.BaseRequest, wanted: MediaChoice) -> bool:
-    """Whether objects are wanted as they are, by a program."""
+    """Return whether the client wants whole objects in protobuf or in JSON that is not pretty-printed."""
     return wanted.form is AnswerForm.PLAIN and wanted.media != YAML and not responses.is_for_people(http)
 
 
 def brief(http: web.BaseRequest, request: Request, result: ObjectAnswer, media: str) -> http2.Brief | None:
-    """What `render` would give where `is_plain`, if it is the usual answer: small, without warnings, over HTTP/2."""
+    """Return the response by a fast path that bypasses aiohttp, or None if `render` has to be used.
+
+    The caller must have checked `is_plain`. The fast path covers small, unaudited HTTP/2 responses without warnings.
+    """
     protocol: object = http.protocol
     if not isinstance(protocol, http2.StreamLink) or request.flow is None or request.audit is not None:
         return None
@@ -85,7 +92,7 @@ def _brief_head(code: int, media: str, *headers: tuple[str, str]) -> bytes:
 async def render(
     http: web.BaseRequest, request: Request, result: ObjectAnswer | ListAnswer, wanted: MediaChoice, clock: Clock
 ) -> web.StreamResponse:
-    """Raises ApiError 400, 406."""
+    """Return the response for an object or a list in the negotiated form and media type. Raises ApiError 400, 406."""
     code = result.code if isinstance(result, ObjectAnswer) else 200
     plain = wanted.form is AnswerForm.PLAIN or (
         isinstance(result, ObjectAnswer) and result.obj.get("kind") == "Status"
@@ -140,7 +147,7 @@ def _json(
 async def _parts(
     http: web.BaseRequest, request: Request, result: ListAnswer, wanted: MediaChoice, clock: Clock, *, plain: bool
 ) -> Iterable[bytes]:
-    """The body of a list that is not short, to be joined."""
+    """Return the body of a list larger than `long_lists.SHORT_BYTES` as parts to be joined."""
     is_long = long_lists.size_of(result) > long_lists.LONG_BYTES
     if wanted.media == PROTOBUF:
         if not plain:
@@ -165,19 +172,19 @@ async def _parts(
 
 
 def _later(make: Callable[[], Iterable[bytes]]) -> Iterator[bytes]:
-    """What is made as a whole, but not before somebody takes it."""
+    """Yield the parts from `make`, which is called only when the first part is needed."""
     yield from make()
 
 
 async def _binary(result: ObjectAnswer | ListAnswer, write: Callable[[], T]) -> T:
-    """Large answers are written beside the loop: nobody may have asked for their objects in protobuf before."""
+    """Run the protobuf encoder `write`, in a thread for a large result, whose objects may not be cached yet."""
     return await offload.run(
         len(result.raw) if isinstance(result, ObjectAnswer) else long_lists.size_of(result), write
     )
 
 
 def _foreign(request: Request, result: ObjectAnswer) -> bool:
-    """Whether an answer is of another kind than the resource (Scale, TokenRequest, Eviction)."""
+    """Return whether the result's kind differs from the resource's, as with Scale, TokenRequest and Eviction."""
     return bool(result.obj.get("kind") != request.served.kind.kind)
 
 
@@ -202,7 +209,7 @@ def _rows(http: web.BaseRequest, request: Request, result: ListAnswer, clock: Cl
 
 
 def _scale_table(obj: JsonObject, include: str, now_s: float, version: str) -> JsonObject:
-    """A Table of a kind that is no resource of its own: Scale's columns, or name and age."""
+    """Return the Table for a subresource's kind: name and age, plus the replica counts for a Scale."""
     from argosy.objects import durations
 
     columns = [("Name", "string", "name"), ("Age", "string", "")]

@@ -1,4 +1,4 @@
-"""An HTTP request of a resource path as a pipeline `Request`: verb, selectors, options, body."""
+"""Builds a pipeline `Request`, with its verb, selectors and options, from an HTTP request for a resource."""
 
 from __future__ import annotations
 
@@ -27,13 +27,13 @@ from argosy.objects import durations, errors
 from argosy.objects.types import JsonObject
 
 LONGEST_S: Final = 60.0
-"""What upstream gives every request that is no stream (`--request-timeout`); no client can ask for more."""
+"""Upstream's time limit for non-streaming requests (`--request-timeout`). A client can only request less."""
 WRITES: Final = ("create", "update", "patch", "delete", "deletecollection")
 _BY_METHOD: Final = {"POST": "create", "PUT": "update", "PATCH": "patch"}
 
 
 def verb_of(request: web.BaseRequest, path: ApiPath) -> str:
-    """The API verb of any method (apiserver `request.NewRequestInfo`); empty for a method that has none."""
+    """Return the API verb, or an empty string if the method has none (apiserver `request.NewRequestInfo`)."""
     method = request.method
     if method in ("GET", "HEAD"):
         if path.subresource or (path.name and not path.watch):
@@ -49,7 +49,10 @@ def _wants_watch(request: web.BaseRequest) -> bool:
 
 
 def attempted_action(request: web.BaseRequest, path: ApiPath, user: User) -> Action:
-    """What a request tried that has no route: who may not even ask is told so first."""
+    """Return a request's authorization attributes from its method and path alone.
+
+    The route need not exist, so that an unauthorized client gets 403 rather than a routing error.
+    """
     verb, namespace = verb_of(request, path), path.namespace
     if path.resource == "namespaces" and not path.group and path.name:
         namespace = path.name
@@ -57,7 +60,7 @@ def attempted_action(request: web.BaseRequest, path: ApiPath, user: User) -> Act
 
 
 def _check_route(request: web.BaseRequest, path: ApiPath, served: ServedResource, verb: str) -> None:
-    """Upstream has these routes only. Raises ApiError 404, 405."""
+    """Check that upstream has a route for this verb and path. Raises ApiError 404 or 405 if it does not."""
     nowhere = served.kind.namespaced and not path.namespace
     if nowhere and path.name:
         raise path_not_found()
@@ -68,7 +71,10 @@ def _check_route(request: web.BaseRequest, path: ApiPath, served: ServedResource
 
 
 def time_limit_s(request: web.BaseRequest) -> float | None:
-    """How long the client lets the request take (`?timeout=`); None: as long as it takes. Raises ApiError 400."""
+    """Return the time limit from `?timeout=`, or None if it is absent, zero or at least `LONGEST_S`.
+
+    Raises ApiError 400 if it is not a valid duration.
+    """
     text = request.query.get("timeout", "") if request.query_string else ""
     if not text:
         return None
@@ -137,7 +143,11 @@ def _patch_type(content_type: str) -> PatchType:
 
 
 def build(request: web.BaseRequest, path: ApiPath, resources: Resources) -> Request:
-    """All but who asks, and the body. Raises ApiError 400, 404, 405, 415, 422."""
+    """Return the pipeline request, without its user and body.
+
+    Raises ApiError 404 or 405 if there is no such route, 415 for an unknown patch type, and 400 or 422 for invalid
+    options.
+    """
     served = resources.get(path.group, path.version, path.resource)
     if served is None or (path.namespace and not served.kind.namespaced):
         raise path_not_found()

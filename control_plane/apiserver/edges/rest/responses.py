@@ -1,4 +1,4 @@
-"""Bodies and headers: Status errors, warnings, gzip for large answers, which are a `PacedResponse`."""
+"""Builds HTTP responses: Status errors, Warning headers, pretty-printing, and gzip and pacing for large bodies."""
 
 from __future__ import annotations
 
@@ -18,20 +18,23 @@ from argosy.objects.booleans import TRUE
 from argosy.objects.errors import ApiError
 
 LARGE_BYTES: Final = 128 << 10
-"""What is as large is packed by gzip where the client takes that, as by upstream."""
+"""Bodies of at least this size are compressed if the client accepts gzip, as upstream does."""
 WARNINGS_MAX_CHARS: Final = 4096
 WARNING_MAX_CHARS: Final = 256
 JSON: Final = "application/json"
 
 
 def quote(text: str) -> str:
-    """An HTTP quoted-string; control characters would end the header."""
+    """Return `text` as an HTTP quoted-string. Control characters, which could end the header, become spaces."""
     clean = "".join(char if char.isprintable() else " " for char in text)
     return '"' + clean.replace("\\", "\\\\").replace('"', '\\"') + '"'
 
 
 def add_warnings(headers: CIMultiDict[str], warnings: Sequence[str]) -> None:
-    """One `Warning` header each; cut when there is too much (apimachinery `net.NewWarningHeader`)."""
+    """Add one `Warning` header per warning, truncating if the total is too long.
+
+    Upstream: apimachinery `net.NewWarningHeader`.
+    """
     total = 0
     cut = sum(len(text) for text in warnings) > WARNINGS_MAX_CHARS
     for text in warnings:
@@ -53,7 +56,7 @@ def heading(content_type: str, headers: Mapping[str, str], warnings: Sequence[st
 
 
 def packs(request: web.BaseRequest, headers: CIMultiDict[str]) -> bool:
-    """Whether the client takes a large answer packed by gzip; the headers say so then."""
+    """Return whether the client accepts gzip, and if so set Content-Encoding and Vary in `headers`."""
     if "gzip" not in request.headers.get("Accept-Encoding", ""):
         return False
     headers["Content-Encoding"] = "gzip"
@@ -88,13 +91,16 @@ def in_parts(
     *,
     aside: bool = False,
 ) -> web.StreamResponse:
-    """A long answer of which the parts are made as they are sent; in a thread, if `aside`."""
+    """Return a response whose parts are produced as they are sent, in a thread if `aside` is set."""
     given = heading(content_type, headers or {}, warnings)
     return PacedResponse(parts, given, code, packed=packs(request, given), aside=aside)
 
 
 def is_for_people(request: web.BaseRequest) -> bool:
-    """`?pretty=1`, and clients that people look at (apiserver `handlers/negotiation`, isPrettyPrint)."""
+    """Return whether to pretty-print: if `?pretty` says so, or by default for curl, Wget and browsers.
+
+    Upstream: isPrettyPrint in apiserver `handlers/negotiation`.
+    """
     asked = request.query.get("pretty", "")
     if asked:
         return asked in TRUE
@@ -108,7 +114,7 @@ def json(
     headers: Mapping[str, str] | None = None,
     warnings: Sequence[str] = (),
 ) -> web.StreamResponse:
-    """A JSON document, in lines for people."""
+    """Return a JSON response, pretty-printed if the client wants that."""
     if is_for_people(request):
         if len(content) >= LARGE_BYTES:
             return in_parts(request, map(_indented, (content,)), code, JSON, headers, warnings)

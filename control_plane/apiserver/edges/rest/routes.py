@@ -1,6 +1,6 @@
-"""What a request's line and headers say, worked out once for all that say the same: clients repeat themselves.
+"""Caches the result of parsing a request's method, URL and headers, since clients repeat the same requests.
 
-Who asks is no part of it: every request is authenticated and authorised.
+The user is not part of a cached route: every request is still authenticated and authorized.
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ _Key = tuple[str, str, str, str, str]
 
 class Route(NamedTuple):
     first: Request
-    """As `requests.build` gave it; only copies go through the pipeline."""
+    """The template from `requests.build`. Only copies of it go through the pipeline."""
     wanted: MediaChoice
     limit_s: float | None
     is_plain: bool
-    """An object is answered as it is, in JSON or protobuf."""
+    """True if objects are returned unconverted, in compact JSON or protobuf."""
 
     def request(self, http: web.BaseRequest, user: User) -> Request:
         first = self.first
@@ -62,7 +62,10 @@ class Routes:
         return self._known.get(_key(http))
 
     def learn(self, http: web.BaseRequest, request: Request, limit_s: float | None) -> Route:
-        """Raises ApiError 400, 406."""
+        """Negotiate the response format, and cache and return the route.
+
+        Raises ApiError 400 or 406 if negotiation fails.
+        """
         wanted, key = rendering.wanted_of(http, request), _key(http)
         route = Route(request, wanted, limit_s, rendering.is_plain(http, wanted))
         if self._generation == self._resources.generation and sum(map(len, key)) <= MOST_CHARS:
@@ -71,6 +74,6 @@ class Routes:
 
 
 def _key(http: web.BaseRequest) -> _Key:
-    """All that `requests.build` and `learn` look at."""
+    """Return the cache key, which must cover everything that `requests.build` and `learn` read from the request."""
     header = http.headers.get
     return http.method, http.raw_path, header("Accept", ""), header("Content-Type", ""), header("User-Agent", "")

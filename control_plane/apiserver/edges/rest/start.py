@@ -1,4 +1,4 @@
-"""Puts the REST edge together and binds its sockets; imported only when REST is asked for."""
+"""Assembles the REST server and binds its sockets. It is imported only if REST is enabled."""
 
 from __future__ import annotations
 
@@ -28,7 +28,10 @@ BACKLOG = 1024
 
 
 async def listen(parts: Parts, config: Config, host: Host) -> tuple[Rest, list[tuple[str, int]]]:
-    """The running edge and its addresses. Raises OSError, ValueError."""
+    """Start the REST server and return it with the addresses it listens on.
+
+    Raises ValueError if no certificate or key is configured, and OSError if a file or an address is unusable.
+    """
     if not config.certificate or not config.key:
         raise ValueError("REST is served over TLS: --certificate and --key are needed")
     tls = server_tls(config.client_ca or config.ca, config.certificate, config.key)

@@ -1,4 +1,4 @@
-"""Log, exec, attach, port-forward and the proxies: authorised here, then handed to those who reach node or pod."""
+"""Authorizes log, exec, attach, port-forward and proxy requests, and dispatches them to their handlers."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class StreamingSubresources:
         self._proxies = Proxies(parts, self._dialer)
 
     async def handle(self, http: web.BaseRequest, path: ApiPath, user: User) -> web.StreamResponse:
-        """Raises ApiError."""
+        """Authorize, admit and serve a streaming request. Raises ApiError if it is rejected or the backend fails."""
         parts = self._parts
         served = parts.resources.get(path.group, path.version, path.resource)
         if served is None or path.watch or served.subresource(path.subresource) is None:
@@ -36,7 +36,7 @@ class StreamingSubresources:
         record = http.get(RECORD)
         parts.authorization.check(action, record)
         if path.subresource in INTO_PODS:
-            # A WebSocket is asked for with GET, which must not be the weaker permission (kubernetes issue 133515).
+            # WebSockets are opened with GET, but `get` permission alone must not suffice (kubernetes issue 133515).
             parts.authorization.check(action._replace(verb="create"))
         request = Request(user, action.verb, served, path.namespace, path.name, path.subresource, audit=record)
         if path.subresource == "proxy":

@@ -1,6 +1,7 @@
-"""Objects as meta.k8s.io Tables: what `kubectl get` shows, from the columns of each kind.
+"""Converts objects to meta.k8s.io Tables, which `kubectl get` prints, and to PartialObjectMetadata.
 
-Rules: pkg/printers and apimachinery `meta/table`. includeObject says what of the object comes along with a row.
+Each kind defines its columns, and `includeObject` selects how much of the object each row carries. Upstream:
+pkg/printers and apimachinery `meta/table`.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ _SCALARS: Final = (str, int, float, NoneType)
 
 
 def check_include(include: str) -> None:
-    """Raises ApiError 400."""
+    """Validate the `includeObject` parameter. Raises ApiError 400 if its value is unknown."""
     if include not in INCLUDES:
         raise errors.bad_request(f"unrecognized includeObject value: {include!r}".replace("'", '"'))
 
@@ -40,7 +41,11 @@ def definitions(kind: Kind) -> list[JsonObject]:
 def rows(
     kind: Kind, objects: Iterable[tuple[JsonObject, JsonObject]], now_s: float, include: str
 ) -> Iterator[JsonObject]:
-    """Of each object the stored form, which columns read, and the served one, which comes along."""
+    """Yield one Table row for each (stored version, served version) pair of an object.
+
+    Columns of built-in kinds read the stored version, and those of custom resources the served one. A row embeds the
+    served version.
+    """
     values = [column.value for column in kind.table]
     for stored, shown in objects:
         source = shown if kind.custom else stored
@@ -69,7 +74,7 @@ def table(
     *,
     columns: bool = True,
 ) -> JsonObject:
-    """A Table of rows; `columns=False` leaves the definitions out, as later events of a watch may."""
+    """Return a Table with these rows. `columns=False` omits the column definitions, as later watch events may."""
     return {
         "kind": "Table",
         "apiVersion": f"meta.k8s.io/{version}",

@@ -1,5 +1,7 @@
-"""Watch over HTTP: one JSON line or protobuf frame per event, batches joined into one write, the connection watched
-for its end."""
+"""Streams a watch over HTTP, as one JSON line or protobuf frame per event.
+
+The events of a batch are joined into as few writes as possible. The watch ends when the client disconnects.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +32,7 @@ async def stream(
     clock: Clock,
     counted: Callable[[bytes], bytes],
 ) -> web.StreamResponse:
-    """Send events until the watch or the client ends; each passes through `counted`."""
+    """Send events until the watch ends or the client disconnects. Each encoded event passes through `counted`."""
     media = f"{PROTOBUF};stream=watch" if wanted.media == PROTOBUF else responses.JSON
     headers = {"Content-Type": media, "Cache-Control": "no-cache, private", **identifying_headers(http)}
     response = web.StreamResponse(headers=headers)
@@ -40,7 +42,7 @@ async def stream(
     async with contextlib.aclosing(result.batches) as batches:  # type: ignore[type-var]
         writer = await response.prepare(http)
         starts(http, response.status)
-        # The headers must reach a client that waits for them before the first event.
+        # Flush the headers: clients wait for them, and the first event may be a long time away.
         await response.write(b"")
         with contextlib.suppress(ConnectionError):
             async for batch in batches:
@@ -51,7 +53,7 @@ async def stream(
                     lines = map(encoder.line, batch)
                 lines = map(counted, lines)
                 if len(batch) == 1 or writer is None:
-                    # The very bytes that all watchers of a change are sent.
+                    # Joining a single line does not copy it, so all watchers of a change share the same bytes.
                     await response.write(b"".join(lines))
                 else:
                     await Pieces(lines).send(writer)
@@ -60,7 +62,7 @@ async def stream(
 
 
 async def _frames(request: Request, batch: Sequence[WatchItem], partial: str) -> list[bytes]:
-    """The initial state of a watch is many objects, which nobody may have asked for in protobuf before."""
+    """Encode a batch in protobuf, in a thread if it is large: a watch's initial objects may not be cached yet."""
     size = sum(len(item.item.entry.raw) for item in batch if item.item is not None)
     return await offload.run(size, lambda: [protobuf.frame(request, item, partial) for item in batch])
 

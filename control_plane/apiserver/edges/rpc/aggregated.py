@@ -1,4 +1,4 @@
-"""argosy.v1.Api for aggregated APIs: the messages of the calls, around what `aggregated_calls` is answered."""
+"""Serves argosy.v1.Api for aggregated APIs by wrapping the results of `aggregated_calls` in gRPC messages."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class GrpcAggregated:
         self._calls = calls
 
     def remote(self, target: Any) -> Remote | None:
-        """Who serves a call's target, when it is not us."""
+        """Return the aggregated API server that serves `target`, or None if it is served locally."""
         return self._calls.remote(target.group, target.version)
 
     async def raw(self, message: Any, user: User, record: Record | None) -> bytes:
@@ -65,7 +65,7 @@ class GrpcAggregated:
         if not isinstance(items, list) or not all(isinstance(item, dict) for item in items):
             raise errors.internal(f"{remote.name} answered with something that is no list")
         for item in items:
-            # Items of a list leave out what the list says of all.
+            # List items omit apiVersion and kind, which gRPC clients need on every object.
             item.setdefault("apiVersion", found.get("apiVersion"))
             item.setdefault("kind", kind)
         answer = pb.ObjectList(

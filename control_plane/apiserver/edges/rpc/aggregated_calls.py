@@ -1,6 +1,7 @@
-"""Operations of argosy.v1.Api on aggregated APIs: the same call, as a REST request to the server that knows.
+"""Translates argosy.v1.Api calls for aggregated APIs into REST requests to the aggregated API server.
 
-`rpc.api` asks here first; objects come back as JSON. Authorised as everything else.
+`rpc.api` checks here first whether a target is aggregated. Calls are authorized like all others, and objects come
+back as JSON.
 """
 
 from __future__ import annotations
@@ -27,10 +28,10 @@ from argosy.objects.types import JsonObject
 from argosy.streaming.http1 import AnswerTooLarge, HttpFailure, Response
 
 TIMEOUT_S: Final = 34.0
-"""As long as any request may take, watches aside (upstream's requestTimeoutUpperBound)."""
+"""The time limit for every request except a watch (upstream's requestTimeoutUpperBound)."""
 MAX_ANSWER_BYTES: Final = 64 << 20
 MAX_PART_BYTES: Final = 32 << 20
-"""Of a list that may be given in parts; with what its items are told of themselves it still fits a message."""
+"""The size limit for one page of a list. It leaves room in a gRPC message for each item's apiVersion and kind."""
 PART_ITEMS: Final = 500
 MAX_EVENT_BYTES: Final = 8 << 20
 _METHODS: Final = {
@@ -51,7 +52,10 @@ class AggregatedCalls:
         return self._parts.services.remote(group, version)
 
     async def raw(self, path: str, user: User, record: Record | None = None) -> bytes:
-        """GET any path of an aggregated API. Raises ApiError."""
+        """GET any path of an aggregated API and return the body.
+
+        Raises ApiError if the request fails or is a watch.
+        """
         parts = urlsplit(path)
         words = parts.path.split("/", 4)
         remote = self.remote(words[2], words[3]) if len(words) > 3 and words[1] == "apis" else None
@@ -83,7 +87,7 @@ class AggregatedCalls:
         options: ListOptions | None = None,
         write: WriteOptions | None = None,
     ) -> tuple[bytes, list[str]]:
-        """(the answer's JSON, warnings) of a call for one object or one list. Raises ApiError."""
+        """Make a call for one object or list and return (response JSON, warnings). Raises ApiError if it fails."""
         self._check(verb, target, user, record)
         query = _list_query(options) + _write_query(write, patch)
         path = _path(remote, target, named=verb != "create" or bool(target.subresource))
@@ -93,7 +97,10 @@ class AggregatedCalls:
     async def part(
         self, remote: Remote, target: Any, user: User, options: ListOptions, record: Record | None = None
     ) -> bytes:
-        """The JSON of a list, or of its beginning where it is too large for one answer. Raises ApiError."""
+        """Return the JSON of a list, or of its first page if it exceeds `MAX_PART_BYTES`.
+
+        Raises ApiError on failure.
+        """
         self._check("list", target, user, record)
         if options.continue_ and not options.limit:
             options = replace(options, limit=PART_ITEMS)
@@ -106,7 +113,7 @@ class AggregatedCalls:
             except AnswerTooLarge as error:
                 if options.limit == 1:
                     raise errors.unavailable(f"error trying to reach service: {error}") from None
-            # At "0" servers may give all they have, whatever the limit; the newest state will do as well.
+            # At resourceVersion "0" a server may ignore the limit, so request the latest state, which is also valid.
             is_exact = options.resource_version_match == "Exact"
             version = options.resource_version if is_exact else ""
             limit = max(options.limit // 4, 1) if options.limit else PART_ITEMS
@@ -116,7 +123,7 @@ class AggregatedCalls:
     async def watch(
         self, remote: Remote, target: Any, user: User, options: ListOptions, record: Record | None = None
     ) -> AsyncIterator[JsonObject]:
-        """Events as JSON objects, until the server ends the watch. Raises ApiError."""
+        """Yield watch events as JSON objects until the server ends the watch. Raises ApiError if the watch fails."""
         self._check("watch", target, user, record)
         if target.name:
             raise not_allowed()
@@ -131,7 +138,7 @@ class AggregatedCalls:
 
     def _check(self, verb: str, target: Any, user: User, record: Record | None) -> None:
         if any("/" in part for part in (target.namespace, target.resource, target.name, target.subresource)):
-            # In a path, even as %2F, it would begin another part than the one that is judged.
+            # A slash, even as %2F, would start a new path segment and so reach something that was not authorized.
             raise errors.bad_request("the parts of a target hold no slash")
         self._authorization.check(
             Action(user, verb, target.group, target.resource, target.subresource, target.namespace, target.name),
@@ -163,7 +170,10 @@ class AggregatedCalls:
         headers: Sequence[tuple[str, str]] = (),
         body: bytes = b"",
     ) -> tuple[bytes, list[str]]:
-        """Raises ApiError, AnswerTooLarge."""
+        """Send a request and return (response JSON, warnings).
+
+        Raises AnswerTooLarge if the body exceeds `max_bytes`, and ApiError for any other failure.
+        """
         try:
             with self._parts.connector.slot(remote):
                 async with asyncio.timeout(TIMEOUT_S):
@@ -186,7 +196,10 @@ class AggregatedCalls:
     async def _open(
         self, remote: Remote, user: User, method: str, path: str, headers: Sequence[tuple[str, str]], body: bytes
     ) -> Response:
-        """An answer that is a success. Raises ApiError."""
+        """Send a request and return its 2xx response.
+
+        Raises ApiError for any other status or an unavailable server.
+        """
         if not remote.available:
             raise errors.unavailable("service unavailable")
         sent = [("Accept", "application/json"), *headers]
@@ -201,7 +214,10 @@ class AggregatedCalls:
 
 
 async def _events(answer: Response) -> AsyncIterator[JsonObject]:
-    """One JSON object per line. Raises ApiError for what is none, and when the connection breaks off."""
+    """Yield one watch event per line.
+
+    Raises ApiError if an event is malformed or too large, or the connection breaks.
+    """
     rest = bytearray()
     try:
         async for chunk in answer.body():
@@ -228,7 +244,7 @@ def _json(body: bytes) -> Any:
 
 
 def _warning(value: str) -> str:
-    """The text of a Warning header (RFC 7234, 5.5)."""
+    """Return the text of a Warning header with code 299 (RFC 7234, 5.5), or an empty string for any other."""
     code, _, rest = value.partition(" ")
     text = rest.partition(" ")[2]
     if code != "299" or not text.startswith('"') or not text.endswith('"'):

@@ -1,6 +1,7 @@
-"""argosy.v1.Api: the same operations for Argosy's own components and its SDK, objects as JSON bytes.
+"""Serves argosy.v1.Api, the gRPC equivalent of the REST API that Argosy's components and SDK use.
 
-Each call becomes a pipeline `Request`. Errors travel as a gRPC status whose trailing metadata carries the Status.
+Each call becomes a pipeline `Request`, and objects travel as JSON bytes. An error is a gRPC status whose trailing
+metadata carries the Kubernetes Status.
 """
 
 from __future__ import annotations
@@ -44,11 +45,11 @@ from argosy.wire.rpc import Call, Code, Methods, RpcError, count_within
 
 SERVICE: Final = "/argosy.v1.Api/"
 MESSAGE_BYTES: Final = 8 << 20
-"""What messages of many objects are kept to, far below the wire's limit."""
+"""The target size of a message with many objects, far below the transport's limit."""
 log = logs.get("apiserver.edges.rpc.api")
 
 Handler = Callable[[bytes, User, Record | None], Awaitable[bytes]]
-"""A message, who sends it, and what is to be written of it."""
+"""A unary handler. It takes the request message, the user and the audit record, and returns the response."""
 
 _HTTP_VERBS: Final = {
     "Get": "GET",
@@ -59,12 +60,12 @@ _HTTP_VERBS: Final = {
     "Patch": "PATCH",
     "Delete": "DELETE",
 }
-"""Of the same request by REST: they are counted together."""
+"""The HTTP method of each call's REST equivalent, so that both are counted in the same metrics."""
 
 MAX_WRITE_BYTES: Final = MAX_BODY_BYTES + (1 << 20)
-"""Of messages that carry an object: a little more than the pipeline takes, whose refusal says more."""
+"""The size limit for requests with an object. It is above the pipeline's limit, whose error is more helpful."""
 MAX_QUESTION_BYTES: Final = 1 << 20
-"""Of all others: a message is read whole before it is known who may send it."""
+"""The size limit for all other requests. It is small because a message is read in full before authorization."""
 _WRITES: Final = ("Create", "Update", "Patch")
 _ASKING: Final = ("Watch", "Log", "Exec")
 _CODES: Final = {
@@ -96,14 +97,14 @@ def rpc_error(error: ApiError) -> RpcError:
 
 
 class GrpcApi:
-    """`trusted` is who callers without a certificate are, for embedding only."""
+    """The gRPC service. `trusted` is the user for callers without credentials, and is only for embedded servers."""
 
     def __init__(self, parts: Parts, config: Config, trusted: User | None = None) -> None:
         aggregation = parts.aggregation
         self._metrics = parts.metrics
         self._auditor = parts.auditor
         self._node_files = (config.ca, config.kubelet_certificate, config.kubelet_key)
-        """By which node agents are reached."""
+        """The CA, client certificate and key files for connecting to kubelets."""
         self._pipeline = parts.pipeline
         self._authentication = parts.authentication
         self._custom = parts.custom
@@ -140,7 +141,7 @@ class GrpcApi:
         return replace(methods, largest=largest, long=frozenset((SERVICE + "List", SERVICE + "GetRaw")))
 
     def _user(self, call: Call) -> User:
-        """A token names the user; without one the certificate, which gRPC asks of everybody."""
+        """Authenticate a call. A token takes precedence over the client certificate, which gRPC requests from all."""
         token = call.metadata.get("authorization", "")
         if isinstance(token, str) and token:
             return self._authentication.user(None, token)
@@ -154,8 +155,10 @@ class GrpcApi:
         return self._authentication.user(certificate, "")
 
     def _caller(self, call: Call) -> User:
-        """For whom a call is done. Metadata has one value a key, too few for the groups that one may ask to be of, so
-        that REST alone impersonates. Raises ApiError 401, 501."""
+        """Return the user that a call runs as. Raises ApiError 401 if unauthenticated, and 501 for impersonation.
+
+        Only REST supports impersonation, because call metadata holds one value per key, too few for a list of groups.
+        """
         user = self._user(call)
         if call.metadata and any(key.lower().startswith("impersonate-") for key in call.metadata):
             raise errors.status_error(501, "NotImplemented", "impersonation is not supported over gRPC, only by REST")
@@ -345,7 +348,7 @@ class GrpcApi:
                     yield events
 
     def _stream(self, name: str) -> Streaming:
-        """Log or Exec; what they need is loaded when they are first called."""
+        """Return the handler for Log or Exec, which imports its dependencies on the first call."""
 
         async def handle(
             requests: AsyncIterator[bytes], call: Call, record: Record | None = None
@@ -371,7 +374,7 @@ class GrpcApi:
 
 
 def _within_message(result: ListAnswer) -> ListAnswer:
-    """What was deleted, as much of it as one message takes, and how many more there were."""
+    """Truncate a deletecollection result to fit in one message, counting the omitted items in `remaining`."""
     count = count_within((len(entry.raw) for entry in result.entries), MESSAGE_BYTES)
     left = len(result.entries) - count
     return replace(result, entries=result.entries[:count], remaining=left) if left else result

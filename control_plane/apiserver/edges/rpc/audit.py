@@ -1,6 +1,7 @@
-"""Calls of argosy.v1.Api in the audit log: as the REST requests that they stand for, so that one policy is for both.
+"""Audits argosy.v1.Api calls as their equivalent REST requests, so that one audit policy covers both.
 
-`api.py` wraps its handlers in this where there is an audit log. requestURI is that of REST, codes are HTTP's.
+`api.py` wraps its handlers with this module if auditing is enabled. Events have REST's requestURI and HTTP status
+codes.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ from argosy.pb import api_pb2 as pb
 from argosy.wire.rpc import Call, Methods, RpcError, Stream, Unary
 
 STATUS_KEY: Final = "argosy-status-bin"
-"""Of the trailing metadata that carries an error's Status."""
+"""The key of the trailing metadata entry that carries an error's Status."""
 MESSAGES: Final[dict[str, Any]] = {
     "Get": pb.GetRequest,
     "GetRaw": pb.RawRequest,
@@ -39,7 +40,7 @@ MESSAGES: Final[dict[str, Any]] = {
     "Exec": pb.ExecFrame,
 }
 STREAMS: Final = {"Log": ("get", "log"), "Exec": ("create", "exec")}
-"""Verb and subresource."""
+"""The verb and subresource of each pod streaming call."""
 _QUERY: Final = {
     "label_selector": "labelSelector",
     "field_selector": "fieldSelector",
@@ -53,17 +54,17 @@ _QUERY: Final = {
     "field_validation": "fieldValidation",
     "force": "force",
 }
-"""Fields of messages and of WriteOptions, as REST has them."""
+"""The REST query parameter for each field of the request messages and of WriteOptions."""
 
 
 class Answering(Protocol):
-    """A unary handler, told what is to be written of its call."""
+    """A unary handler that also receives its call's audit record."""
 
     def __call__(self, request: bytes, call: Call, record: Record | None = None) -> Awaitable[bytes]: ...
 
 
 class Streaming(Protocol):
-    """The same of a streaming one."""
+    """A streaming handler that also receives its call's audit record."""
 
     def __call__(
         self, requests: AsyncIterator[bytes], call: Call, record: Record | None = None
@@ -71,7 +72,7 @@ class Streaming(Protocol):
 
 
 class GrpcAuditing:
-    """`user_of` says who calls, or raises ApiError 401."""
+    """Wraps gRPC handlers with auditing. `user_of` authenticates a call, or raises ApiError 401."""
 
     def __init__(self, auditor: Auditor, user_of: Callable[[Call], User], rng: Rng, resources: Resources) -> None:
         self._auditor, self._user_of, self._rng, self._resources = auditor, user_of, rng, resources
@@ -109,7 +110,11 @@ class GrpcAuditing:
         return audited
 
     def _begin(self, body: bytes, call: Call) -> Record | None:
-        """None also for a message that is none: its handler will say so."""
+        """Start the call's audit record.
+
+        Return None if the call is not audited, or if its message or credentials are invalid, which the handler
+        reports.
+        """
         from google.protobuf.message import DecodeError
 
         name = call.method.rpartition("/")[2]
@@ -146,14 +151,14 @@ class GrpcAuditing:
         return record
 
     def _drop_namespace(self, target: Any) -> None:
-        """What is of no namespace is judged, and so written, without the one that a target may name."""
+        """Clear the namespace of a cluster-scoped target, so that it is audited the same way as it is authorized."""
         served = self._resources.get(target.group, target.version, target.resource)
         if served is not None and not served.kind.namespaced:
             target.namespace = ""
 
 
 class _Ending:
-    """How a call ends is how its record does."""
+    """A context manager that completes an audit record with the outcome of the call."""
 
     def __init__(self, record: Record, code: int) -> None:
         self._record, self._code = record, code
@@ -170,7 +175,7 @@ class _Ending:
             self._record.fails(error)
             self._record.completes(error.code)
         else:
-            # The client went away.
+            # The client disconnected.
             self._record.completes(0)
 
 
@@ -181,7 +186,7 @@ async def _again(first: bytes, requests: AsyncIterator[bytes]) -> AsyncIterator[
 
 
 def _describe_call(name: str, message: Any, user: User) -> tuple[Action, str, Callable[[], str]]:
-    """What a message asks for: as authorisers see it, the version of its group, and its path and query on REST."""
+    """Return a call's authorization attributes, its API version, and a function that builds its REST URI."""
     if name == "GetRaw":
         found = api_paths.parse(message.path.partition("?")[0], tails=True)
         if found is None:
@@ -213,7 +218,7 @@ def _uri(name: str, message: Any, subresource: str) -> str:
     parts += [part for part in (target.resource, target.name, subresource) if part]
     query: list[tuple[str, str]] = [("watch", "true")] if name == "Watch" else []
     if name in STREAMS:
-        # What is run in a container is what one looks for in the log.
+        # Include the options, since readers of an audit log want to know what was run in a container.
         from argosy.control_plane.apiserver.edges.rpc.pod_streams import query_of
 
         with contextlib.suppress(ApiError):
@@ -231,6 +236,6 @@ def _uri(name: str, message: Any, subresource: str) -> str:
 
 
 def _address(peer: str) -> tuple[str, ...]:
-    """The IP of `host:port`; nothing for a Unix socket."""
+    """Return the IP of a `host:port` peer as a tuple, which is empty for a Unix socket."""
     host = peer.rpartition(":")[0].strip("[]")
     return (host,) if host else ()

@@ -1,6 +1,6 @@
-"""Log and Exec over gRPC: authorised as on REST, then `streaming.node` talks to the node agent.
+"""Serves Log and Exec over gRPC. Calls are authorized as in REST, and `streaming.node` then contacts the kubelet.
 
-`api.py` registers the two; it loads this module only when one of them is called.
+`api.py` registers both methods, and imports this module only when one is first called.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from argosy.streaming import remotecommand
 
 MAX_OPTIONS_BYTES: Final = 1 << 20
 REFUSAL_S: Final = 0.5
-"""How long a refusal waits for what the client is still writing."""
+"""How long a rejected Exec waits for the client to finish writing before the error is sent."""
 
 
 class GrpcStreams:
@@ -38,7 +38,10 @@ class GrpcStreams:
     async def _target(
         self, target: pb.Target, user: User, subresource: str, verb: str, record: Record | None
     ) -> tuple[JsonObject, JsonObject | None]:
-        """(pod, its node). Raises ApiError 403, 404."""
+        """Authorize the call and return (pod, its node).
+
+        Raises ApiError 403 if it is forbidden, and 404 if there is no such pod.
+        """
         context = self._pipeline.context
         served = context.resources.require("", "pods")
         action = Action(user, verb, "", "pods", subresource, target.namespace, target.name)
@@ -52,7 +55,7 @@ class GrpcStreams:
     async def log(
         self, requests: AsyncIterator[bytes], user: User, record: Record | None = None
     ) -> AsyncIterator[bytes]:
-        """Chunks of a container's log. Raises ApiError."""
+        """Yield the chunks of a container's log. Raises ApiError if the call is rejected or the kubelet fails."""
         message = pb.LogRequest.FromString(await anext(requests, b""))
         pod, node = await self._target(message.target, user, "log", "get", record)
         chunks = nodes.open_log(self._dialer, pod, node, query_of(message.options_json))
@@ -63,7 +66,10 @@ class GrpcStreams:
     async def exec(
         self, requests: AsyncIterator[bytes], user: User, record: Record | None = None
     ) -> AsyncIterator[bytes]:
-        """Frames of a command's channels; the last is its Status on channel 3. Raises ApiError."""
+        """Run a command and yield its output frames, ending with its Status on channel 3.
+
+        Raises ApiError if the command cannot be started.
+        """
         try:
             running = await self._begin(requests, user, record)
         except errors.ApiError:
@@ -80,7 +86,7 @@ class GrpcStreams:
             await running.close()
 
     async def _begin(self, requests: AsyncIterator[bytes], user: User, record: Record | None) -> nodes.Command:
-        """Raises ApiError."""
+        """Read the start frame, authorize and admit the call, and start the command. Raises ApiError on failure."""
         first = pb.ExecFrame.FromString(await anext(requests, b""))
         if not first.HasField("start"):
             raise errors.bad_request("the first frame of Exec names the target and the options")
@@ -96,8 +102,10 @@ class GrpcStreams:
 
 
 async def _read_on(requests: AsyncIterator[bytes]) -> None:
-    """Until the client has written all, or for a while: a write that is under way when a status comes hides it from
-    users of gRPC's own library (grpc/grpc#36066)."""
+    """Discard requests until the client finishes writing or `REFUSAL_S` passes.
+
+    gRPC's own library hides a status from its caller if the status arrives during a write (grpc/grpc#36066).
+    """
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(REFUSAL_S):
             async for _ in requests:
@@ -105,7 +113,7 @@ async def _read_on(requests: AsyncIterator[bytes]) -> None:
 
 
 async def _forward(requests: AsyncIterator[bytes], running: nodes.Command) -> None:
-    """The client's frames to the command; its end is the end of standard input."""
+    """Forward the client's frames to the command, and close its stdin when they end."""
     async for body in requests:
         frame = pb.ExecFrame.FromString(body)
         await running.send(frame.channel, frame.data)
@@ -113,7 +121,10 @@ async def _forward(requests: AsyncIterator[bytes], running: nodes.Command) -> No
 
 
 def query_of(options: bytes) -> dict[str, list[str]]:
-    """PodLogOptions or PodExecOptions as the query parameters that REST has for them. Raises ApiError 400."""
+    """Convert PodLogOptions or PodExecOptions from JSON to REST query parameters.
+
+    Raises ApiError 400 if they are not a JSON object, and 413 if they are too large.
+    """
     if len(options) > MAX_OPTIONS_BYTES:
         raise errors.too_large("the options are too large")
     try:

@@ -1,4 +1,4 @@
-"""Events of a watch as gRPC has them: each is written once, for all watchers of its change."""
+"""Encodes watch events as gRPC messages. Each event is encoded once and shared by all watchers of the change."""
 
 from __future__ import annotations
 
@@ -22,13 +22,16 @@ _EVENTS: Final = {
     EventType.ERROR: pb.WatchEvent.ERROR,
 }
 _WHOLE, _LEAN, _OUTLINE = "grpc", "grpc;lean", "grpc;outline"
-"""In the place of a media type in `Change.lines`."""
+"""The names of the three encodings, which take the place of a media type in the keys of `Change.lines`."""
 
 
 def messages(
     request: Request, batch: Sequence[WatchItem], counted: Callable[[bytes], bytes], most_bytes: int
 ) -> Iterator[bytes]:
-    """A batch of events, in one message unless it is large. Joined, messages of protobuf are one with all events."""
+    """Yield a batch of events as one WatchEvents message, or as several if it exceeds `most_bytes`.
+
+    Concatenating encoded protobuf messages merges their repeated fields, so the events need not be encoded again.
+    """
     options = request.options
     form = _OUTLINE if options.metadata_only else _LEAN if options.without_managed_fields else _WHOLE
     events: list[bytes] = []
@@ -44,7 +47,7 @@ def messages(
 
 
 def lean(obj: JsonObject) -> bytes:
-    """Its JSON without managedFields."""
+    """Return the object's JSON without managedFields."""
     return orjson.dumps(meta.without_managed_fields(obj))
 
 

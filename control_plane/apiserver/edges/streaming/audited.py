@@ -1,7 +1,6 @@
-"""What an HTTP request carries for those who answer in a stream or pass requests on: what the audit log wants to know
-of it, and what the head of its answer is to say.
+"""Per-request state for handlers that stream or proxy a response: the audit record and the identifying headers.
 
-`rest.auditing` and `rest.app` put it there.
+Such handlers send their own headers. `rest.auditing` and `rest.app` store the state on the aiohttp request.
 """
 
 from __future__ import annotations
@@ -14,20 +13,20 @@ from argosy.control_plane.apiserver.access.audit.record import HEADER, Record
 from argosy.control_plane.apiserver.access.flow.priority_level import Flow
 
 RECORD: Final = web.RequestKey("audit-record", Record)
-"""Only of requests of which something is written."""
+"""The audit record. It is set only on requests that are audited."""
 AUDIT_ID: Final = web.RequestKey("audit-id", str)
 FLOW: Final = web.RequestKey("flow", Flow)
-"""What it was seated by."""
+"""The priority and fairness flow that the request was classified into."""
 
 
 def identifying_headers(http: web.BaseRequest) -> dict[str, str]:
-    """The headers that tell a client its request's id, and by which objects it was given priority."""
+    """Return the response headers with the request's audit ID and the UIDs of its FlowSchema and priority level."""
     found, flow = http.get(AUDIT_ID), http.get(FLOW)
     return ({HEADER: found} if found else {}) | (flow.headers if flow is not None else {})
 
 
 def starts(http: web.BaseRequest, code: int) -> None:
-    """The head of the answer is out, with this status."""
+    """Record in the audit log that the response headers were sent with this status code."""
     record = http.get(RECORD)
     if record is not None:
         record.starts(code)

@@ -1,4 +1,4 @@
-"""Admission of connections: webhooks may refuse exec, attach, port-forward and the proxies (operation CONNECT)."""
+"""Runs admission for the CONNECT operation, so that webhooks can deny exec, attach, port-forward and proxy."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ _FLAGS: Final = ("stdin", "stdout", "stderr", "tty")
 
 
 async def admit_proxy(pipeline: Pipeline, request: Request, path: str) -> None:
-    """`path` is what follows the proxy subresource. Raises ApiError."""
+    """Run admission for a proxy request. `path` is the part after `proxy`. Raises ApiError if it is denied."""
     options: JsonObject = {"kind": f"{request.served.kind.kind}ProxyOptions", "apiVersion": "v1", "path": path}
     await pipeline.context.admission.admit(Attributes(Operation.CONNECT, request, options, None))
 
 
 async def admit(pipeline: Pipeline, request: Request, query: Mapping[str, Sequence[str]]) -> None:
-    """`query` holds the options as REST has them. Raises ApiError."""
+    """Run admission for exec, attach or port-forward, with options from `query`. Raises ApiError if it is denied."""
     kind = KINDS.get(request.subresource)
     if kind is not None:
         options = _options(kind, query)

@@ -1,8 +1,7 @@
-"""The API server's connections to node agents (or kubelets): where a node listens, and proof that it is that node.
+"""Connects the API server to kubelets: finds a node's address and verifies that the peer is that node.
 
-Used by everything in this package. The certificate of a node's API must belong to the cluster's authority and name
-the node: by the address that was dialled, by host name, or as `system:node:NAME`. Another node's is refused whatever
-else it names.
+The kubelet's certificate must be signed by the cluster CA and must identify the node by the dialled address, by host
+name or as `system:node:NAME`. Another node's certificate is rejected, whatever other names it has.
 """
 
 from __future__ import annotations
@@ -23,13 +22,13 @@ from argosy.wire.renewed_tls import RenewedContext
 
 KUBELET_PORT: Final = 10250
 API_SERVER: Final = "kubernetes.default.svc"
-"""A name that the certificate of each API server has."""
+"""A name that is in every API server's certificate."""
 ADDRESS_TYPES: Final = ("InternalIP", "Hostname", "InternalDNS", "ExternalIP", "ExternalDNS")
 
 
 @dataclass(frozen=True)
 class Dialer:
-    """TLS towards nodes: PEM file names of the authority and of our client certificate and key."""
+    """Opens TLS connections to kubelets. The fields are the paths of the CA, client certificate and key PEM files."""
 
     ca: str
     certificate: str
@@ -37,7 +36,7 @@ class Dialer:
 
     @cached_property
     def context(self) -> ssl.SSLContext:
-        """Made once; raises OSError and ssl.SSLError."""
+        """The TLS context, built on first use. Raises OSError or ssl.SSLError if a file cannot be loaded."""
         context = RenewedContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname = False
         context.load_verify_locations(self.ca)
@@ -45,11 +44,11 @@ class Dialer:
         return context
 
     def target(self, node: JsonObject, host: str, port: int) -> Target:
-        """Raises OSError and ssl.SSLError, when our files cannot be read."""
+        """Return the dial target for a node. Raises OSError or ssl.SSLError if the TLS files cannot be loaded."""
         return Target(host, port, self.context, checker(node, host))
 
     async def send(self, node: JsonObject, method: str, path: str, headers: HeaderList = ()) -> Response:
-        """One request to a node's API. Raises ApiError 500 or 503."""
+        """Send one request to a node's kubelet. Raises ApiError 500 if it cannot be reached."""
         try:
             return await http1.send(self.target(node, *address_of(node)), method, path, headers)
         except HttpFailure as error:
@@ -57,7 +56,7 @@ class Dialer:
 
 
 def address_of(node: JsonObject) -> tuple[str, int]:
-    """Raises ApiError when the node has told no address."""
+    """Return the host and port of a node's kubelet. Raises ApiError 500 if the node has reported no address."""
     state = node.get("status") or {}
     found = {item.get("type"): item.get("address") for item in reversed(state.get("addresses") or ())}
     host = next((found[kind] for kind in ADDRESS_TYPES if found.get(kind)), None)
@@ -69,12 +68,12 @@ def address_of(node: JsonObject) -> tuple[str, int]:
 
 @dataclass(frozen=True)
 class NodeCheck:
-    """Refuses a certificate of the cluster that belongs to somebody else.
+    """Rejects a certificate that is signed by the cluster CA but does not belong to the expected node.
 
-    Nodes write their addresses and ports themselves. One that gave the API server's would have it ask itself, with a
-    certificate for which it does everything.
+    Nodes report their own addresses and ports. A node that reported the API server's address could otherwise make the
+    API server call itself with a fully privileged client certificate.
 
-    Two of the same node are equal, so that a kept connection is found again.
+    Checks for the same node compare equal, so that pooled connections are reused.
     """
 
     host: str
@@ -96,6 +95,6 @@ def checker(node: JsonObject, host: str) -> NodeCheck:
 
 
 def names_of(certificate: Mapping[str, Any]) -> set[str]:
-    """Everybody whom a certificate, as ssl gives it, stands for."""
+    """Return the common names and subject alternative names of a certificate from `getpeercert`."""
     subject = {value for part in certificate.get("subject", ()) for name, value in part if name == "commonName"}
     return subject | {canonical(value) for _, value in certificate.get("subjectAltName", ())}

@@ -1,6 +1,7 @@
-"""Asking a pod's node: its log, a command's SPDY session, an upgraded connection. No client's wire in here.
+"""A client for the kubelet's streaming API: logs, SPDY sessions for exec and attach, and upgraded connections.
 
-`routes.py` (REST) and `open_log` and `open_exec` (gRPC) stand on these.
+It does not depend on the protocol that the API client speaks. `routes.py` uses it for REST, and gRPC uses `open_log`
+and `open_exec`.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ MAX_QUEUED_FRAMES: Final = 64
 
 
 def node_error(code: int, text: str, pod: JsonObject, subresource: str) -> ApiError:
-    """What a node's refusal becomes for the client."""
+    """Convert a kubelet's error response to the ApiError for the client."""
     text = text.strip()
     if code == 400:
         return status.bad_request(text)
@@ -50,7 +51,7 @@ def _cause(text: str) -> JsonObject:
 
 
 async def ask(dialer: Dialer, node: JsonObject, pod: JsonObject, path: str, subresource: str) -> Response:
-    """A plain GET; close the answer when done. Raises ApiError."""
+    """Send a GET to the kubelet and return the response, which the caller must close. Raises ApiError unless 200."""
     answer = await dialer.send(node, "GET", path)
     if answer.status != 200:
         text = await answer.text()
@@ -62,7 +63,10 @@ async def ask(dialer: Dialer, node: JsonObject, pod: JsonObject, path: str, subr
 async def upgrade(
     dialer: Dialer, node: JsonObject, pod: JsonObject, path: str, subresource: str, headers: HeaderList, method: str
 ) -> Response:
-    """An upgraded connection; close the answer when done. Raises ApiError."""
+    """Request an upgrade from the kubelet and return the response, which the caller must close.
+
+    Raises ApiError unless the status is 101.
+    """
     answer = await dialer.send(node, method, path, headers)
     if answer.status != 101:
         text = await answer.text()
@@ -79,9 +83,10 @@ def spdy_headers(protocols: Sequence[str]) -> HeaderList:
 async def open_log(
     dialer: Dialer, pod: JsonObject, node: JsonObject | None, query: Mapping[str, Sequence[str]]
 ) -> AsyncGenerator[bytes, None]:
-    """The log of a pod's container as it comes; nothing for a pod without a node. Raises ApiError.
+    """Yield a container's log as it arrives, or nothing if the pod has no node.
 
-    `query` holds PodLogOptions as the REST API has them. Close the iterator to stop following.
+    `query` holds PodLogOptions as REST query parameters. Close the iterator to stop following. Raises ApiError if the
+    options are invalid or the kubelet rejects the request.
     """
     path = pods.log_path(pod, query)
     if node is None:
@@ -97,17 +102,17 @@ async def open_log(
 
 @dataclass
 class Command:
-    """An exec or attach under way, as one SPDY session with the node."""
+    """A running exec or attach, which is one SPDY session with the kubelet."""
 
     options: ExecOptions
     session: Session
     streams: Mapping[int, Stream]
     task: asyncio.Task[None]
     protocol: str
-    """What the node speaks; since v4 every command ends with a Status."""
+    """The subprotocol negotiated with the kubelet. Since v4, every command ends with a Status."""
 
     async def send(self, channel: int, data: bytes) -> None:
-        """What a client sent on a channel; what cannot be delivered any more is dropped."""
+        """Forward a client's frame to the kubelet. Data for a stream that has closed is dropped."""
         if channel == CLOSE:
             stream = self.streams.get(data[0]) if data else None
             if stream is not None:
@@ -120,7 +125,7 @@ class Command:
                 await stream.write(data)
 
     async def output(self) -> AsyncGenerator[tuple[int, bytes], None]:
-        """(channel, data) as it comes; the last is the Status on ERROR."""
+        """Yield (channel, data) as output arrives, ending with the command's Status on the ERROR channel."""
         queue: asyncio.Queue[tuple[int, bytes]] = asyncio.Queue(MAX_QUEUED_FRAMES)
         end = -1
 
@@ -169,7 +174,10 @@ class Command:
 async def open_exec(
     dialer: Dialer, pod: JsonObject, node: JsonObject, options: ExecOptions, *, command: bool = True
 ) -> Command:
-    """Start a command in a container (or attach to it). `close` it when done. Raises ApiError."""
+    """Start a command in a container, or attach to it if `command` is false. The caller must `close` the result.
+
+    Raises ApiError if the options are invalid or the kubelet rejects the request.
+    """
     options = pods.check_options(pod, options, command=command)
     subresource = "exec" if command else "attach"
     path = pods.command_path(pod, options, command=command)
@@ -178,7 +186,7 @@ async def open_exec(
 
 
 async def start(pipe: Pipe, options: ExecOptions, protocol: str) -> Command:
-    """Open the streams of a command on an upgraded connection. Raises ApiError."""
+    """Open a command's SPDY streams on an upgraded connection. Raises ApiError 500 if the connection closes."""
     session = Session(pipe, client=True)
     task = background.spawn(_quiet(session), "exec session")
     streams: dict[int, Stream] = {}

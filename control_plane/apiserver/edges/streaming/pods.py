@@ -1,6 +1,7 @@
-"""Requests for a pod's streams, checked against the pod before its node is asked. Pure.
+"""Validates log, exec, attach and port-forward options against the pod, and builds the kubelet's URLs. Does no I/O.
 
-Messages are upstream's (k8s.io/kubernetes `pkg/registry/core/pod/strategy.go` and `pkg/apis/core/validation`).
+The error messages are upstream's (k8s.io/kubernetes `pkg/registry/core/pod/strategy.go` and
+`pkg/apis/core/validation`).
 """
 
 from __future__ import annotations
@@ -23,7 +24,10 @@ STREAMS: Final = ("All", "Stdout", "Stderr")
 
 
 def container_of(pod: JsonObject, wanted: str) -> str:
-    """The container that is meant; may be left out when there is only one. Raises ApiError 400."""
+    """Return the name of the requested container. `wanted` may be empty if the pod has only one.
+
+    Raises ApiError 400 if the name is unknown, or is required and missing.
+    """
     spec = pod["spec"]
     name = pod["metadata"]["name"]
     containers = [item["name"] for item in spec.get("containers") or ()]
@@ -44,7 +48,7 @@ def container_of(pod: JsonObject, wanted: str) -> str:
 
 
 def path_of(kind: str, pod: JsonObject, container: str = "") -> str:
-    """On the node's API: `/KIND/NAMESPACE/POD[/CONTAINER]`."""
+    """Return the kubelet API path `/KIND/NAMESPACE/POD[/CONTAINER]`."""
     parts = [kind, pod["metadata"]["namespace"], pod["metadata"]["name"], *([container] if container else [])]
     return "/" + "/".join(quote(part, safe="") for part in parts)
 
@@ -55,7 +59,7 @@ def require_node(pod: JsonObject) -> None:
 
 
 def log_path(pod: JsonObject, query: Query) -> str:
-    """The node's path and query for a log. Raises ApiError 400 and 422."""
+    """Return the kubelet API path and query for a log. Raises ApiError 400 or 422 if the options are invalid."""
     pairs: list[tuple[str, str]] = []
     errors: list[FieldError] = []
     for name in LOG_FLAGS:
@@ -92,7 +96,10 @@ def log_path(pod: JsonObject, query: Query) -> str:
 
 
 def command_options(pod: JsonObject, query: Query, *, command: bool) -> ExecOptions:
-    """Of exec (`command`) and attach, with the container filled in. Raises ApiError 400 and 422."""
+    """Parse the options of exec (if `command`) or attach, and fill in the container.
+
+    Raises ApiError 400 if invalid.
+    """
     try:
         options = remotecommand.options(query)
     except ValueError as error:
@@ -116,7 +123,7 @@ def command_path(pod: JsonObject, options: ExecOptions, *, command: bool) -> str
 
 
 def forward_ports(query: Query) -> list[int]:
-    """The ports of a port-forward over the older WebSocket protocol. Raises ApiError 400."""
+    """Return the ports of a port-forward that uses the older WebSocket protocol. Raises ApiError 400 if invalid."""
     texts = [text for value in query.get("ports", ()) for text in value.split(",") if text]
     try:
         ports = [int(text) for text in texts]

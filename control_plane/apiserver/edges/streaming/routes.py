@@ -1,12 +1,13 @@
-"""The streaming subresources of pods over REST: log, exec, attach, portforward.
+"""Serves the streaming subresources of pods over REST: log, exec, attach and portforward.
 
-Called by the API server's REST edge with an authorised request, the pod and its node. What a client speaks:
+The REST server calls `handle` with an authorized request, the pod and its node. The client's protocol decides what
+happens next:
 
-- SPDY/3.1 (kubectl before 1.30 and as a fallback): the connection is passed on to the node as it is;
-- WebSocket v5, v4 and older, binary or base64 (kubectl since 1.30, client libraries): translated to SPDY, which
-  alone lets stdin end before the command does;
-- port-forward in a WebSocket tunnel (kubectl since 1.31): the SPDY bytes in the messages are passed on;
-- port-forward with WebSocket channels (client libraries): passed on as it is.
+- SPDY/3.1 (kubectl before 1.30, and as a fallback) is relayed to the kubelet unchanged.
+- WebSocket v5, v4 and older, binary or base64 (kubectl since 1.30, client libraries), is translated to SPDY, because
+  only SPDY lets stdin close before the command ends.
+- Port-forward in a WebSocket tunnel (kubectl since 1.31) carries SPDY bytes, which are unwrapped and relayed.
+- Port-forward with WebSocket channels (client libraries) is relayed unchanged.
 """
 
 from __future__ import annotations
@@ -48,7 +49,10 @@ DIALLED: Final = frozenset({"exec", "attach", "portforward"})
 async def handle(
     request: web.BaseRequest, pod: JsonObject, node: JsonObject | None, subresource: str, dialer: Dialer
 ) -> web.StreamResponse:
-    """Serve one request to the end. `node` is None for a pod without one. Raises ApiError before anything is sent."""
+    """Serve one streaming request until it ends. `node` is None if the pod has no node.
+
+    Raises ApiError only before the response has started.
+    """
     query = {name: request.query.getall(name) for name in request.query}
     if subresource == "log":
         return await _log(request, pod, node, query, dialer)
@@ -65,7 +69,7 @@ async def handle(
 async def _log(
     request: web.BaseRequest, pod: JsonObject, node: JsonObject | None, query: pods.Query, dialer: Dialer
 ) -> web.StreamResponse:
-    """Nothing is sent before the node agreed, so that its refusal can still be told."""
+    """Stream a container's log. The headers wait for the kubelet's response, so that its error can be returned."""
     path = pods.log_path(pod, query)
     if upgrade_of(request) == "websocket":
         return await _log_messages(request, pod, node, path, dialer)
@@ -92,7 +96,7 @@ async def _log(
 async def _log_messages(
     request: web.BaseRequest, pod: JsonObject, node: JsonObject | None, path: str, dialer: Dialer
 ) -> web.StreamResponse:
-    """A log in WebSocket messages, an empty one first (k8s.io/apimachinery `pkg/util/httpstream/wsstream`)."""
+    """Stream a log as WebSocket messages, the first one empty (apimachinery `pkg/util/httpstream/wsstream`)."""
     protocol = _websocket_protocol(request, (*remotecommand.LOG_PROTOCOLS, ""))
     answer = None if node is None else await nodes.ask(dialer, node, pod, path, "log")
     try:
@@ -113,7 +117,7 @@ async def _log_messages(
 
 
 async def _drain(socket: web.WebSocketResponse) -> None:
-    """Until the client closes; what it says is of no interest."""
+    """Discard the client's messages until it closes the WebSocket."""
     async for _ in socket:
         pass
 
@@ -156,7 +160,7 @@ async def _command(
 async def _translate(
     socket: web.WebSocketResponse, running: nodes.Command, *, base64_coded: bool, plain_status: bool
 ) -> None:
-    """Channel frames to SPDY streams and back, until the command is over or the client is gone."""
+    """Translate between WebSocket channels and SPDY streams until the command ends or the client disconnects."""
 
     async def show(channel: int, data: bytes) -> None:
         if base64_coded:
@@ -196,7 +200,7 @@ async def _translate(
 
 
 def _frame(data: str | bytes, base64_coded: bool) -> tuple[int, bytes] | None:
-    """(channel, data) of a message; None for one that makes no sense."""
+    """Decode a WebSocket message into (channel, data), or return None if it is malformed."""
     if not base64_coded:
         raw = data.encode() if isinstance(data, str) else data
         return raw[0], raw[1:]
@@ -237,7 +241,7 @@ async def _port_forward(
 
 
 class _SocketPipe:
-    """Bytes in WebSocket messages, as a pipe."""
+    """Presents a WebSocket's binary messages as a byte pipe."""
 
     def __init__(self, socket: web.WebSocketResponse) -> None:
         self._socket = socket
@@ -255,16 +259,16 @@ class _SocketPipe:
         await self._socket.send_bytes(data)
 
     async def end(self) -> None:
-        """The close handshake is the handler's, at the end."""
+        """Do nothing: the handler performs the WebSocket close handshake when the relay ends."""
 
     def close(self) -> None:
-        """As `end`."""
+        """Do nothing: the handler closes the WebSocket."""
 
 
 async def _pass_on(
     request: web.BaseRequest, pod: JsonObject, node: JsonObject, path: str, subresource: str, dialer: Dialer
 ) -> web.StreamResponse:
-    """Ask the node for the client's own upgrade and join the two connections."""
+    """Forward the client's upgrade request to the kubelet, then relay bytes between the two connections."""
     headers = [(name, value) for name, value in request.headers.items() if name.lower() in PASSED_HEADERS]
     answer = await nodes.upgrade(dialer, node, pod, path, subresource, headers, request.method)
     transport = request.transport
@@ -284,7 +288,7 @@ async def _pass_on(
 
 
 class Handover(web.StreamResponse):
-    """What a handler returns after its connection was taken over: nothing is written."""
+    """A response that writes nothing, for a handler that has taken over its connection."""
 
     def __init__(self) -> None:
         super().__init__(status=101)
@@ -298,14 +302,14 @@ class Handover(web.StreamResponse):
 
 
 def upgrade_of(request: web.BaseRequest) -> str:
-    """What the client wants the connection to become; empty for nothing."""
+    """Return the lower-cased protocol that the client wants to upgrade to, or an empty string if there is none."""
     if "upgrade" not in request.headers.get("Connection", "").lower():
         return ""
     return request.headers.get("Upgrade", "").lower()
 
 
 def _websocket_protocol(request: web.BaseRequest, supported: Sequence[str]) -> str:
-    """The subprotocol to speak; a client that offers none gets the first and oldest, empty."""
+    """Choose the WebSocket subprotocol. A client that offers none gets the original protocol, whose name is empty."""
     wanted = remotecommand.split_offers(request.headers.getall("Sec-WebSocket-Protocol", []))
     chosen = remotecommand.choose(wanted, supported)
     if wanted and not chosen:

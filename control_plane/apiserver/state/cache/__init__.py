@@ -1,1 +1,1 @@
-"""The watch cache: every object decoded once, its bytes kept once, its changes fanned out to watchers by index."""
+"""The watch cache, which decodes and stores each object once and delivers its changes to indexed watchers."""

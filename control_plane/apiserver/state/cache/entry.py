@@ -1,6 +1,7 @@
-"""One version of one object: decoded, and its bytes as they are served.
+"""A watch cache entry: one revision of one object, both decoded and as the bytes that are served.
 
-Entries are shared by every reader and never changed. Other served versions are converted once, on first use.
+All readers share an entry, so its object must never be modified. Conversions to other API versions are made on first
+use and cached.
 """
 
 from __future__ import annotations
@@ -17,30 +18,30 @@ from argosy.objects.types import JsonObject
 
 
 class Entry:
-    """`obj` carries metadata.resourceVersion; `raw` is its JSON."""
+    """One revision of an object. `obj` includes metadata.resourceVersion, and `raw` is its JSON."""
 
     __slots__ = ("_forms", "_messages", "key", "listed", "obj", "raw", "revision")
 
     def __init__(self, key: str, revision: int, obj: JsonObject, raw: bytes) -> None:
         self.key = key
-        """`namespace/name`, or `name` for cluster scope."""
+        """`namespace/name`, or `name` for a cluster-scoped object."""
         self.revision = revision
         self.obj = obj
         self.raw = raw
         self._forms: dict[str, tuple[JsonObject, bytes]] | None = None
         self._messages: dict[str, bytes] | None = None
         self.listed = b""
-        """Its protobuf in the stored version as an item of a list, once somebody has asked for it."""
+        """The object as a protobuf list item in the storage version. Empty until first requested."""
 
     @staticmethod
     def stored(key: str, value: bytes, revision: int) -> Entry:
-        """From stored bytes. Raises ValueError."""
+        """Decode an entry from its value in etcd. Raises ValueError if the value is not a valid object."""
         raw = codec.splice(value, revision)
         return Entry(key, revision, orjson.loads(raw), raw)
 
     @staticmethod
     def decoder_with(complete: Complete) -> Callable[[str, bytes, int], Entry]:
-        """`stored` for a kind that earlier releases stored with less."""
+        """Return a decoder like `stored` that calls `complete` to fill in fields that earlier releases omitted."""
 
         def decode(key: str, value: bytes, revision: int) -> Entry:
             entry = Entry.stored(key, value, revision)
@@ -49,16 +50,16 @@ class Entry:
         return decode
 
     def at(self, revision: int) -> Entry:
-        """The same object with another resourceVersion: the last state of a deleted one."""
+        """Return a copy with another resourceVersion, to serve as the final state of a deleted object."""
         obj = {**self.obj, "metadata": {**self.obj["metadata"], "resourceVersion": str(revision)}}
         return Entry(self.key, revision, obj, codec.with_revision(self.raw, obj, revision))
 
     def outline(self, api_version: str) -> bytes:
-        """JSON of its names, labels and owners, for who asks for no more."""
+        """Return JSON with only the metadata, minus annotations and managedFields, for metadata-only requests."""
         return orjson.dumps({**meta.outline(self.obj), "apiVersion": api_version})
 
     def form(self, version: Version | None, api_version: str) -> tuple[JsonObject, bytes]:
-        """The object and its bytes in a served version; None is the stored one."""
+        """Return the object and its JSON in a served version, or in the storage version if `version` is None."""
         if version is None:
             return self.obj, self.raw
         if self._forms is None:
@@ -71,11 +72,11 @@ class Entry:
         return found
 
     def message(self, version: Version | None, api_version: str) -> bytes:
-        """Its protobuf in a served version. Raises ProtobufError."""
+        """Return the object's protobuf message in a served version. Raises ProtobufError if encoding fails."""
         return out_of_list(self.item(version, api_version))
 
     def item(self, version: Version | None, api_version: str) -> bytes:
-        """The same as an item of a list, made when the first client asks. Raises ProtobufError."""
+        """Return the object as a protobuf list item, cached on first use. Raises ProtobufError if encoding fails."""
         if version is None:
             self.listed = self.listed or list_item(encode_raw(self.obj, api_version, self.obj["kind"]))
             return self.listed

@@ -1,4 +1,4 @@
-"""One change of one object, as the cache hands it to watchers; its wire forms are made once and shared."""
+"""The changes and events that the watch cache delivers. Each change is encoded once for all its watchers."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ class EventType(Enum):
     BOOKMARK = "BOOKMARK"
     ERROR = "ERROR"
 
-    __hash__ = object.__hash__  # Enum's own is written in Python, and each event is looked up by its type
+    __hash__ = object.__hash__  # Enum's __hash__ is slow Python code, and every event is looked up by its type.
 
 
 class Change:
-    """From `old` to `new` (None: absent) at `revision`."""
+    """An object's change from `old` to `new` at `revision`. None means that the object does not exist."""
 
     __slots__ = ("_gone", "lines", "new", "old", "revision")
 
@@ -28,17 +28,17 @@ class Change:
         self.old = old
         self._gone: Entry | None = None
         self.lines: dict[tuple[EventType, str, str], bytes] = {}
-        """Watch lines and frames by (type, apiVersion, media type): written once, whoever asks first."""
+        """The encoded watch events by (type, apiVersion, media type), filled in by the first watcher to need each."""
 
     @property
     def entry(self) -> Entry:
-        """The newest state, or the last one."""
+        """The object's new state, or its final state if it was deleted."""
         entry = self.new or self.old
         assert entry is not None
         return entry
 
     def last_state(self) -> Entry:
-        """The last state with the resourceVersion of this change: the object of a DELETED event."""
+        """Return the object for a DELETED event: the old state with this change's resourceVersion."""
         if self._gone is None:
             assert self.old is not None
             self._gone = self.old.at(self.revision)
@@ -46,7 +46,7 @@ class Change:
 
 
 class CachedEvent:
-    """What a watcher is given: a type, an entry, and the change that it came from (None for initial state)."""
+    """An event for one watcher. `change` is the change that caused it, or None for the initial state."""
 
     __slots__ = ("change", "entry", "type")
 

@@ -1,21 +1,22 @@
-"""One etcd watch over the whole registry feeds every cache, so that all of them stand at one revision.
+"""Feeds all watch caches from a single etcd watch on the whole registry, so that they are at the same revision.
 
-A read of any resource then waits for one number (`consistent`, KEP-2340), bookmarks tell the same one, and who
-decides by several resources, as admission does, never sees one lag behind another. Upstream has a watch for each
-resource, and must ask each of them how far it is before it may answer from its cache.
+A consistent read of any resource therefore waits for one revision (`consistent`, KEP-2340), bookmarks report that
+same revision, and code that reads several resources, such as admission, never sees one lag behind another. Upstream
+has one watch per resource and must request each one's progress before it can serve from its cache.
 
-`server` runs it; `verbs.reads` and `verbs.watching` wait in it; `verbs.create` and `verbs.update` hand over what they
-wrote; `background.definitions` adds and removes the caches of custom resources.
+`server` runs the feeder, `verbs.reads` and `verbs.watching` wait on it, `verbs.create` and `verbs.update` hand it the
+objects they wrote, and `background.definitions` adds and removes the caches of custom resources.
 
-It reads everything at one revision, then follows the changes. These hold:
+The feeder lists everything at one revision and then watches for changes. It keeps these invariants:
 
-- Changes are applied in the store's order, those of one response without a pause in between.
-- `revision` only grows, and all changes up to there are applied. One revision may be spread over several responses;
-  it is reached with the last of them.
-- A watch that broke or stalled goes on after `revision`, on another endpoint, and clients' watches do not notice.
-  Only where history was compacted meanwhile is everything read again; clients' watches are cut then, for they would
-  miss changes.
-- Nobody waits for a stalled watch: whoever waits makes it tell its progress, and after `STALLED_S` it is given up.
+- Changes are applied in etcd's order, and those of one response without yielding to the event loop.
+- `revision` only increases, and all changes up to it have been applied. If a revision is split across several
+  responses, it is reached with the last one.
+- A broken or stalled watch resumes after `revision` on another endpoint, unnoticed by clients' watches. Only if that
+  history has been compacted is everything listed again. Clients' watches are then closed, because they would miss
+  changes.
+- No reader waits indefinitely on a stalled watch: waiting triggers progress requests, and the watch is replaced after
+  `STALLED_S`.
 """
 
 from __future__ import annotations
@@ -41,44 +42,44 @@ from argosy.wire.rpc import RpcError
 RETRY_S: Final = 0.1
 MAX_RETRY_S: Final = 1.0
 STEADY_S: Final = 1.0
-"""A watch that lasted so long is made anew without a pause."""
+"""A watch that lasted at least this long is restarted without backoff."""
 STALLED_S: Final = 2.0
-"""A watch that leaves readers waiting so long is given up for one on another endpoint."""
+"""A watch that keeps readers waiting this long is replaced by one on another endpoint."""
 PROGRESS_AFTER_S: Final = 0.02
-"""Most revisions that somebody waits for have come by then."""
+"""The delay before the first progress request. Most awaited revisions arrive sooner."""
 PROGRESS_EVERY_S: Final = 0.1
 RECENT_WRITES: Final = 2048
-"""How many own writes are kept until they come back,"""
+"""The limit on the number of this server's own writes that are kept until the watch delivers them."""
 OWN_BYTES: Final = 32 << 20
-"""and how much of them."""
+"""The limit on the total size of those writes (see `RECENT_WRITES`)."""
 MAX_BUFFERED_CHANGES: Final = 100_000
-"""While one more cache is being read; beyond them it is read anew."""
+"""The limit on changes buffered while a new cache is being listed. Beyond it, the list starts over."""
 PROGRESS: Final = pb.WatchRequest(progress_request=pb.WatchProgressRequest())
 log = logs.get("apiserver.state.cache.feeder")
 
 
 class KeySet:
-    """The names under one prefix, values left aside: what allocators need to know of taken addresses and ports."""
+    """The key names under one prefix, without values. Allocators use it to see which IPs and ports are taken."""
 
     def __init__(self, prefix: str) -> None:
         self.prefix = prefix
         self.names: set[str] = set()
         self.revision: Callable[[], int] = lambda: 0
-        """Up to where `names` is complete."""
+        """Returns the revision up to which `names` is complete."""
 
 
 class Listener(Protocol):
-    """Who is told what the caches are, after them: a recording."""
+    """An observer, such as a recording, that is notified after the caches have been updated."""
 
     def changed(self, events: Sequence[pb.Event]) -> None:
-        """Of every key, in the store's order; those of a revision that a broken watch left half may come again."""
+        """Receive events for all keys, in etcd's order. A partly delivered revision may repeat after a reconnect."""
 
     def reloaded(self) -> None:
-        """Changes were missed, and everything was read again."""
+        """Handle a full reload of the caches, before which changes may have been missed."""
 
 
 class Feeder:
-    """`run` keeps the caches fed; caches are added before it or while it runs (custom resources)."""
+    """Keeps the caches up to date while `run` runs. Caches are added before that, or during it for CRDs."""
 
     def __init__(self, store: Store) -> None:
         self._store = store
@@ -86,34 +87,36 @@ class Feeder:
         self._retention = Retention(lambda: (cache.history for cache in self._caches.values()))
         self._sets: dict[str, KeySet] = {}
         self._waiters: list[tuple[int, int, asyncio.Future[None]]] = []
-        """A heap of (revision, number, whoever waits for it); the number is there because futures have no order."""
+        """A heap of (awaited revision, sequence number, future). The number breaks ties, as futures are unordered."""
         self._sequence = 0
         self._own: OrderedDict[tuple[str, int], Entry] = OrderedDict()
-        """Own writes by key and revision, until the watch brings them: they need not be decoded once more."""
+        """This server's writes by key and revision, kept so that their watch events need not be decoded."""
         self._own_bytes = 0
         self._loading: dict[str, list[pb.Event]] = {}
-        """By prefix, what changed since the read of one more cache began: its revision is known only afterwards."""
+        """Events buffered by prefix while a new cache is listed, since the list's revision is known only later."""
         self._loads = 0
-        """Counted up when what is being read for a single cache has to be read anew."""
+        """Incremented whenever the lists that `add_live` has in progress must start over."""
         self.bookmarks = 0
-        """How often the watch told its progress."""
+        """The number of progress notifications received from etcd."""
         self._dependable = False
-        """Progress answers never run ahead of events; see `EtcdClient.dependable_progress`."""
+        """True if progress notifications never overtake events. See `EtcdClient.dependable_progress`."""
         self._progress_asked = False
-        """`_ask_progress` is going to run, and goes on while anybody waits."""
+        """True while `_ask_progress` is scheduled. It reschedules itself as long as there are waiters."""
         self._known = 0
-        """The newest revision that the store told of: what readers may rightly wait for."""
+        """The highest revision that etcd has reported to `consistent`, which the watch is therefore due to reach."""
         self._behind_since = 0.0
-        """When `revision` last grew, or `_known` passed it: so long the watch has owed us something."""
+        """When `revision` last increased or `_known` got ahead of it. A stall is measured from this time."""
         self._requests: WatchRequests | None = None
-        """To the present watch; None between two."""
+        """The request stream of the current watch, or None between watches."""
         self._stream: asyncio.Task[None] | None = None
-        """The present watch: a task, so that it can be ended while `run` goes on. Once it was cancelled, the next two
-        say why; if neither does, the server ends."""
+        """The task of the current watch, which can be cancelled without ending `run`.
+
+        `_given_up` or `_mending` gives the reason for a cancellation. If neither is set, the server is stopping.
+        """
         self._given_up = False
         self._mending = False
         self.revision = 0
-        """Every change up to here is in the caches."""
+        """The revision up to which every change has been applied to the caches."""
         self.ready = asyncio.Event()
         self.listener: Listener | None = None
 
@@ -121,7 +124,7 @@ class Feeder:
         return self._caches.values()
 
     def add(self, cache: ResourceCache) -> None:
-        """Feed one more cache; before `run`."""
+        """Register a cache. Call this before `run`, and use `add_live` afterwards."""
         self._caches[cache.prefix] = cache
 
     def add_set(self, keys: KeySet) -> None:
@@ -129,9 +132,9 @@ class Feeder:
         keys.revision = lambda: self.revision
 
     async def add_live(self, cache: ResourceCache) -> None:
-        """Feed a cache that comes while the feeder runs; ready when this returns.
+        """Add a cache while the feeder is running, and return once it is loaded.
 
-        One that is fed already under its prefix is fed until then, and dropped: its watchers come again.
+        An existing cache with the same prefix is fed until then and is then retired, so its watchers reconnect.
         """
         prefix = cache.prefix
         old = self._caches.get(prefix)
@@ -160,7 +163,10 @@ class Feeder:
         cache.reset((), self.revision)
 
     def wrote(self, key: str, entry: Entry) -> None:
-        """Remember an own write, so that its echo need not be decoded; it may have come before the answer."""
+        """Remember a write by this server, so that its watch event need not be decoded.
+
+        Does nothing if the event arrived before etcd's response to the write.
+        """
         if entry.revision <= self.revision:
             return
         self._own[key, entry.revision] = entry
@@ -175,7 +181,7 @@ class Feeder:
         return entry
 
     async def consistent(self) -> int:
-        """Wait until the caches hold everything written before this call; gives their revision."""
+        """Wait until the caches hold every write made before this call, and return their revision."""
         revision = await self._store.revision()
         if revision > self._known:
             if self._known <= self.revision:
@@ -197,7 +203,7 @@ class Feeder:
         return self.revision
 
     async def wait_for(self, revision: int, timeout_s: float) -> bool:
-        """Wait until the caches have reached `revision`; False after `timeout_s`."""
+        """Wait until the caches reach `revision`, and return whether they did so within `timeout_s`."""
         if self.revision >= revision:
             return True
         future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
@@ -212,7 +218,7 @@ class Feeder:
 
     @background.essential_callback
     def _ask_progress_later(self) -> None:
-        """The awaited revision may be no registry key's: then only a progress answer tells."""
+        """Schedule a progress request, since a revision that changed no registry key produces no event."""
         if not self._progress_asked:
             self._progress_asked = True
             asyncio.get_running_loop().call_later(PROGRESS_AFTER_S, self._ask_progress)
@@ -224,7 +230,7 @@ class Feeder:
             self._progress_asked = False
             return
         now = asyncio.get_running_loop().time()
-        # A revision that a client made up lies in the future for ever; that says nothing about the watch.
+        # Compare with `_known`: a client may wait for a revision that does not exist, and that is not a stall.
         if self._known > self.revision and now - self._behind_since > STALLED_S:
             self._behind_since = now
             self._give_up()
@@ -235,7 +241,7 @@ class Feeder:
         asyncio.get_running_loop().call_later(PROGRESS_EVERY_S, self._ask_progress)
 
     async def _probe(self) -> None:
-        """Without dependable progress answers: move a key of our own, whose event then follows all others."""
+        """Write a dummy key, whose event follows all earlier ones, when progress notifications are unreliable."""
         request = pb.TxnRequest()
         put = request.success.add().request_put
         put.key, put.value = (ROOT + "argosy.progress").encode(), b"1"
@@ -243,7 +249,7 @@ class Feeder:
             await self._store.client.txn(request)
 
     async def run(self) -> None:
-        """Feed for ever; ends by cancellation."""
+        """Load the caches and keep them up to date until cancelled."""
         while True:
             try:
                 self._dependable = await self._store.client.dependable_progress()
@@ -256,7 +262,10 @@ class Feeder:
                 await asyncio.sleep(RETRY_S)
 
     async def _read(self, prefix: str, cache: ResourceCache | None = None) -> tuple[list[tuple[str, Entry]], int]:
-        """Every object under a prefix, at one revision, page by page; of `cache` where it is one's."""
+        """List all objects under a prefix at one revision, page by page, and return them with that revision.
+
+        If `cache` is given, all keys belong to it. Otherwise each key is routed by its prefix.
+        """
         found: list[tuple[str, Entry]] = []
         revision = 0
         async for page in self._store.pages(prefix):
@@ -299,9 +308,9 @@ class Feeder:
             self.listener.reloaded()
 
     def _route(self, key: str) -> tuple[ResourceCache | KeySet, str] | None:
-        """The cache or key set of a store key, and the key inside it."""
+        """Return the cache or key set that an etcd key belongs to and the key within it, or None."""
         at = key.find("/", len(ROOT))
-        for _ in range(2):  # PLURAL/ or GROUP/PLURAL/
+        for _ in range(2):  # The prefix is PLURAL/ or GROUP/PLURAL/.
             if at < 0:
                 return None
             prefix = key[: at + 1]
@@ -315,14 +324,14 @@ class Feeder:
         return None
 
     def _unread(self, key: str, why: str, cache: ResourceCache | None = None) -> None:
-        """Who asks for it is told, instead of that there is no such object."""
+        """Record that an object cannot be decrypted, so that readers get that error rather than NotFound."""
         routed = (cache, key[len(cache.prefix) :]) if cache is not None else self._route(key)
         if routed is not None and isinstance(routed[0], ResourceCache):
             log.error("a stored object cannot be decrypted", key=key, error=why)
             routed[0].unread[routed[1]] = why
 
     def mend(self) -> None:
-        """Keys have changed: read everything again if something could not be decrypted."""
+        """Reload everything if any object could not be decrypted. Call this when the encryption keys change."""
         if any(cache.unread for cache in self._caches.values()) and self._stream is not None:
             self._mending = True
             self._stream.cancel()
@@ -335,7 +344,7 @@ class Feeder:
             return None
 
     async def _follow(self) -> None:
-        """Follow the changes after `revision` until compaction, over broken streams. Raises Compacted."""
+        """Apply changes after `revision`, restarting broken watches. Raises Compacted when a reload is needed."""
         clock, pause_s = asyncio.get_running_loop().time, 0.0
         while True:
             before, begun_s, self._given_up = self.revision, clock(), False
@@ -353,7 +362,7 @@ class Feeder:
                     raise
                 log.warning("the watch stalled, starting again", revision=self.revision)
             if clock() - begun_s > STEADY_S:
-                pause_s = 0.0  # readers wait for it, and another member is there at once
+                pause_s = 0.0  # Readers are waiting, and another etcd member is available immediately.
             else:
                 pause_s = RETRY_S if self.revision > before else min(2 * max(pause_s, RETRY_S), MAX_RETRY_S)
             await asyncio.sleep(pause_s)
@@ -389,7 +398,7 @@ class Feeder:
             self._requests = None
 
     def _give_up(self) -> None:
-        """The watch is to be made anew, on another endpoint."""
+        """Cancel the current watch, so that it is restarted on another endpoint."""
         if self._stream is not None and self._stream.cancel():
             self._given_up = True
 
@@ -421,7 +430,7 @@ class Feeder:
                     self._apply_to(owner, event)
             else:
                 self._apply_to(owner, event)
-        # Of the last revision in a fragment more may follow.
+        # If the response is a fragment, more events of its last revision may follow.
         self._reached(response.events[-1].kv.mod_revision - response.fragment)
         if self.listener is not None:
             self.listener.changed(response.events)

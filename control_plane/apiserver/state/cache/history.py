@@ -79,7 +79,7 @@ class Retention:
         self._histories = histories
         self._unchecked_bytes = 0
         self._marks: deque[tuple[float, int]] = deque()
-        """(time, revision), at least EXPIRE_EVERY_S apart. They spare every change its own timestamp."""
+        """(time, revision) pairs at least EXPIRE_EVERY_S apart, so that changes need no timestamps of their own."""
 
     def grew(self, size_bytes: int) -> None:
         """Count a new change, and shorten the largest histories if all of them together are over the limit."""

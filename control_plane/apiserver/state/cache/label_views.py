@@ -1,5 +1,7 @@
-"""What label selectors choose of a resource's objects, for those that were asked for last: the first list by one goes
-through all objects, the following find theirs, as every change is tested once for each.
+"""Caches the objects that match the most recently used label selectors of a resource.
+
+The first list with a selector scans all objects. Later lists reuse the result, which is kept current by testing every
+change against each cached selector.
 """
 
 from __future__ import annotations
@@ -20,7 +22,7 @@ class LabelViews:
         self._views: OrderedDict[Selector, OrderedEntries] = OrderedDict()
 
     def view(self, selector: Selector, entries: Iterable[Entry]) -> OrderedEntries:
-        """Those of `entries`, which are all there are, that `selector` chooses."""
+        """Return the entries that match `selector`. `entries` must be all of them, and is scanned on a cache miss."""
         found = self._views.get(selector)
         if found is None:
             found = self._views[selector] = OrderedEntries(entry for entry in entries if _fits(selector, entry))

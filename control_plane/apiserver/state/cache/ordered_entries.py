@@ -1,6 +1,4 @@
-"""Entries in the order of their keys. Every change keeps it, so that no list has to sort, and a page costs what it
-holds, however many there are.
-"""
+"""Keeps cache entries sorted by key, so that lists never sort and a page's cost depends only on its own size."""
 
 from __future__ import annotations
 
@@ -17,10 +15,10 @@ class OrderedEntries:
     def __init__(self, entries: Iterable[Entry] = ()) -> None:
         self._entries = sorted(entries, key=_key)
         self._keys = list(map(_key, self._entries))
-        """Searched in their place: each entry that a search touches is a miss of the processor's cache."""
+        """The keys alone, for binary search: reading them from the entries would cause a CPU cache miss per step."""
 
     def put(self, entry: Entry) -> None:
-        """A new one, or another state of one that is there."""
+        """Insert an entry, or replace the one with the same key."""
         at = bisect_left(self._keys, entry.key)
         if at < len(self._keys) and self._keys[at] == entry.key:
             self._entries[at] = entry
@@ -34,11 +32,11 @@ class OrderedEntries:
             del self._entries[at], self._keys[at]
 
     def walk(self, namespace: str = "", start: str = "") -> Iterator[Entry]:
-        """Those of a namespace, or all, from key `start` on. To be used up before the next change."""
+        """Iterate over a namespace, or over all entries, from key `start`. Finish before the next change."""
         return map(self._entries.__getitem__, self._span(namespace, start))
 
     def count(self, namespace: str = "", start: str = "") -> int:
-        """How many `walk` would give."""
+        """Return the number of entries that `walk` would yield."""
         return len(self._span(namespace, start))
 
     def _span(self, namespace: str, start: str) -> range:

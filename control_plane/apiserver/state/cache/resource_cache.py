@@ -1,7 +1,7 @@
-"""The cached state of one resource: objects by key, indexes, recent changes, and the watchers of each index value.
+"""The watch cache of one resource: its objects, field indexes, recent changes and watchers.
 
-A change is offered only to the watchers it can concern: those of everything, of its namespace, of its name, and
-of its values of the indexed fields (pods' spec.nodeName), before and after. The feeder is the only writer.
+Watchers are indexed too. A change is offered only to those that watch everything, its namespace, its name, or the old
+or new value of an indexed field (such as a pod's spec.nodeName). The feeder is the only writer.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ Decode = Callable[[str, bytes, int], Entry]
 
 
 class TooOld(Exception):
-    """The revision is older than the kept changes; `oldest` is the first that can be resumed from."""
+    """A watch cannot resume because its revision has left the history. `oldest` is the earliest one that works."""
 
     def __init__(self, revision: int, oldest: int) -> None:
         super().__init__(f"too old resource version: {revision} ({oldest})")
@@ -35,12 +35,12 @@ class TooOld(Exception):
 
 
 class ResourceCache:
-    """`prefix` is the store's key prefix, e.g. `/registry/pods/`; `indexed` the indexed field labels."""
+    """One resource's cache. `prefix` is its etcd key prefix (`/registry/pods/`), and `indexed` its indexed fields."""
 
     def __init__(
         self, prefix: str, indexed: Mapping[str, FieldGetter] | None = None, decode: Decode = Entry.stored
     ) -> None:
-        """`decode` makes an entry of (key, stored bytes, revision)."""
+        """Create an empty cache. `decode` builds an entry from (key, value in etcd, revision)."""
         self.prefix = prefix
         self.decode = decode
         self._indexed = dict(indexed or {})
@@ -48,16 +48,16 @@ class ResourceCache:
         self._ordered = OrderedEntries()
         self._views = LabelViews()
         self._by_field: dict[str, dict[str, dict[str, Entry]]] = {name: {} for name in self._indexed}
-        """The objects by their values of the indexed fields, then by key."""
+        """The objects by indexed field, then by that field's value, then by key."""
         self.history = History()
         self._watchers: dict[tuple[str, str], dict[int, Watcher]] = {}
-        """By bucket, which is (indexed field, value); each stands in the narrowest that holds all it may see."""
+        """Watchers by bucket, an (index, value) pair. Each is in the narrowest bucket that covers its selectors."""
         self._watcher_count = 0
         self.changed_revision = 0
         """The revision of the last change of this resource."""
         self.ready = False
         self.unread: dict[str, str] = {}
-        """Keys of stored objects that could not be decrypted, and why."""
+        """The keys of objects that could not be decrypted, each with the reason."""
 
     def __len__(self) -> int:
         return len(self._entries)
@@ -74,15 +74,15 @@ class ResourceCache:
         return self._entries.get(key)
 
     def entries(self) -> Collection[Entry]:
-        """Every object, in no order; a view that follows all changes."""
+        """Return a live, unordered view of all objects."""
         return self._entries.values()
 
     def select(self, namespace: str = "", field: str = "", value: str = "") -> list[Entry]:
-        """Objects in the order of their keys; of one namespace, or of one value of an indexed field."""
+        """Return objects in key order, optionally limited to a namespace and to one value of an indexed field."""
         return list(self.walk(namespace, field, value))
 
     def walk(self, namespace: str = "", field: str = "", value: str = "", start: str = "") -> Iterator[Entry]:
-        """The same from key `start` on, one by one. To be used up before the next change."""
+        """Iterate over what `select` would return, from key `start`. Finish before the next change."""
         if field not in self._by_field:
             return self._ordered.walk(namespace, start)
         found = self._by_field[field].get(value, {})
@@ -90,20 +90,20 @@ class ResourceCache:
         return (found[key] for key in sorted(found) if key >= start and key.startswith(space))
 
     def count(self, namespace: str = "", start: str = "") -> int:
-        """How many there are in a namespace, or everywhere, from key `start` on."""
+        """Return the number of objects in a namespace, or in all namespaces, from key `start` on."""
         return self._ordered.count(namespace, start)
 
     def view(self, labels: Selector) -> OrderedEntries:
-        """The objects with these labels."""
+        """Return the objects that match a label selector."""
         return self._views.view(labels, self._entries.values())
 
     def indexes(self, field: str) -> bool:
         return field in self._by_field
 
-    # what the feeder does
+    # Methods for the feeder
 
     def reset(self, entries: Iterable[Entry], revision: int) -> None:
-        """Start anew from a full read at `revision`; watchers are cut off, for changes were missed."""
+        """Replace the contents with a full list at `revision`, and close all watchers, which have missed changes."""
         self._entries.clear()
         self._views.clear()
         for values in self._by_field.values():
@@ -117,18 +117,18 @@ class ResourceCache:
         self.retire()
 
     def miss(self, revision: int) -> None:
-        """A change could not be read: no watcher gets past it without listing anew."""
+        """Record that a change could not be read: close all watchers and clear the history, so that they relist."""
         self.history.clear(revision)
         self.retire()
 
     def retire(self) -> None:
-        """Cut watchers off. What is there stays, for requests that are under way when another cache takes over."""
+        """Close all watchers. The objects stay, for requests that are in flight when another cache takes over."""
         for bucket in list(self._watchers.values()):
             for watcher in list(bucket.values()):
                 watcher.close()
 
     def apply(self, key: str, entry: Entry | None, revision: int) -> None:
-        """One change from the store: the new state, or None for a deletion."""
+        """Apply one change from etcd and notify the watchers. `entry` is the new state, or None for a deletion."""
         old = self._entries.get(key)
         if entry is None and old is None:
             return
@@ -181,10 +181,13 @@ class ResourceCache:
                 found.extend(bucket.values())
         return found
 
-    # what watchers do
+    # Methods for watchers
 
     def watch(self, watcher: Watcher, bucket: tuple[str, str], since: int | None) -> None:
-        """Register, after replaying changes since `since`; None: only what comes. Raises TooOld."""
+        """Register a watcher, first replaying the changes after `since` unless that is None.
+
+        Raises TooOld if the history does not reach back to `since`.
+        """
         if since is not None:
             if since < self.history.oldest:
                 raise TooOld(since, self.history.oldest)
@@ -203,7 +206,7 @@ class ResourceCache:
                 del self._watchers[watcher.bucket]
 
     def bucket_for(self, namespace: str, name: str, pinned: Callable[[str], str | None]) -> tuple[str, str]:
-        """The narrowest bucket that holds everything a watch of these selectors can see."""
+        """Return the narrowest bucket that covers every object that a watch with these selectors can see."""
         if name and namespace:
             return BY_KEY, f"{namespace}/{name}"
         for field in self._indexed:

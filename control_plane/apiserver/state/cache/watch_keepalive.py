@@ -1,7 +1,7 @@
-"""Signs of life of the store's watch: a quiet one is asked how far it is, and given up when it does not answer.
+"""Detects a dead etcd watch: sends progress requests when it is idle, and gives it up if they get no response.
 
-A member whose link is cut says nothing at all, and to gRPC's keepalive a connection is lost only after a quarter of
-a minute. Where something is written all the time, as by leaders that renew their leases, nothing is ever asked.
+A partitioned etcd member sends nothing at all, and gRPC's keepalive takes 15 seconds to notice. In a cluster with
+constant writes, such as leader election renewals, the watch is never idle and no requests are sent.
 """
 
 from __future__ import annotations
@@ -15,11 +15,11 @@ from argosy import background
 QUIET_S: Final = 2.0
 ANSWER_S: Final = 1.0
 QUESTIONS: Final = 2
-"""Each has time for an answer. Two, for one may be held up by ourselves, where the event loop is busy."""
+"""The number of unanswered requests before giving up. It is two because a busy event loop can delay one."""
 
 
 class WatchKeepalive:
-    """Of one watch, from its beginning, which is a question too, until `stop`."""
+    """Monitors one watch until `stop` is called. The request that creates the watch counts as the first probe."""
 
     def __init__(self, ask: Callable[[], None], give_up: Callable[[], None]) -> None:
         self._loop = asyncio.get_running_loop()
@@ -30,7 +30,7 @@ class WatchKeepalive:
         self._timer = self._loop.call_later(ANSWER_S, self._check)
 
     def heard(self) -> None:
-        """Something came, and is worked on until `listens`: meanwhile nothing can be heard."""
+        """Note that a response is being processed. Silence does not count until `listens` is called."""
         self._busy = True
 
     def listens(self) -> None:

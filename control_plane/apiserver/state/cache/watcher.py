@@ -1,7 +1,7 @@
-"""One client's watch: a filter, and a bounded buffer between the cache and the connection.
+"""One client's watch: a filter and a bounded buffer between the watch cache and the connection.
 
-The cache pushes and never waits; a client that falls too far behind is cut off and starts again from its last
-resourceVersion (upstream does the same).
+The cache never blocks on a watcher. As upstream, a client that falls too far behind has its watch closed and resumes
+from its last resourceVersion.
 """
 
 from __future__ import annotations
@@ -17,16 +17,16 @@ from argosy.objects.types import JsonObject
 
 CAPACITY: Final = 10_000
 CAPACITY_BYTES: Final = 32 << 20
-"""Of the changes' JSON: large objects take their room sooner."""
+"""The limit on the JSON size of the buffered changes, which large objects reach before `CAPACITY`."""
 SAME_MOMENT_S: Final = 0.01
 
 Match = Callable[[JsonObject], bool]
 
 
 class Watcher:
-    """Buffers one client's events. `match` is None when everything in the bucket is wanted.
+    """Buffers one client's events. `match` is None if the client wants everything in its bucket.
 
-    Changes up to the revision `after` are skipped: a client may come from an API server that is ahead of this one.
+    Changes up to revision `after` are skipped, since a client may come from an API server that is ahead of this one.
     """
 
     def __init__(self, match: Match | None, namespace: str = "", capacity: int = CAPACITY, after: int = 0) -> None:
@@ -42,7 +42,7 @@ class Watcher:
         self._due_s = 0.0
         self.closed = False
         self.bucket: tuple[str, str] = ("", "")
-        """(index, value) under which the cache keeps this watcher."""
+        """The (index, value) pair under which the cache has registered this watcher."""
 
     def wants(self, entry: Entry) -> bool:
         if self._namespace and entry.obj["metadata"].get("namespace") != self._namespace:
@@ -50,12 +50,12 @@ class Watcher:
         return self._match is None or self._match(entry.obj)
 
     def push_initial(self, entries: list[Entry]) -> None:
-        """The state at the start; not counted against the buffer, it is bounded by the cache itself."""
+        """Queue the initial state. It does not count against the buffer, since the cache's size bounds it."""
         self._initial = entries
         self._capacity += len(entries)
 
     def push(self, change: Change) -> None:
-        """Deliver a change as this watcher sees it: entering its selector is ADDED, leaving DELETED."""
+        """Queue a change. An object that starts to match the filter is ADDED, and one that stops is DELETED."""
         if self.closed or change.revision <= self._after:
             return
         old, new = change.old, change.new
@@ -74,36 +74,36 @@ class Watcher:
         self._notify()
 
     def close(self) -> None:
-        """No more events: the client is to come again."""
+        """Stop accepting events, so that the watch ends and the client reconnects."""
         self.closed = True
         self._notify()
 
     def nudge(self) -> None:
-        """Let `next` return without events: whoever waits there has other work."""
+        """Wake `next` even without events, because its caller has other work to do."""
         self._notify()
 
     @property
     def pending(self) -> int:
-        """How many events wait."""
+        """The number of queued events, including the initial state."""
         return len(self._initial) + len(self._pending)
 
     def take_first(self) -> Iterator[CachedEvent]:
-        """The state at the start, then what is pending. The state's events are made as they are asked for."""
+        """Take the initial state, as lazily created ADDED events, followed by the buffered events."""
         entries, self._initial = self._initial, []
         return chain((CachedEvent(EventType.ADDED, entry) for entry in entries), self.take())
 
     def take(self) -> list[CachedEvent]:
-        """What is pending; empties the buffer."""
+        """Return the buffered events and empty the buffer."""
         items, self._pending = self._pending, []
         self._pending_bytes = 0
         return items
 
     async def next(self, timeout_s: float) -> list[CachedEvent]:
-        """Pending events, waiting up to `timeout_s` for some; empty when there are none or it is closed."""
+        """Take the buffered events, waiting up to `timeout_s` for some. A closed watcher does not wait."""
         if not self._pending and not self.closed:
             loop = asyncio.get_running_loop()
             self._wake = loop.create_future()
-            # A watch waits for the same moment again after each event, and a timer costs as much as the event.
+            # Reuse the timer: the deadline rarely changes between events, and a new timer costs as much as an event.
             due_s = loop.time() + timeout_s
             if self._timer is None or abs(due_s - self._due_s) > SAME_MOMENT_S:
                 self.rest()
@@ -118,7 +118,7 @@ class Watcher:
         return self.take()
 
     def rest(self) -> None:
-        """Nobody is going to wait here."""
+        """Cancel the timer that `next` leaves running between calls."""
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None

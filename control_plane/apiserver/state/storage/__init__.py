@@ -1,1 +1,1 @@
-"""The store as the API server uses it: an etcd v3 client, the object codec, writes by transaction."""
+"""The API server's access to etcd: the v3 client, the object encoding, transactional writes and encryption."""

@@ -1,7 +1,7 @@
-"""How an object stands in the store: JSON with apiVersion, kind and metadata first, without resourceVersion.
+"""Encodes objects for etcd, as JSON that starts with apiVersion, kind and metadata and has no resourceVersion.
 
-The revision of the key is the object's resourceVersion; it is spliced into the stored bytes, so that what was
-written once serves every reader without being encoded again.
+An object's resourceVersion is the revision of its key. It is spliced into the stored bytes, so that they can be
+served to every reader without being encoded again.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ _REVISION: Final = b'"resourceVersion":"'
 
 
 def encode(obj: JsonObject) -> bytes:
-    """The stored bytes of an object; its metadata.resourceVersion is left out."""
+    """Return the bytes to store for an object, omitting its metadata.resourceVersion."""
     metadata = obj["metadata"]
     if "resourceVersion" in metadata:
         metadata = {key: value for key, value in metadata.items() if key != "resourceVersion"}
@@ -29,7 +29,7 @@ def encode(obj: JsonObject) -> bytes:
 
 
 def with_revision(raw: bytes, obj: JsonObject, revision: int) -> bytes:
-    """What `splice` gave of `obj`, with another resourceVersion."""
+    """Return `raw`, which is the served JSON of `obj`, with its resourceVersion replaced by `revision`."""
     match = _HEAD.match(raw)
     if match is None or not raw.startswith(_REVISION, match.end()):
         return splice(encode(obj), revision)
@@ -38,7 +38,7 @@ def with_revision(raw: bytes, obj: JsonObject, revision: int) -> bytes:
 
 
 def splice(value: bytes, revision: int) -> bytes:
-    """Stored bytes with the resourceVersion in its place. Raises ValueError when they are no JSON object."""
+    """Insert the resourceVersion into stored bytes. Raises ValueError if they are not a valid JSON object."""
     match = _HEAD.match(value)
     if match is None:
         value = encode(orjson.loads(value))

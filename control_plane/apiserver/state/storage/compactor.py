@@ -1,7 +1,8 @@
-"""Drops history every five minutes, one API server at a time, as upstream's compactor does.
+"""Compacts etcd's history every five minutes, from one API server at a time, like upstream's compactor.
 
-Each round compacts to the revision that was current one period ago, so that every revision lives for one to two
-periods. The servers agree by a counter key: who moves it in a transaction compacts, the others wait.
+Each round compacts to the revision that was current one period ago, so every revision is kept for one to two periods.
+The servers coordinate through a counter key: the one whose transaction advances it compacts, and the others skip that
+round.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ log = logs.get("apiserver.state.storage.compactor")
 
 
 async def run(client: EtcdClient, period_s: float = PERIOD_S) -> None:
-    """Compact for ever; ends by cancellation."""
+    """Compact once per period until cancelled."""
     version, revision = 0, 0
     while True:
         await asyncio.sleep(period_s)
@@ -30,7 +31,7 @@ async def run(client: EtcdClient, period_s: float = PERIOD_S) -> None:
 
 
 async def compact_once(client: EtcdClient, version: int, revision: int) -> tuple[int, int]:
-    """One round: the counter's version and the revision for the next one."""
+    """Run one round, and return the counter key's version and the revision to compact to in the next round."""
     request = pb.TxnRequest()
     compare = request.compare.add()
     compare.key, compare.target, compare.result = KEY, pb.Compare.VERSION, pb.Compare.EQUAL
@@ -41,7 +42,7 @@ async def compact_once(client: EtcdClient, version: int, revision: int) -> tuple
     try:
         outcome = await client.txn(request)
     except ApiError:
-        # A full store does not take the counter either, and stays full unless somebody compacts.
+        # An etcd that is out of space rejects the counter write too, and stays full unless it is compacted.
         current = (await client.range(pb.RangeRequest(key=KEY))).header.revision
         await _compact(client, revision)
         return version, current

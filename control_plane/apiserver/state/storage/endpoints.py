@@ -1,6 +1,7 @@
-"""The store's members as one client calls them: which there are, and who is asked now.
+"""Tracks an etcd client's endpoints and which of them is in use.
 
-Calls and watches go to `current` (`etcd.py`), and to the next when it fails. `members.py` exchanges them meanwhile.
+`etcd.py` sends calls and watches to `current`, and fails over to the next endpoint. `members.py` updates the set as
+etcd's membership changes.
 """
 
 from __future__ import annotations
@@ -15,36 +16,38 @@ from argosy.wire.rpc import Channel, Network, Tls
 @dataclass(frozen=True, eq=False)
 class Endpoint:
     address: str
-    """`host:port`."""
+    """The address as `host:port`."""
     channel: Channel
 
 
 class Endpoints:
-    """At least one, always."""
+    """The endpoints of one etcd client. There is always at least one."""
 
     def __init__(self, network: Network, addresses: Sequence[str], tls: Tls | None) -> None:
-        """Addresses may be written as URLs. Raises ValueError."""
+        """Dial `addresses`, each of which is `host:port` or a URL. Raises ValueError if there are none."""
         if not addresses:
             raise ValueError("at least one etcd endpoint is needed")
         self._network, self._tls = network, tls
         self.all = tuple(self.dial(address_of(address)) for address in addresses)
         self.current = self.all[0]
         self.troubled = asyncio.Event()
-        """One failed since this was cleared."""
+        """Set whenever an endpoint fails."""
 
     def dial(self, address: str) -> Endpoint:
-        """One that is not used yet."""
+        """Create an endpoint without adding it to the set."""
         return Endpoint(address, self._network.dial(address, self._tls))
 
     def failed(self, endpoint: Endpoint) -> None:
-        """The next one is asked from now on, unless that is so already."""
+        """Record an endpoint's failure, and switch to the next one if it was current."""
         self.troubled.set()
         if endpoint is self.current:
             self.current = self.all[(self.all.index(endpoint) + 1) % len(self.all)]
 
     def use(self, endpoints: Sequence[Endpoint], answering: Endpoint) -> None:
-        """These from now on, first the one that has just answered. The caller closes those that are left: calls to
-        them end, and are made anew."""
+        """Replace the set, and make `answering`, which has just responded, the current endpoint.
+
+        The caller closes the removed endpoints, so that calls in flight on them fail and are retried.
+        """
         self.all = tuple(endpoints)
         self.current = answering
 
@@ -54,5 +57,5 @@ class Endpoints:
 
 
 def address_of(url: str) -> str:
-    """`host:port` of an endpoint that may be written as a URL."""
+    """Return `host:port` for an endpoint that may be written as a URL."""
     return url.removeprefix("https://").removeprefix("http://").rstrip("/")

@@ -1,7 +1,7 @@
-"""The file in which an API server keeps the store's endpoints for its next start.
+"""Saves the etcd endpoints that an API server has discovered, for use at its next start.
 
-Flags may name members that are all gone by then. What was learned with other flags says nothing: they may lead to
-another store now.
+By then, all members named in the flags may be gone. Endpoints saved under different flags are ignored, because the
+new flags may point to another etcd cluster.
 """
 
 from __future__ import annotations
@@ -19,9 +19,9 @@ log = logs.get("apiserver.state.storage.endpoints_file")
 @dataclass(frozen=True)
 class StoredEndpoints:
     members: tuple[str, ...] = ()
-    """`host:port` of those that were used last."""
+    """The `host:port` addresses that were last in use."""
     cluster_id: int = 0
-    """The store's, as its answers have it; 0: not known."""
+    """The etcd cluster ID from the response headers, or 0 if unknown."""
 
 
 class EndpointsFile:
@@ -29,7 +29,7 @@ class EndpointsFile:
         self._path = path
 
     def read(self, flags: Sequence[str]) -> StoredEndpoints | None:
-        """What was learned with the same flags; None when nothing was, or it cannot be read."""
+        """Return the saved endpoints, or None if the file is missing, unreadable or was saved under other flags."""
         try:
             with open(self._path, encoding="utf-8") as file:
                 found = json.load(file)
@@ -43,7 +43,7 @@ class EndpointsFile:
             return None
 
     def write(self, flags: Sequence[str], learned: StoredEndpoints) -> None:
-        """Whole or not at all; without it the flags have to do."""
+        """Replace the file atomically. A failure is only logged, since the next start can fall back on the flags."""
         temporary = self._path + ".new"
         content = {"flags": list(flags), "members": list(learned.members), "cluster_id": learned.cluster_id}
         try:

@@ -1,6 +1,7 @@
-"""An etcd v3 client over `argosy.wire.rpc.Channel`: ranges, transactions, watches, with fail-over between endpoints.
+"""An etcd v3 client for ranges, transactions and watches, with failover between endpoints.
 
-It speaks to Argosy's store and to a real etcd (3.4 and newer). `store.py` is its only user besides the watch cache.
+It runs over `argosy.wire.rpc.Channel` and works with both Argosy's etcd and upstream etcd (3.4 and newer). Its main
+users are `store.py` and the watch cache.
 """
 
 from __future__ import annotations
@@ -18,79 +19,84 @@ from argosy.pb import etcd_pb2 as pb
 from argosy.wire.rpc import Channel, Code, Network, RpcError, Tls
 
 ATTEMPT_TIMEOUT_S: Final = 2.0
-"""After it another endpoint is asked: one that is cut off does not answer, and an election takes about a second."""
+"""The time limit for one attempt. A partitioned member never responds, and an election takes about a second."""
 GIVE_UP_S: Final = 10.0
 RETRY_PAUSE_S: Final = 0.05
 MAX_PAUSE_S: Final = 0.5
 FENCE: Final = b"/argosy/fence"
-"""Moved (written) before a creation is sent once more; no key of objects."""
+"""The key that is written before a create is retried (see `EtcdClient.creation`). It is outside the registry."""
 REQUIRE_LEADER: Final = {"hasleader": "true"}
-"""Ends a stream when its member has lost the leader, and so would say nothing more (clientv3.WithRequireLeader)."""
+"""Metadata that ends a stream when its member loses the leader and would go silent (clientv3.WithRequireLeader)."""
 ON_WAIT: Final = ContextVar[Callable[[float], None] | None]("on_wait", default=None)
-"""Is told the seconds of each call to the store; set for requests that are audited."""
+"""A callback that receives the duration in seconds of each etcd call. It is set for audited requests."""
 _TXN: Final = "/etcdserverpb.KV/Txn"
 _AWAY: Final = (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.CANCELLED, Code.UNKNOWN)
 
 
 class Compacted(Exception):
-    """The asked revision was compacted away."""
+    """The requested revision has been compacted."""
 
 
 class FutureRevision(Exception):
-    """The asked revision is not reached yet."""
+    """The requested revision does not exist yet."""
 
 
 class TooLarge(Exception):
-    """The answer does not fit one message, or so it seems: it did not come in time."""
+    """A response exceeds the message size limit, or is presumed to because it timed out."""
 
 
 class RequestTooLarge(errors.ApiError):
-    """500: the store takes no value of this size."""
+    """A 500 error for a request that exceeds etcd's size limit."""
 
     def __init__(self) -> None:
         super().__init__(errors.status_error(500, "", "etcdserver: request is too large").status)
 
 
 class Outcome(NamedTuple):
-    """A transaction's response; `retried` when an earlier attempt may have been applied already."""
+    """A transaction's response. `retried` is true if an earlier attempt may already have been applied."""
 
     response: pb.TxnResponse
     retried: bool
 
 
 def prefix_end(prefix: bytes) -> bytes:
-    """The range_end that makes a range cover every key starting with `prefix` (never all 0xff here)."""
+    """Return the range_end that covers all keys with `prefix`, whose last byte must not be 0xff."""
     return prefix[:-1] + bytes([prefix[-1] + 1])
 
 
 class EtcdClient:
-    """One store cluster. Calls raise ApiError 503 or 504 when no endpoint answers."""
+    """A client for one etcd cluster. Calls raise ApiError 503 or 504 if no endpoint responds."""
 
     def __init__(self, network: Network, endpoints: Sequence[str], tls: Tls | None = None) -> None:
         self.endpoints = Endpoints(network, endpoints, tls)
         self._fence = 0
-        """Its last revision, as far as is known."""
+        """The latest known revision of the `FENCE` key."""
         self._fencing = asyncio.Lock()
 
     async def close(self) -> None:
         await self.endpoints.close()
 
     async def range(self, request: pb.RangeRequest) -> pb.RangeResponse:
-        """Raises Compacted, FutureRevision, TooLarge, ApiError."""
+        """Read a range of keys.
+
+        Raises Compacted or FutureRevision if the revision is unavailable, TooLarge if a smaller page is needed, and
+        ApiError for other failures.
+        """
         is_page = request.limit > 1
         body, _ = await self._call("/etcdserverpb.KV/Range", request.SerializeToString(), is_page=is_page)
         return pb.RangeResponse.FromString(body)
 
     async def txn(self, request: pb.TxnRequest) -> Outcome:
-        """One that may be done again after it was done, such as any that compares a key's last revision."""
+        """Run a transaction, with retries. It must be safe to repeat, as is any that compares a mod_revision."""
         body, retried = await self._call(_TXN, request.SerializeToString())
         return Outcome(pb.TxnResponse.FromString(body), retried)
 
     async def creation(self, request: pb.TxnRequest) -> Outcome:
-        """A transaction that only the absence of keys holds back, done at most once.
+        """Run a transaction that is guarded only by the absence of keys, and apply it at most once.
 
-        A copy that an endpoint took but did not answer may come to the store late, even after what a second copy made
-        has been removed, and would make it anew. So each counts only up to a fence, which is moved before the next.
+        An attempt that got no response can still be applied late, even after a retry has created the object and it
+        has been deleted again, which would resurrect it. So each attempt also compares the revision of the `FENCE`
+        key, and that key is written before every retry.
         """
         patience, retried = _Patience(), False
         while True:
@@ -117,7 +123,7 @@ class EtcdClient:
             self._fence = max(self._fence, there)
 
     async def _move_fence(self, passed: int) -> None:
-        """Copies that were sent up to fence `passed` have no effect from now on. Raises ApiError."""
+        """Advance the fence, so that attempts guarded by `passed` can no longer apply. Raises ApiError on failure."""
         async with self._fencing:
             if self._fence > passed:
                 return
@@ -126,14 +132,14 @@ class EtcdClient:
             self._fence = max(self._fence, pb.PutResponse.FromString(body).header.revision)
 
     async def grant(self, ttl_s: int) -> int:
-        """A new lease."""
+        """Grant a lease and return its ID."""
         body, _ = await self._call(
             "/etcdserverpb.Lease/LeaseGrant", pb.LeaseGrantRequest(TTL=ttl_s).SerializeToString()
         )
         return pb.LeaseGrantResponse.FromString(body).ID
 
     async def compact(self, revision: int) -> None:
-        """Drop history before `revision`; already done is fine."""
+        """Compact the history before `revision`. It is not an error if that has already been done."""
         request = pb.CompactionRequest(revision=revision)
         try:
             await self._call("/etcdserverpb.KV/Compact", request.SerializeToString())
@@ -141,11 +147,11 @@ class EtcdClient:
             return
 
     async def faults(self) -> list[str]:
-        """Why each endpoint cannot be read from, in their order; an empty text for those that can."""
+        """Try a read on each endpoint and return the error messages in order, with an empty string for success."""
         return list(await asyncio.gather(*(_fault(endpoint.channel) for endpoint in self.endpoints.all)))
 
     async def dependable_progress(self) -> bool:
-        """Whether progress answers never run ahead of events (fixed in etcd 3.4.31 and 3.5.13)."""
+        """Return whether progress notifications never overtake events (fixed in etcd 3.4.31 and 3.5.13)."""
         body, _ = await self._call("/etcdserverpb.Maintenance/Status", pb.StatusRequest().SerializeToString())
         match = re.match(r"(\d+)\.(\d+)\.(\d+)", pb.StatusResponse.FromString(body).version)
         if match is None:
@@ -158,8 +164,10 @@ class EtcdClient:
         return (major, minor) > (3, 5)
 
     async def watch(self, requests: WatchRequests) -> AsyncIterator[pb.WatchResponse]:
-        """One watch stream to the current endpoint. Raises RpcError when it breaks or its member loses the leader;
-        the next call moves on."""
+        """Yield the responses of a watch stream on the current endpoint, and fail over when it ends.
+
+        Raises RpcError if the stream breaks or its member loses the leader.
+        """
         endpoint = self.endpoints.current
         try:
             messages = endpoint.channel.stream("/etcdserverpb.Watch/Watch", requests, metadata=REQUIRE_LEADER)
@@ -169,7 +177,10 @@ class EtcdClient:
             self.endpoints.failed(endpoint)
 
     async def _call(self, method: str, request: bytes, *, is_page: bool = False) -> tuple[bytes, bool]:
-        """`is_page`: who asks for one that does not come in time is to ask for a smaller one."""
+        """Make a unary call with failover and retries, and return (response, whether it was retried).
+
+        If `is_page` is set, a timeout raises TooLarge instead, so that the caller requests a smaller page.
+        """
         patience = _Patience()
         while True:
             endpoint = self.endpoints.current
@@ -200,7 +211,7 @@ async def _timed(call: Awaitable[bytes], tell: Callable[[float], None]) -> bytes
 
 
 class _Patience:
-    """How often and how long one call is tried."""
+    """The retry deadline and backoff of one call."""
 
     def __init__(self) -> None:
         self._clock = asyncio.get_running_loop().time
@@ -213,7 +224,7 @@ class _Patience:
         return self._clock() >= self._gives_up_at
 
     async def spend(self, error: RpcError, endpoints: int) -> None:
-        """An attempt failed: wait a little once all endpoints had theirs. Raises ApiError when time is up."""
+        """Count a failed attempt, and back off once all endpoints were tried. Raises ApiError after the deadline."""
         self.spent += 1
         if self.is_over:
             if error.code is Code.DEADLINE_EXCEEDED:
@@ -226,7 +237,10 @@ class _Patience:
 
 @lru_cache(16)
 def _fenced(fence: int) -> bytes:
-    """Appended to a transaction, it has that done only while the fence is there; else the last response tells."""
+    """Return bytes to append to an encoded transaction so that it succeeds only while `FENCE` is at this revision.
+
+    If the transaction fails, its last response holds the current `FENCE` key.
+    """
     request = pb.TxnRequest()
     request.compare.add(key=FENCE, target=pb.Compare.MOD, result=pb.Compare.EQUAL, mod_revision=fence)
     request.failure.add().request_range.key = FENCE
@@ -234,13 +248,16 @@ def _fenced(fence: int) -> bytes:
 
 
 class WatchRequests:
-    """What is sent on a watch stream, as it comes. No generator: grpc would close one while it waits."""
+    """The request queue of a watch stream.
+
+    It is not a generator, because grpc would close one while it is waiting.
+    """
 
     def __init__(self) -> None:
         self._queue: asyncio.Queue[pb.WatchRequest] = asyncio.Queue(maxsize=16)
 
     def put(self, request: pb.WatchRequest) -> None:
-        """Dropped when too many wait: only progress requests can be so many, and one is as good."""
+        """Queue a request, or drop it if the queue is full. Only progress requests pile up, and one is enough."""
         if not self._queue.full():
             self._queue.put_nowait(request)
 
@@ -261,7 +278,7 @@ async def _fault(channel: Channel) -> str:
 
 
 def _raise_known(error: RpcError) -> None:
-    """Raise what is an answer; return for what another endpoint may do better."""
+    """Raise the matching exception for a definitive error, or return if another endpoint might succeed."""
     if error.code is Code.OUT_OF_RANGE:
         raise (Compacted if "compacted" in error.message else FutureRevision)(error.message) from None
     if error.code is Code.RESOURCE_EXHAUSTED and "larger than max" in error.message:

@@ -1,6 +1,6 @@
-"""Store leases for objects that expire (Events): one lease serves many objects made within a minute.
+"""Shares etcd leases among objects that expire, such as Events: one lease serves those created within a minute.
 
-As upstream's lease manager: the lease lives a little longer than asked, so that it can be shared.
+As in upstream's lease manager, a lease's TTL is slightly longer than requested, so that it can be shared.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ class LeasePool:
         self._objects = 0
 
     async def lease(self) -> int:
-        """A lease that lasts at least the time to live from now. Raises ApiError."""
+        """Return the ID of a lease that lasts at least the pool's TTL from now. Raises ApiError if etcd fails."""
         now = self._clock.monotonic()
         if not self._lease or now - self._made_at > SHARED_FOR_S or self._objects >= SHARED_BY_OBJECTS:
             self._lease = await self._client.grant(int(self._ttl_s + SHARED_FOR_S))

@@ -1,10 +1,12 @@
-"""Who the store's members are, learned from the store while the API server runs.
+"""Keeps the etcd client's endpoints in sync with etcd's membership while the API server runs.
 
-Flags say who was there when a server started; members come and go (`argosy store`, `etcdctl member`). The store is
-asked (MemberList, as etcd's clients do) now and then, when a call or a watch fails, and when somebody asks for the
-members' health. What it lists is no more than a hint, for members say themselves where clients find them: often
-`localhost`, or an address of another network. So an address is used once it has shown to lead to the same store, and
-one that is not listed, such as a load balancer's, is left only when it no longer does.
+The flags name the members at startup, but members are added and removed later (`argosy store`, `etcdctl member`).
+Like etcd's own clients, this module calls MemberList: periodically, when a call or watch fails, and when the members'
+health is requested.
+
+The list is only a hint, because members advertise their own client URLs, which are often `localhost` or on another
+network. So an address is used only after it has proved to lead to the same etcd cluster, and an unlisted one, such as
+a load balancer's, is dropped only when it no longer does.
 """
 
 from __future__ import annotations
@@ -23,22 +25,22 @@ from argosy.wire.rpc import RpcError
 
 INTERVAL_S: Final = 30.0
 PAUSE_S: Final = 1.0
-"""At least, where calls keep failing."""
+"""The minimum interval between syncs, which applies while calls keep failing."""
 ANSWER_S: Final = 2.0
 REFRESH_S: Final = 3.0
 PROOF_S: Final = 10
-"""How long the lease lives by which a store is known."""
+"""The TTL of the lease that is used to verify that an address leads to the same etcd cluster."""
 PROVE_AGAIN_S: Final = 600.0
-"""Addresses that lead nowhere are tried ever more seldom, up to that."""
+"""The maximum backoff between attempts to verify addresses that did not work."""
 MAX_ENDPOINTS: Final = 32
 log = logs.get("apiserver.state.storage.members")
 
 
 class Members:
-    """`run` keeps the endpoints of a client those of the store."""
+    """Syncs a client's endpoints with etcd's member list while `run` runs."""
 
     def __init__(self, endpoints: Endpoints, file: EndpointsFile | None = None, *, follows: bool = True) -> None:
-        """`file` is where they are kept for the next start. Unless it `follows`, they stay those of the flags."""
+        """Set up syncing. `file` saves the endpoints for the next start. If not `follows`, they never change."""
         self._follows = follows
         self._endpoints = endpoints
         self._file = file
@@ -48,14 +50,14 @@ class Members:
         self._learned = found or StoredEndpoints()
         self._listed: frozenset[str] = frozenset()
         self._departed: frozenset[str] = frozenset()
-        """Of the flags' addresses and the file's, those that were members' and are so no more."""
+        """Addresses from the flags or the file that were once listed as members and no longer are."""
         self._prove_at_s = 0.0
         self._pause_s = INTERVAL_S
         self._one = asyncio.Lock()
         self._rounds = 0
 
     async def run(self) -> None:
-        """For ever; ends by cancellation."""
+        """Sync periodically, and after every endpoint failure, until cancelled."""
         troubled = self._endpoints.troubled
         while True:
             troubled.clear()
@@ -68,7 +70,7 @@ class Members:
                 continue
 
     async def refresh(self) -> None:
-        """Ask now, and try what led nowhere, for a moment at most. Who comes meanwhile shares the next round."""
+        """Sync now, retrying unverified addresses, for at most `REFRESH_S`. Concurrent callers share a round."""
         self._prove_at_s = 0.0
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(REFRESH_S):
@@ -97,7 +99,10 @@ class Members:
         self._keep(answer.header.cluster_id)
 
     async def _ask(self) -> tuple[Endpoint, pb.MemberListResponse] | None:
-        """By one that has a majority behind it: who is called now, any other, or one known from before."""
+        """Return a linearizable member list with the endpoint that served it, or None if no endpoint can.
+
+        Tries the current endpoint, then the others, and then previously known addresses.
+        """
         current = self._endpoints.current
         others = [endpoint for endpoint in self._endpoints.all if endpoint is not current]
         for group in ([current], others):
@@ -114,11 +119,11 @@ class Members:
         return found[0] if found else None
 
     def _former(self) -> list[str]:
-        """Addresses that were used once, or were to be."""
+        """Return the saved and configured addresses, except those of members that have left."""
         return [one for one in dict.fromkeys((*self._learned.members, *self._flags)) if one not in self._departed]
 
     async def _exchange(self, answering: Endpoint, listed: frozenset[str], used: dict[str, Endpoint]) -> None:
-        """Use all that lead to the store of `answering`, and members that are used already, though they be down."""
+        """Switch to all addresses that lead to the cluster of `answering`. Keep listed ones in use even if down."""
         known = {**used, answering.address: answering}
         wanted = list(dict.fromkeys((*known, *sorted(listed), *self._former())))[:MAX_ENDPOINTS]
         candidates = [known.get(address) or self._endpoints.dial(address) for address in wanted]
@@ -142,7 +147,7 @@ class Members:
 
 
 def _addresses(members: Iterable[pb.Member]) -> list[str]:
-    """Where clients find them. One without a name has not started, and a learner takes no calls."""
+    """Return the members' client addresses, skipping unstarted (nameless) members and learners, which serve none."""
     urls = [url for member in members if member.name and not member.isLearner for url in member.clientURLs]
     return [address_of(url) for url in urls if _is_dialled(url)]
 
@@ -156,7 +161,7 @@ def _is_dialled(url: str) -> bool:
 
 
 async def _lists(endpoints: Sequence[Endpoint]) -> list[tuple[Endpoint, pb.MemberListResponse]]:
-    """The answers of those that answer."""
+    """Call MemberList on all endpoints concurrently, and return the successful responses."""
     request = pb.MemberListRequest(linearizable=True).SerializeToString()
 
     async def ask(endpoint: Endpoint) -> tuple[Endpoint, pb.MemberListResponse] | None:
@@ -170,8 +175,10 @@ async def _lists(endpoints: Sequence[Endpoint]) -> list[tuple[Endpoint, pb.Membe
 
 
 async def _of_same_store(answering: Endpoint, candidates: Sequence[Endpoint]) -> list[Endpoint]:
-    """Those that know a lease that was granted just now: a cluster's id tells little, for etcds that were started
-    without flags all have the same."""
+    """Return the candidates in the same etcd cluster as `answering`, which are those that know a newly granted lease.
+
+    Cluster IDs are no proof, because all etcd clusters started with default flags have the same one.
+    """
     grant = pb.LeaseGrantRequest(TTL=PROOF_S).SerializeToString()
     try:
         answer = await answering.channel.unary("/etcdserverpb.Lease/LeaseGrant", grant, timeout_s=ANSWER_S)

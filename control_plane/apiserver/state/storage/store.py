@@ -1,7 +1,7 @@
-"""Create, replace and remove keys by transactions on their revision; reads at a revision; the current revision.
+"""Reads and writes keys in etcd, with optimistic concurrency on each key's revision and encryption at rest.
 
-A write may carry claims: further keys (allocated addresses and ports) that must be free and are taken, or given
-back, in the same transaction. `verbs/` and `allocate/` are the callers.
+A write can carry claims: extra keys for allocated IPs and ports, which are taken or released in the same transaction.
+The callers are in `verbs/` and `allocate/`.
 """
 
 from __future__ import annotations
@@ -21,12 +21,15 @@ from argosy.pb import etcd_pb2 as pb
 
 ROOT: Final = "/registry/"
 _NO_KEY: Final = b"/registry"
-"""Never written: reading it costs nothing and tells the revision."""
+"""A key that is never written, so reading it is a cheap way to get the current revision."""
 _MOD: Final = pb.Compare.MOD
 PAGE_ITEMS: Final = 500
 PAGE_BYTES: Final = 4 << 20
-"""What pages are kept to: a store sends as many keys as it is asked for, however large. A message has a limit, and
-must come in time, also from a busy machine."""
+"""The target size of a page.
+
+etcd returns as many keys as requested, however large they are, but a response must fit in a message and arrive before
+the timeout, even on a busy machine.
+"""
 
 
 @dataclass(frozen=True)
@@ -41,13 +44,13 @@ class Page:
     items: list[StoredValue]
     more: bool
     count: int
-    """All keys of the range from its start, at that revision."""
+    """The total number of keys from the page's start to the end of the range, at that revision."""
     revision: int
     last: str = ""
     """The last key that was read."""
     size_bytes: int = 0
     unread: Mapping[str, str] = field(default_factory=dict)
-    """Keys whose value cannot be decrypted, and why."""
+    """The keys whose values cannot be decrypted, each with the reason."""
 
 
 class Changed(Exception):
@@ -59,37 +62,37 @@ class Changed(Exception):
 
 
 class ClaimTaken(Exception):
-    """A claimed key belongs to another already."""
+    """A key that a write tried to claim is already taken."""
 
     def __init__(self, key: str, revision: int) -> None:
         super().__init__(key)
         self.key = key
         self.revision = revision
-        """The store's revision at which it was taken."""
+        """An etcd revision at which the key was found to be taken."""
 
 
 @dataclass(frozen=True)
 class Claims:
-    """Keys to take (they must not exist) and keys to give back, with a write."""
+    """The keys that a write takes, which must not exist yet, and the keys that it releases."""
 
     take: Mapping[str, bytes] = field(default_factory=dict)
     release: Sequence[str] = ()
     explicit: frozenset[str] = frozenset()
-    """Of `take`: those that were asked for by name, so that another would not do."""
+    """The keys in `take` that the user requested explicitly, so that no other value can be substituted."""
     owner: str = ""
-    """The object's name, for messages."""
+    """The object's name, for error messages."""
 
 
 NO_CLAIMS: Final = Claims()
 
 
 def unreadable(key: str, why: str) -> ApiError:
-    """As upstream's storage says it."""
+    """Return upstream's error for a value that cannot be decrypted."""
     return errors.internal(f'unable to transform key "{key}": {why}')
 
 
 class Store:
-    """`expiring` maps key prefixes to the leases under which their keys are put."""
+    """The API server's storage in etcd. `expiring` maps key prefixes to the lease pools that expire their keys."""
 
     def __init__(
         self, client: EtcdClient, transformer: Transformer, expiring: Mapping[str, LeasePool] | None = None
@@ -100,25 +103,25 @@ class Store:
         self._reading: asyncio.Task[int] | None = None
         self._next_reading: asyncio.Task[int] | None = None
         self.on_write: Callable[[int], None] | None = None
-        """Told the revision of each write, in the task that made it."""
+        """Called with the revision of each successful write, in the task that made the write."""
 
     @property
     def client(self) -> EtcdClient:
         return self._client
 
     async def prepare(self, kvs: Iterable[pb.KeyValue]) -> None:
-        """Have at hand what `stored` needs to decrypt them."""
+        """Fetch the keys that `stored` needs to decrypt these values."""
         for kv in kvs:
             if kv.value.startswith(ENCRYPTED):
                 await self._transformer.prepare(kv.key.decode(), kv.value)
 
     def stored(self, kv: pb.KeyValue) -> StoredValue:
-        """What was prepared. Raises Unreadable when the value cannot be decrypted."""
+        """Decrypt a value that has been passed to `prepare`. Raises Unreadable if it cannot be decrypted."""
         key = kv.key.decode()
         return StoredValue(key, self._transformer.open(key, kv.value), kv.mod_revision)
 
     async def _open(self, kv: pb.KeyValue) -> StoredValue:
-        """Raises ApiError when the value cannot be decrypted."""
+        """Prepare and decrypt one value. Raises ApiError 500 if it cannot be decrypted."""
         await self.prepare((kv,))
         try:
             return self.stored(kv)
@@ -126,23 +129,33 @@ class Store:
             raise unreadable(kv.key.decode(), str(error)) from None
 
     def is_stale(self, key: str) -> bool:
-        """Whether a value is sealed by an earlier key: then it is written though nothing changed."""
+        """Return whether a value may be encrypted with an old key, so that even a no-op update must rewrite it."""
         return self._transformer.is_stale(key)
 
     def forget(self, key: str) -> None:
-        """The key is deleted."""
+        """Drop the encryption state of a deleted key."""
         self._transformer.forget(key)
 
     async def create(self, key: str, value: bytes, claims: Claims = NO_CLAIMS) -> int:
-        """The revision. Raises Changed when the key exists, ClaimTaken, ApiError."""
+        """Create a key and return its revision.
+
+        Raises Changed if the key exists, ClaimTaken if a claimed key exists, and ApiError for other failures.
+        """
         return await self._put(key, value, 0, claims)
 
     async def replace(self, key: str, value: bytes, revision: int, claims: Claims = NO_CLAIMS) -> int:
-        """The new revision. Raises Changed, ClaimTaken, ApiError."""
+        """Replace a key that is at `revision`, and return its new revision.
+
+        Raises Changed if it is not at `revision`, ClaimTaken if a claimed key exists, and ApiError for other
+        failures.
+        """
         return await self._put(key, value, revision, claims)
 
     async def remove(self, key: str, revision: int, claims: Claims = NO_CLAIMS) -> int:
-        """The revision of the deletion. Raises Changed, ApiError."""
+        """Delete a key that is at `revision`, and return the revision of the deletion.
+
+        Raises Changed if it is not at `revision`, and ApiError for other failures.
+        """
         request = self._request(key, revision, claims)
         request.success.add().request_delete_range.key = key.encode()
         outcome = await self._client.txn(request)
@@ -156,18 +169,19 @@ class Store:
         raise Changed(current)
 
     async def read(self, key: str) -> StoredValue | None:
-        """The newest value, linearised."""
+        """Return a key's latest value by a linearizable read, or None if it does not exist."""
         response = await self._client.range(pb.RangeRequest(key=key.encode()))
         return await self._open(response.kvs[0]) if response.kvs else None
 
     async def pages(
         self, prefix: str, start: str = "", limit: int = PAGE_ITEMS, revision: int = 0
     ) -> AsyncIterator[Page]:
-        """All keys under `prefix` from `start` (a whole key) on, at one revision, at most `limit` at a time.
+        """Yield the keys under `prefix` from the full key `start` on, at one revision, in pages of at most `limit`.
 
-        Our own store keeps pages to a size. With etcd, how many make one is judged by the size of those before, and a
-        page that turns out too large for a message is asked for again, smaller. Raises Compacted, FutureRevision,
-        ApiError.
+        Argosy's etcd limits a page's size itself. For upstream etcd, the number of keys is estimated from the
+        previous page, and a page that is too large for a message is requested again with fewer keys.
+
+        Raises Compacted or FutureRevision if the revision is unavailable, and ApiError for other failures.
         """
         count = limit
         while True:
@@ -209,9 +223,9 @@ class Store:
         return Page(items, response.more, response.count, revision or response.header.revision, last, size, unread)
 
     async def revision(self) -> int:
-        """A revision that every write acknowledged before this call has reached.
+        """Return a revision that includes every write acknowledged before this call.
 
-        Callers that come while a read is under way share the next one.
+        Callers that arrive while a read is in flight share the next read.
         """
         if self._next_reading is None:
             self._next_reading = asyncio.create_task(self._read_revision(self._reading))
@@ -226,7 +240,7 @@ class Store:
         return response.header.revision
 
     async def check_kept(self, revision: int) -> None:
-        """Raises Compacted when the state at that revision is forgotten, FutureRevision, ApiError."""
+        """Check that etcd can serve `revision`. Raises Compacted or FutureRevision if not, ApiError on failure."""
         await self._client.range(pb.RangeRequest(key=_NO_KEY, revision=revision))
 
     def _request(self, key: str, revision: int, claims: Claims) -> pb.TxnRequest:
@@ -274,10 +288,10 @@ class Store:
 
 
 def _heard(task: asyncio.Task[int]) -> None:
-    """A failure is its callers' matter; when none of them waits any more it is nobody's."""
+    """Retrieve a shared task's exception, so that asyncio does not log it when all its callers have gone."""
     if not task.cancelled():
         task.exception()
 
 
 def _compare(request: pb.TxnRequest, key: str, revision: int) -> None:
-    request.compare.add(key=key.encode(), target=_MOD, mod_revision=revision)  # EQUAL is the default
+    request.compare.add(key=key.encode(), target=_MOD, mod_revision=revision)  # The default result is EQUAL.

@@ -1,1 +1,4 @@
-"""CEL on what has a schema: its types, its costs, and patches. The language is in `argosy.cel`."""
+"""CEL support for objects with a schema: types, cost estimates and patches.
+
+The language itself is in `argosy.cel`.
+"""

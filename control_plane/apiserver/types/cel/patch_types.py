@@ -1,8 +1,8 @@
-"""What expressions of mutating policies make: `Object{spec: Object.spec{…}}` and `JSONPatch{op: "add", …}`.
+"""CEL types for MutatingAdmissionPolicy results: `Object{spec: Object.spec{…}}` and `JSONPatch{op: "add", …}`.
 
-Upstream takes any field of any such type, and leaves it to the object's schema whether it fits. Here the types of an
-expression become protobuf messages with all fields that the expression names, each of which takes any value.
-Upstream: k8s.io/apiserver `pkg/cel/mutation`, `pkg/cel/library/jsonpatch.go`.
+Upstream accepts any field in these types and leaves validation to the object's schema. Here, each type in an
+expression becomes a protobuf message with every field that the expression names, and each field accepts any value.
+Upstream: k8s.io/apiserver `pkg/cel/mutation` and `pkg/cel/library/jsonpatch.go`.
 """
 
 from __future__ import annotations
@@ -21,17 +21,17 @@ _MADE: Final = re.compile(rf"{_STRING}|(?<![\w.])(?P<type>Object\w*(?:\.\w+)*|JS
 _FIELDS: Final = re.compile(rf"{_STRING}|(?P<field>[A-Za-z_]\w*)\s*:")
 _PATCH_FIELDS: Final = ("op", "path", "from", "value")
 _MARK: Final = "argosy_type"
-"""A field that says of which type an object is: values do not remember it."""
+"""A hidden field that records an object's type name, which its value would otherwise lose."""
 _MESSAGE, _ONE = 11, 1
 
 
 def rename_types(text: str) -> str:
-    """An expression whose types have names that messages can have, all else in its place."""
+    """Replace dots in type names with underscores to make valid message names. Source positions do not change."""
     return _MADE.sub(lambda match: match[0].replace(".", "_") if match["type"] else match[0], text)
 
 
 def mark_types(text: str) -> str:
-    """The same for evaluation: objects also say of which type they are."""
+    """Rename types like `rename_types`, and add each object's type name as a hidden field, for evaluation."""
 
     def replaced(match: re.Match[str]) -> str:
         name = match["type"]
@@ -43,7 +43,7 @@ def mark_types(text: str) -> str:
 
 
 def add_types(pool: Any, text: str) -> None:
-    """The messages of a renamed expression, to a pool that knows protobuf's own."""
+    """Add a renamed expression's message types to a descriptor pool that already has protobuf's well-known types."""
     from google.protobuf import descriptor_pb2
 
     named = dict.fromkeys(match["field"] for match in _FIELDS.finditer(text) if match["field"])
@@ -65,7 +65,7 @@ def add_types(pool: Any, text: str) -> None:
 
 
 def declarations(cel: Any) -> list[Any]:
-    """`jsonpatch.escapeKey`: a key as a step of a path."""
+    """Return the declaration of `jsonpatch.escapeKey`, which escapes a key for use in a JSON pointer."""
     text = cel.Type.STRING
     overload = cel.Overload("jsonpatch_escape_key", text, [text], False, giving_whole(_escape))
     return [cel.FunctionDecl("jsonpatch.escapeKey", [overload])]
@@ -76,18 +76,18 @@ def _escape(key: str) -> str:
 
 
 def fields_of(message: Any) -> dict[str, Any]:
-    """What an expression made, as JSON. Raises CelError for an object in the place of another."""
+    """Convert an `Object` result to JSON. Raises CelError if a nested object's type does not match its path."""
     fields = {field.name: value for field, value in message.ListFields()}
     return _of_object(fields, "Object")
 
 
 def operations_of(operations: Any) -> list[dict[str, Any]]:
-    """The JSON patch that a list of JSONPatch stands for. Raises CelError."""
+    """Convert a list of `JSONPatch` values to a JSON patch. Raises CelError if a nested object has the wrong type."""
     return [{field.name: _json(value, "") for field, value in item.ListFields()} for item in plain(operations)]
 
 
 def _of_object(fields: Any, path: str) -> dict[str, Any]:
-    """Of a type that must be the path of fields to it; lists and maps between them have no names."""
+    """Convert an object to JSON, checking that its type name equals its field path. Lists and maps add no step."""
     mark = fields[_MARK].string_value if _MARK in fields else ""
     if not mark:
         return {key: _json(item, path) for key, item in fields.items()}
@@ -100,7 +100,7 @@ def _of_object(fields: Any, path: str) -> dict[str, Any]:
 
 
 def _json(value: Any, path: str) -> Any:
-    """Of a google.protobuf.Value, which has floating-point numbers only."""
+    """Convert a google.protobuf.Value to JSON. It has only floats, so whole numbers become integers."""
     kind = value.WhichOneof("kind")
     if kind == "struct_value":
         return _of_object(value.struct_value.fields, path)

@@ -1,8 +1,8 @@
-"""The types that CEL rules of a schema are checked against, and its values as CEL gets them.
+"""Derives the CEL types that a schema's rules are checked against, and converts values for evaluation.
 
-A schema's structs become protobuf messages of a pool of their own, for that is how the library takes field names and
-types; values stay dictionaries. What a schema does not name is not accessible. Upstream: k8s.io/apiserver
-`pkg/cel/common/schemas.go`, `pkg/cel/escaping.go`.
+The CEL library takes field names and types only from protobuf, so a schema's objects become messages in a private
+descriptor pool. Values remain dictionaries. Fields that the schema does not declare are inaccessible. Upstream:
+k8s.io/apiserver `pkg/cel/common/schemas.go` and `pkg/cel/escaping.go`.
 """
 
 from __future__ import annotations
@@ -19,14 +19,14 @@ from argosy.objects.types import JsonObject
 
 PACKAGE: Final = "rules"
 _TOKENS: Final = frozenset(("true", "false", "null", "in"))
-"""Words of CEL's grammar: no field can be selected by them."""
+"""CEL keywords. A field with such a name can be selected only in escaped form."""
 _RESERVED: Final = frozenset(
     (
         *("as", "break", "const", "continue", "else", "for", "function", "if", "import", "let", "loop"),
         *("package", "namespace", "return", "var", "void", "while"),
     )
 )
-"""No names of variables; fields of these names are selected as they are, or escaped."""
+"""CEL's reserved identifiers. A field with such a name can be selected either as it is or escaped."""
 _NAME: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _STRING, _INT, _DOUBLE, _BOOL, _BYTES, _MESSAGE = 9, 3, 1, 8, 12, 11
 _ONE, _MANY = 1, 3
@@ -37,7 +37,7 @@ _TIMES: Final = ("date", "date-time", "datetime")
 
 
 def escape(name: str) -> str | None:
-    """A property's name in expressions; None for one that has none."""
+    """Return a property's escaped name in CEL, or None if it cannot be expressed."""
     if name in _TOKENS or name in _RESERVED:
         return f"__{name}__"
     text = name.replace("__", "__underscores__")
@@ -47,7 +47,7 @@ def escape(name: str) -> str | None:
 
 
 def names_of(property_: str) -> tuple[str, ...]:
-    """By what a property can be selected."""
+    """Return all names by which an expression can select a property."""
     escaped = escape(property_)
     if escaped is None:
         return ()
@@ -71,7 +71,7 @@ def _properties(node: Node, resource: bool) -> dict[str, Node]:
 
 
 class Types:
-    """The messages of schemas; `type_of` gives the text of a node's type, `pool` what they are in."""
+    """Builds protobuf messages for schemas in `pool`. Call `type_of` for each node, and then `close`."""
 
     def __init__(self) -> None:
         from google.protobuf import (
@@ -92,16 +92,16 @@ class Types:
         self._kept: list[Node] = []
 
     def messages(self) -> Iterator[tuple[str, Node, bool]]:
-        """(name, node, whether it is a resource) of every object's type."""
+        """Yield (message name, node, whether it is a resource) for every object type."""
         for (_, resource), name, node in zip(self._names, self._names.values(), self._kept, strict=True):
             yield f"{PACKAGE}.{name}", node, resource
 
     def close(self) -> None:
-        """No more types: expressions can be compiled."""
+        """Add the messages to the pool, so that expressions can be compiled. No types can be added afterwards."""
         self.pool.AddSerializedFile(self._file.SerializeToString())
 
     def type_of(self, node: Node, resource: bool = False) -> str:
-        """In CEL's text form."""
+        """Return a node's type in CEL's text form, creating any messages that it needs."""
         resource = resource or node.embedded
         if node.int_or_string:
             return "dyn"
@@ -126,7 +126,7 @@ class Types:
             return f"{PACKAGE}.{existing}"
         name = f"Object{len(self._names)}"
         self._names[id(node), resource] = name
-        self._kept.append(node)  # so that ids stay unique
+        self._kept.append(node)  # Keep the node alive, so that its id() is not reused.
         message = self._file.message_type.add(name=name)
         number = 0
         for property_, child in _properties(node, resource).items():
@@ -152,7 +152,7 @@ class Types:
         if node.additional is not None and not node.properties and node.type == "object":
             entry_name = _entry_name(name)
             if any(nested.name == entry_name for nested in message.nested_type):
-                return _MESSAGE, _ONE, ".google.protobuf.Struct"  # two properties that protobuf cannot tell apart
+                return _MESSAGE, _ONE, ".google.protobuf.Struct"  # Another property has the same entry name.
             kind, type_name = self._element(node.additional)
             entry = message.nested_type.add(name=entry_name)
             entry.options.map_entry = True
@@ -186,12 +186,12 @@ class Types:
 
 
 def _entry_name(field: str) -> str:
-    """What protobuf calls the entries of a map field."""
+    """Return the name that protobuf requires for a map field's entry message."""
     return "".join(part[:1].upper() + part[1:] for part in field.split("_")) + "Entry"
 
 
 def needs_conversion(node: Node, resource: bool = False) -> bool:
-    """Whether values of this node are not handed over as they are."""
+    """Return whether a node's values must go through `convert` before CEL sees them."""
     if node.type == "number":
         return True
     if node.type == "string":
@@ -204,7 +204,10 @@ def needs_conversion(node: Node, resource: bool = False) -> bool:
 
 
 def convert(value: Any, node: Node, resource: bool = False) -> Any:
-    """A value with its times, durations, bytes and floats as such, and its names escaped. Raises ValueError."""
+    """Convert a JSON value for CEL: parse times, durations, bytes and floats, and escape field names.
+
+    Raises ValueError if a string does not match its format.
+    """
     if value is None:
         return None
     if node.type == "number":

@@ -1,8 +1,8 @@
-"""Evaluates an expression in parts whose loops are too many for the library in one go.
+"""Evaluates a CEL expression in parts when it exceeds the CEL library's limit on loop iterations.
 
-The library stops after 10,000 steps of loops, which a comparison of a hundred items with each other takes; upstream
-lets an expression cost 1,000,000. What `&&` and `||` join is taken apart here, and the list of the outermost `all`,
-`exists` or `exists_one`; each part has the library's bound for itself.
+The library stops after 10,000 iterations, which comparing 100 items pairwise already takes, whereas upstream allows a
+cost of 1,000,000. This module splits an expression at `&&` and `||`, and splits the list of the outermost `all`,
+`exists` or `exists_one` into chunks. Each part gets the library's full limit.
 """
 
 from __future__ import annotations
@@ -26,8 +26,11 @@ Data = Mapping[str, Any]
 
 
 def evaluate(text: str, data: Data, spend: Callable[[], None]) -> Any:
-    """The value of an expression of untyped variables that had too many steps. Calls `spend` before each part. Raises
-    CelError; with TOO_MANY_STEPS for what cannot be taken apart."""
+    """Evaluate an expression that exceeded the iteration limit in parts, with untyped variables.
+
+    Calls `spend` before each part. Raises CelError if evaluation fails, with TOO_MANY_STEPS if the expression cannot
+    be split.
+    """
     found = _in_parts(text, data, spend)
     if found is None:
         raise CelError(error_messages.TOO_MANY_STEPS)
@@ -35,7 +38,7 @@ def evaluate(text: str, data: Data, spend: Callable[[], None]) -> Any:
 
 
 def _try(text: str, data: Data, spend: Callable[[], None]) -> Any:
-    """As a whole if that will do."""
+    """Evaluate an expression whole, and split it only if it exceeds the iteration limit."""
     spend()
     try:
         return _compile(text, tuple(sorted(data))).evaluate(data)
@@ -56,7 +59,7 @@ def _environment(variables: tuple[str, ...]) -> Environment:
 
 
 def _in_parts(text: str, data: Data, spend: Callable[[], None]) -> bool | None:
-    """None for what cannot be taken apart."""
+    """Split an expression and evaluate its parts. Return None if it cannot be split."""
     for operator, ends in (("||", True), ("&&", False)):
         parts = _split(text, operator)
         if len(parts) > 1:
@@ -85,7 +88,7 @@ def _in_parts(text: str, data: Data, spend: Callable[[], None]) -> bool | None:
 
 
 def _chunks(text: str, items: list[Any], data: Data, spend: Callable[[], None]) -> Iterator[Callable[[], Any]]:
-    """The values of a loop over parts of a list, as large as the library's bound lets them be."""
+    """Yield functions that each evaluate a loop over the next chunk, halving the chunk until it fits the limit."""
     compiled = _compile(text, tuple(sorted({*data, _CHUNK})))
     at, size = 0, max(len(items) // 2, 1)
 
@@ -107,13 +110,15 @@ def _chunks(text: str, items: list[Any], data: Data, spend: Callable[[], None]) 
 
 
 def _plain(item: Any) -> Any:
-    """The library gives what is in lists as handles, and takes none."""
+    """Unwrap a list item. The library returns items as handles, but does not accept handles as input."""
     return item.plain_value() if hasattr(item, "plain_value") else item
 
 
 def _joined(values: Iterable[Callable[[], Any]], ends: bool) -> bool:
-    """`||` and `exists` end with the first true value, `&&` and `all` with the first false one; then what failed
-    before counts for nothing. Raises CelError."""
+    """Combine boolean results, stopping at the first that equals `ends` (true for `||` and `exists`, else false).
+
+    As in CEL, such a result overrides earlier errors. Without one, the first CelError is raised.
+    """
     fault: CelError | None = None
     for value in values:
         try:
@@ -129,7 +134,7 @@ def _joined(values: Iterable[Callable[[], Any]], ends: bool) -> bool:
 
 
 def _tokens(text: str) -> Iterator[tuple[int, str, int]]:
-    """(offset, word, how many brackets are open before it)."""
+    """Yield (offset, token, number of brackets open before it) for each token."""
     depth = 0
     for match in _TOKEN.finditer(text):
         word = match[0]
@@ -138,7 +143,7 @@ def _tokens(text: str) -> Iterator[tuple[int, str, int]]:
 
 
 def _split(text: str, operator: str) -> list[str]:
-    """What an operator joins; the whole where a condition (`a ? b : c`) binds less."""
+    """Split at a top-level operator, unless there is a top-level `a ? b : c`, which has lower precedence."""
     parts, start = [], 0
     for offset, word, depth in _tokens(text):
         if depth == 0 and word == "?":
@@ -150,7 +155,7 @@ def _split(text: str, operator: str) -> list[str]:
 
 
 def _last_bracket(text: str) -> int:
-    """Where the parenthesis opens that ends a text which is one term; -1 for others."""
+    """Return the offset of the "(" that matches the final ")" of a single term, or -1 for any other text."""
     opening = -1
     for offset, word, depth in _tokens(text):
         if depth:

@@ -1,4 +1,4 @@
-"""What Go's encoding/json says of malformed JSON: found again by a small scanner, run only after a parser failed."""
+"""Reproduces the syntax error messages of Go's encoding/json, with a scanner that runs only after parsing failed."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class _Fault(Exception):
 
 
 def json_problem(text: str) -> str:
-    """Go's message for the first syntax error; empty when the syntax is right."""
+    """Return Go's message for the first syntax error, or an empty string if the JSON is valid."""
     try:
         end = _scan(text)
         end = _skip(text, end)
@@ -49,7 +49,7 @@ def _skip(text: str, at: int) -> int:
 
 
 def _scan(text: str) -> int:
-    """The end of the first value. Iterative: the stack is of our own."""
+    """Return the offset after the first JSON value. An explicit stack avoids recursion on deep nesting."""
     stack: list[str] = []
     at = _skip(text, 0)
     while True:

@@ -1,8 +1,8 @@
-"""Request bodies to objects: JSON, YAML and Kubernetes protobuf, with Kubernetes' words for what is malformed.
+"""Decodes JSON, YAML and Kubernetes protobuf request bodies, with upstream's error messages for malformed input.
 
-The pipeline and the REST layer call `decode` with the body and its Content-Type. JSON is orjson's; whether a field
-occurs twice (which every JSON parser hides) costs one more serialisation, and a slow strict pass only when that one
-is not of the same length.
+The pipeline and the REST layer call `decode` with the body and its Content-Type. JSON is parsed by orjson, which
+hides duplicate fields as JSON parsers do. Detecting them costs one extra serialization, plus a slow strict pass only
+if that shows that something was dropped.
 """
 
 from __future__ import annotations
@@ -30,21 +30,21 @@ ACCEPTED = (JSON, YAML, PROTOBUF)
 MAX_SHOWN = 30
 MAX_DUPLICATES = 100
 MAX_PATH = 4096
-"""Paths are made for every field, and a key of a megabyte may stand over thousands."""
+"""The limit on a field path's length. Otherwise a megabyte key could be repeated in thousands of paths."""
 MAX_DEPTH = yaml_io.MAX_DEPTH
-"""Deeper nesting is refused (upstream: 10,000): every later pass over an object recurses."""
+"""The nesting limit. It is below upstream's 10,000 because every later pass over an object is recursive."""
 
 
 @dataclass(slots=True)
 class DecodedBody:
     obj: JsonObject
-    """The caller's own; may be changed."""
+    """The decoded object, which the caller owns and may modify."""
     duplicates: list[str] = field(default_factory=list)
-    """`duplicate field "spec.paused"`, or of YAML `line 7: key "paused" already set in map`."""
+    """Messages such as `duplicate field "spec.paused"`, or for YAML `line 7: key "paused" already set in map`."""
     is_yaml: bool = False
 
     def complaints(self, unknown: list[str], is_strict: bool) -> list[str]:
-        """Of duplicates and of unknown fields, in upstream's order and words."""
+        """Return the messages about duplicate and unknown fields, in upstream's order and wording."""
         if not self.is_yaml or not self.duplicates:
             return [*unknown, *self.duplicates]
         return [*([duplicate_keys_error(self.duplicates)] if is_strict else self.duplicates), *unknown]
@@ -56,10 +56,10 @@ def duplicate_keys_error(duplicates: list[str]) -> str:
 
 
 def decode(body: bytes, content_type: str, *, expected: str = "", find_duplicates: bool = True) -> DecodedBody:
-    """The object of a request body, or the configuration of an apply patch.
+    """Decode a request body, or the configuration of a server-side apply patch.
 
-    `expected` is the kind that the path takes, for messages. Raises ApiError: 400 for malformed input, 415 for an
-    unknown content type.
+    `expected` is the kind that the path accepts, for error messages. Raises ApiError 400 for malformed input, and 415
+    for an unknown content type.
     """
     media = media_type(content_type)
     if media == JSON:
@@ -74,12 +74,12 @@ def decode(body: bytes, content_type: str, *, expected: str = "", find_duplicate
 
 
 def media_type(content_type: str) -> str:
-    """The bare type of a Content-Type header; JSON when there is none, as clients of old send none."""
+    """Return a Content-Type without its parameters. The default is JSON, because old clients send none."""
     return JSON if content_type == JSON else content_type.partition(";")[0].strip().lower() or JSON
 
 
 def unsupported_media(accepted: tuple[str, ...]) -> ApiError:
-    """415, naming what is taken."""
+    """Return the 415 error that lists the accepted media types."""
     text = ", ".join(accepted)
     return status.status_error(
         415,
@@ -89,7 +89,7 @@ def unsupported_media(accepted: tuple[str, ...]) -> ApiError:
 
 
 def parse_json(body: bytes) -> Any:
-    """Any JSON value. Raises ValueError with the text of Go's parser."""
+    """Parse any JSON value. Raises ValueError, with the message of Go's parser, if it is malformed."""
     try:
         return orjson.loads(body)
     except orjson.JSONDecodeError as error:
@@ -99,7 +99,7 @@ def parse_json(body: bytes) -> Any:
             raise ValueError(problem) from None
         if "recursion" in str(error).lower():
             raise ValueError("exceeded max depth") from None
-        # Go replaces what is not UTF-8; so do we, once it is known to be the only fault.
+        # Go replaces invalid UTF-8, so do the same once the syntax is known to be valid.
         try:
             return orjson.loads(lenient)
         except orjson.JSONDecodeError as again:
@@ -133,7 +133,7 @@ def _decode_yaml(body: bytes, expected: str, find_duplicates: bool) -> DecodedBo
 
 
 def _decode_apply(body: bytes, expected: str, find_duplicates: bool) -> DecodedBody:
-    """An applied configuration: YAML, but most clients write the part of it that is JSON, which is faster to read."""
+    """Decode an apply configuration. It is YAML, but try the faster JSON parser first, as most clients send JSON."""
     try:
         obj = orjson.loads(body)
     except orjson.JSONDecodeError:
@@ -152,7 +152,7 @@ def _refuse_depth(obj: JsonObject, body: bytes, expected: str) -> None:
 
 
 def depth(value: Any) -> int:
-    """How many containers are nested, found level by level, without recursion."""
+    """Return a value's nesting depth without recursion. Counting stops once it exceeds `MAX_DEPTH`."""
     levels = 0
     level = [value] if isinstance(value, dict | list) else []
     while level:
@@ -187,7 +187,7 @@ def _not_an_object(value: object) -> str:
 
 
 def unrecognised(message: str, body: bytes, expected: str) -> ApiError:
-    """400 of a body that is no object at all, with a glimpse of it."""
+    """Return the 400 error for a body that cannot be decoded to an object, quoting its first bytes."""
     kind = expected or "Object"
     return status.bad_request(
         f"the object provided is unrecognized (must be of type {kind}): {message} ({summarise(body)})"
@@ -195,7 +195,7 @@ def unrecognised(message: str, body: bytes, expected: str) -> ApiError:
 
 
 def summarise(body: bytes) -> str:
-    """The first bytes of a body: text when it looks like JSON, else hexadecimal."""
+    """Return the first bytes of a body, as text if it looks like JSON and otherwise in hexadecimal."""
     if not body:
         return "<empty>"
     shown = body[:MAX_SHOWN]
@@ -204,10 +204,10 @@ def summarise(body: bytes) -> str:
 
 
 def duplicate_fields(body: bytes, obj: JsonObject) -> list[str]:
-    """`duplicate field "PATH"` for each repeated field of a JSON body that was decoded to `obj`.
+    """Return `duplicate field "PATH"` for each repeated field in a JSON body that was decoded to `obj`.
 
-    A dropped field takes its colon along, so equal counts of colons (with none written as an escape) mean that
-    nothing was dropped.
+    A dropped duplicate takes its colon with it. So if the body and the re-encoded object have equally many colons,
+    and none is written as an escape, there are no duplicates.
     """
     if orjson.dumps(obj).count(b":") == body.count(b":") and b"\\u003a" not in body and b"\\u003A" not in body:
         return []
@@ -221,7 +221,7 @@ def duplicate_fields(body: bytes, obj: JsonObject) -> list[str]:
 
 
 class _Pairs(list[tuple[str, Any]]):
-    """The fields of an object as they were written."""
+    """A JSON object's fields in source order, including duplicates."""
 
 
 def _collect(value: Any, path: str, found: list[str]) -> None:

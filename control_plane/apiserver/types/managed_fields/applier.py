@@ -1,16 +1,16 @@
-"""Server-side apply: merge the configuration, prune what its manager no longer applies, find conflicts.
+"""Implements server-side apply: merges a configuration, prunes fields no longer applied and detects conflicts.
 
-`recorder.apply` runs an `Applier` for each request, and each attempt of it. Its steps have upstream's order, by which
-who owns what is decided:
+`recorder.apply` runs a new `Applier` for every attempt of a request. The order of the steps is upstream's and
+determines ownership:
 
-1. The configuration's fields become its manager's, though others own them too.
-2. It is laid over the live object.
-3. What the manager applied last time, not now, and nobody else owns goes.
-4. Only what then differs from the live object can be a conflict: equal values are shared. Who forces takes the fields
-   from the others.
+1. The manager takes ownership of the configuration's fields, even those that others also own.
+2. The configuration is merged into the live object.
+3. Fields that the manager applied last time but not now are removed, unless another manager owns them.
+4. Only fields that then differ from the live object can conflict, and equal values are co-owned. A forced apply takes
+   conflicting fields from their owners.
 
-Upstream: structured-merge-diff/merge/update.go (Apply, prune) under apimachinery's managers for objects without
-managedFields, for client-side apply's annotation, and for no-ops.
+Upstream: structured-merge-diff/merge/update.go (Apply, prune), and apimachinery's field managers that wrap it to
+handle objects without managedFields, the client-side apply annotation and no-ops.
 """
 
 from __future__ import annotations
@@ -58,11 +58,11 @@ _WRITABLE = {
     "ephemeralcontainers": ("f:spec", "f:ephemeralContainers"),
     "finalize": ("f:spec", "f:finalizers"),
 }
-"""What an applied configuration of these subresources can claim and change."""
+"""The only field that an apply to each of these subresources can own and change."""
 
 
 def _resizable(fields: Node) -> Node:
-    """Of a pod's fields those that its resize can write."""
+    """Return the subset of a pod's fields that the resize subresource can write."""
     spec: Node = {}
     for group in ("f:containers", "f:initContainers"):
         members = {
@@ -76,7 +76,11 @@ def _resizable(fields: Node) -> Node:
 
 
 def check_configuration(applied: JsonObject, compiled: CompiledSchema) -> None:
-    """Raises ApiError: 400 for another kind or for managedFields, 500 (as upstream) for what the schema has not."""
+    """Validate an apply configuration.
+
+    Raises ApiError 400 if it has the wrong kind or sets managedFields, and 500 (as upstream) if it does not match the
+    schema.
+    """
     if applied.get("apiVersion") != compiled.api_version or applied.get("kind") != compiled.kind:
         group, _, version = str(applied.get("apiVersion", "")).rpartition("/")
         raise status.bad_request(f"invalid object type: {group}/{version}, Kind={applied.get('kind', '')}")
@@ -101,14 +105,14 @@ def _type_of(compiled: CompiledSchema) -> str:
 
 
 def conversion_error(applied: JsonObject, compiled: CompiledSchema, message: str) -> ApiError:
-    """500, as upstream, of a value that has the right type and cannot be read: a time, a quantity."""
+    """Return upstream's 500 error for a value of the right type that cannot be parsed, such as a time or quantity."""
     text = f"unable to convert unstructured object to {_type_of(compiled)}: {as_converted(message)}"
     where = _identify(applied, compiled)
     return status.status_error(500, "", f"failed to convert new object ({where}) to proper version: {text}")
 
 
 class Applier:
-    """One application; made, run once, and dropped."""
+    """A single server-side apply operation. Each instance is run only once."""
 
     def __init__(
         self,
@@ -161,12 +165,12 @@ class Applier:
             managed.owners[manager] = Ownership(difference(owned.fields, lost), owned.api_version, owned.time)
         owned = managed.owners[self._owner]
         managed.owners[self._owner] = Ownership(self._strip(owned.fields), owned.api_version, owned.time)
-        # What cannot be decoded is found again by the caller; here it decides what is a no-op.
+        # Normalize, so that no-ops are detected. Errors are ignored here, since the caller checks again.
         self._compiled.check(merged)
         return self._finish(merged, managed)
 
     def _managers(self) -> Managers:
-        """The live object's managers; one for all that was there before anybody applied."""
+        """Return the live object's managers. If it has none, assign its fields to "before-first-apply"."""
         managed = decode(meta.metadata(self._given).get("managedFields")) or Managers()
         if managed.owners or not self._live:
             return managed
@@ -177,14 +181,14 @@ class Applier:
         return managed
 
     def _claims(self) -> Node:
-        """What the configuration claims, without what this subresource cannot write.
+        """Return the fields that the configuration claims, limited to those that this subresource can write.
 
-        What nobody owns (metadata.name) is in it until the pruning is done, which would take it along otherwise.
+        Unowned fields such as metadata.name stay in the set until after pruning, which would otherwise remove them.
         """
         return self._writable(field_set(self._applied, self._type))
 
     def _writable(self, fields: Node) -> Node:
-        """Of these fields those that this resource or subresource can write; the others are as if not given."""
+        """Return the subset of `fields` that this resource or subresource can write. The others are ignored."""
         if self._owner.subresource == "status":
             given = fields.get("f:metadata", {})
             metadata = {key: node for key, node in given.items() if key[2:] not in self._status_keeps}
@@ -201,11 +205,11 @@ class Applier:
         return fields
 
     def _prune(self, merged: JsonObject, last: Node, managed: Managers) -> JsonObject:
-        """Without what the manager applied last time, not this time, and nobody else owns.
+        """Remove the fields that the manager applied last time but not now, unless another manager owns them.
 
-        Taking an item of a list or map away takes all below it, whoever's that is. So it is done three times: without
-        what was applied last time, to see what that takes along; with what anybody owns put back; and with what
-        nobody owned put back, which only the manager that applied it may remove.
+        Removing a list or map item removes everything below it, regardless of owner, so this takes three passes. The
+        first removes all that was applied last time, to find what goes with it. The second adds back what any manager
+        owns. The third adds back unowned fields, since a manager may remove only what it applied.
         """
         root = self._type
         everything = field_set(merged, root)
@@ -221,7 +225,7 @@ class Applier:
         return remove(merged, intersection(gone, last), root)
 
     def _update(self, merged: JsonObject, managed: Managers) -> Conflicts:
-        """What others own of the changes; `_losses` then says what each loses."""
+        """Return the changed fields that other managers own, and record in `_losses` what each would lose."""
         differences = compare(self._live, merged, self._type)
         changed = self._writable(union(differences.added, differences.modified))
         removed = self._writable(differences.removed)
@@ -239,7 +243,10 @@ class Applier:
         return conflicts
 
     def _not_excused(self, conflicts: Conflicts) -> Conflicts:
-        """kubectl's server-side apply may take over what its client-side apply set and nobody changed since."""
+        """Return the conflicts that remain after the exemption for migrating from client-side apply.
+
+        kubectl may take over the fields that its client-side apply set and that have not changed since.
+        """
         if self._owner.name != KUBECTL:
             return conflicts
         text = meta.annotations(self._live).get(LAST_APPLIED)
@@ -274,7 +281,7 @@ class Applier:
         return merged
 
     def _last_applied(self) -> str:
-        """The configuration as client-side apply would have annotated it."""
+        """Return the configuration as client-side apply would write it to the last-applied annotation."""
         configuration = meta.copy_object(self._applied)
         annotations = configuration.get("metadata", {}).get("annotations")
         if isinstance(annotations, dict):
@@ -300,7 +307,7 @@ def _set_of(members: list[tuple[str, ...]]) -> Node:
 
 
 def conflict_error(conflicts: Conflicts) -> ApiError:
-    """409 with a cause per field, in upstream's words."""
+    """Return upstream's 409 error for apply conflicts, with one cause per field."""
     rows = [(manager, path_text(path)) for manager in sorted(conflicts) for path in paths(conflicts[manager])]
     causes = [
         {"reason": "FieldManagerConflict", "message": f"conflict with {manager.describe()}", "field": path}

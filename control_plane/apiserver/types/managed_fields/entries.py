@@ -1,4 +1,4 @@
-"""metadata.managedFields: the list of entries, decoded to managers with their sets, and back."""
+"""Converts between the entries of metadata.managedFields and field managers with their field sets."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ BEFORE_FIRST_APPLY = "before-first-apply"
 
 
 class FieldManager(NamedTuple):
-    """Who owns: appliers are the same manager whatever version they apply in."""
+    """The identity of a field owner. For Apply, `api_version` is empty, so all versions share one manager."""
 
     operation: str
     name: str
@@ -26,7 +26,7 @@ class FieldManager(NamedTuple):
     subresource: str = ""
 
     def describe(self) -> str:
-        """`"kubectl" using apps/v1`, as conflicts name managers."""
+        """Return the manager as conflict messages name it, such as `"kubectl" using apps/v1`."""
         text = f'"{self.name}"'
         if self.subresource:
             text += f' with subresource "{self.subresource}"'
@@ -35,13 +35,13 @@ class FieldManager(NamedTuple):
 
 @dataclass(slots=True)
 class Ownership:
-    """What a manager owns. `fields` is never changed, only replaced."""
+    """The fields that one manager owns. `fields` is never modified, only replaced."""
 
     fields: Node
     api_version: str
     time: str
     entry: JsonObject | None = None
-    """The stored entry, while it is still true."""
+    """The encoded managedFields entry, kept for reuse while it is up to date."""
 
 
 @dataclass(slots=True)
@@ -54,7 +54,10 @@ def manager_of(operation: str, name: str, api_version: str, subresource: str) ->
 
 
 def decode(entries: Any, *, trusted: bool = False) -> Managers | None:
-    """The managers of a managedFields list; None when it is not one. `trusted`: we wrote it."""
+    """Decode a managedFields list, or return None if it is malformed.
+
+    `trusted` skips validating the field sets, for a list that the API server wrote.
+    """
     if not isinstance(entries, list):
         return None
     managed = Managers()
@@ -78,7 +81,7 @@ def decode(entries: Any, *, trusted: bool = False) -> Managers | None:
 
 
 def encode(managed: Managers) -> list[JsonObject]:
-    """The list to store: appliers first, then by time, manager, version and subresource."""
+    """Return the managedFields list, sorted by operation (Apply first), time, manager, version and subresource."""
     rows: list[tuple[tuple[str, ...], JsonObject]] = []
     for manager, owned in managed.owners.items():
         if not owned.fields:
@@ -91,7 +94,7 @@ def encode(managed: Managers) -> list[JsonObject]:
 
 
 def entry_of(manager: FieldManager, fields: Node, api_version: str, time: str) -> JsonObject:
-    """`fields` are in order."""
+    """Return one managedFields entry. `fields` must already be sorted (see `in_order`)."""
     entry: JsonObject = {
         "manager": manager.name,
         "operation": manager.operation,
@@ -108,7 +111,7 @@ def entry_of(manager: FieldManager, fields: Node, api_version: str, time: str) -
 
 
 def without_field(entry: JsonObject, path: tuple[str, ...]) -> JsonObject | None:
-    """The entry of a manager who no longer owns the field at `path`; None when that was all."""
+    """Return the entry without the field at `path`, or None if no fields remain."""
     fields = entry.get("fieldsV1") or {}
     member: Node = {}
     for element in reversed(path):
@@ -118,12 +121,12 @@ def without_field(entry: JsonObject, path: tuple[str, ...]) -> JsonObject | None
 
 
 def is_reset(entries: Any) -> bool:
-    """`[]` or `[{}]`: the client asks to forget who owns what."""
+    """Return whether managedFields is `[]` or `[{}]`, by which a client asks to clear it."""
     return entries in ([], [{}])
 
 
 def cap_updates(managed: Managers) -> None:
-    """Fold the oldest Update managers of each version into one, so that there are no more than ten."""
+    """Merge the oldest Update managers of each version into "ancient-changes", to keep at most ten."""
     if len(managed.owners) <= MAX_UPDATE_MANAGERS:
         return
     updates = [manager for manager in managed.owners if manager.operation == UPDATE]

@@ -1,9 +1,12 @@
-"""Sets of field paths, in the form that managedFields stores them (FieldsV1): a trie of plain dicts.
+"""Sets of field paths in the form that managedFields stores them (FieldsV1), which is a trie of plain dicts.
 
-A node maps path elements to nodes: `f:NAME` a field or map key, `k:{...}` a list element by its keys, `v:...` one by
-its value. A path is a member when its node is empty or holds `.`; a node with children and without `.` only leads to
-members. The root leads, and an empty root is the empty set. Nothing here changes its arguments; results share nodes
-with them, so nodes are never changed once built. Upstream: structured-merge-diff/fieldpath.
+A node maps path elements to child nodes. `f:NAME` is a field or map key, `k:{...}` a list item identified by its
+keys, and `v:...` a list item identified by its value. A path is a member of the set if its node is empty or contains
+`.`. A node with children but no `.` is only a prefix of members. The root is never a member, so an empty root is the
+empty set.
+
+No function here modifies its arguments. Results share nodes with them, so a node must never be modified once built.
+Upstream: structured-merge-diff/fieldpath.
 """
 
 from __future__ import annotations
@@ -15,7 +18,7 @@ from typing import Any
 import orjson
 
 Node = dict[str, Any]
-"""Element → Node. `Any` because mypy knows no recursive alias without casts at every step."""
+"""Maps path elements to child nodes. It uses `Any` because a recursive alias would need casts at every step."""
 
 SELF = "."
 LEAF: Node = {}
@@ -27,14 +30,14 @@ def is_member(node: Node) -> bool:
 
 
 def join(member: bool, children: Node) -> Node | None:
-    """The node of a path with these children; None when nothing is left."""
+    """Return the node for a path with these children, or None if it is not a member and has no children."""
     if not member:
         return children or None
     return {**_SELF_NODE, **children} if children else LEAF
 
 
 def union(left: Node, right: Node) -> Node:
-    """Of two roots."""
+    """Return the union of two sets, given by their root nodes."""
     if not right or left is right:
         return left
     if not left:
@@ -63,7 +66,7 @@ def _children(node: Node) -> Node:
 
 
 def difference(left: Node, right: Node) -> Node:
-    """The members of `left` that are not members of `right`; children of removed members stay."""
+    """Return the members of `left` that are not in `right`. The children of a removed member are kept."""
     if left.keys().isdisjoint(right):
         return left
     result: Node = {}
@@ -93,7 +96,7 @@ def intersection(left: Node, right: Node) -> Node:
 
 
 def without(root: Node, path: tuple[str, ...]) -> Node:
-    """`root` without the path and everything below it."""
+    """Return `root` without `path` and everything below it."""
     element, rest = path[0], path[1:]
     node = root.get(element)
     if node is None or (rest and not node):
@@ -107,14 +110,16 @@ def without(root: Node, path: tuple[str, ...]) -> Node:
 
 
 def in_order(node: Node) -> Node:
-    """The same with its elements sorted, as upstream writes them: some compare the text."""
+    """Return a copy with its elements in upstream's order, since some clients compare the serialized text."""
     elements = _sort(node) if len(node) > 1 else node
     return {element: in_order(child) if (child := node[element]) else LEAF for element in elements}
 
 
 def union_in_order(left: Node, right: Node) -> Node:
-    """`in_order` of the union of two roots, of which `left` is in order. It costs what `right` holds, and is `left`
-    itself where that has it all."""
+    """Return the sorted union of two sets, of which `left` must already be sorted.
+
+    The cost is proportional to the size of `right`. If `left` already contains it, `left` itself is returned.
+    """
     changed: Node = {}
     for element, node in right.items():
         mine = left.get(element)
@@ -134,7 +139,7 @@ def union_in_order(left: Node, right: Node) -> Node:
 
 
 def _sort(elements: Iterable[str]) -> list[str]:
-    """Fields by name, then list elements by their keys, then by value."""
+    """Sort path elements: fields by name, then list items by key, then list items by value."""
     found = sorted(elements)
     if len(found) > 1 and found[-1] > "i:":
         found.sort(key=_place)
@@ -143,7 +148,7 @@ def _sort(elements: Iterable[str]) -> list[str]:
 
 @lru_cache(maxsize=4096)
 def _place(element: str) -> tuple[object, ...]:
-    """Numbers stand in their own order, not in that of their digits."""
+    """Return a path element's sort key, in which numbers compare numerically rather than as text."""
     head, text = element[:2], element[2:]
     if head == "k:":
         keys = orjson.loads(text)
@@ -154,7 +159,7 @@ def _place(element: str) -> tuple[object, ...]:
 
 
 def _rank(value: object) -> tuple[int, object]:
-    """Values of unlike types are not compared."""
+    """Return a sort key that groups values by type, since different types cannot be compared."""
     if isinstance(value, bool):
         return 2, value
     if isinstance(value, int | float):
@@ -173,7 +178,7 @@ def has(root: Node, path: tuple[str, ...]) -> bool:
 
 
 def paths(root: Node) -> Iterator[tuple[str, ...]]:
-    """Every member, parents before children, in upstream's order."""
+    """Yield the path of every member in upstream's order, with parents before children."""
     yield from _paths(root, ())
 
 
@@ -188,7 +193,7 @@ def _paths(node: Node, prefix: tuple[str, ...]) -> Iterator[tuple[str, ...]]:
 
 
 def path_text(path: tuple[str, ...]) -> str:
-    """`.spec.template.spec.containers[name="nginx"].image`."""
+    """Format a path as in `.spec.template.spec.containers[name="nginx"].image`."""
     return "".join(_element_text(element) for element in path)
 
 
@@ -209,7 +214,7 @@ def _format_value(value: object) -> str:
 
 
 def is_valid(node: Any, depth: int = 0) -> bool:
-    """Whether decoded JSON is a field set at all: a client may have written it."""
+    """Return whether decoded JSON, which a client may have written, is a well-formed field set."""
     if not isinstance(node, dict) or depth > 200:
         return False
     for element, child in node.items():

@@ -1,7 +1,7 @@
-"""The sets of fields that writes come to, worked out once for all writes that are alike.
+"""Caches the field sets that `recorder` computes, so that writes with the same shape share one.
 
-Pods of one ReplicaSet, events, and the statuses that nodes report differ in their values, seldom in their fields.
-So they share their sets too, which are more than half of the dicts that an object has. `recorder` is the caller.
+The pods of a ReplicaSet, Events and node status reports differ in their values but rarely in their fields. Sharing
+also saves memory, since field sets make up more than half of an object's dicts.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _SETS: Final = Memo[tuple[object, bytes], Node](MOST)
 
 
 def known_set(scope: object, inputs: object, make: Callable[[], Node]) -> Node:
-    """What `make` gives, which within `scope` must follow from the JSON `inputs` alone."""
+    """Return the cached result of `make`, which must depend only on `scope` and the JSON value `inputs`."""
     try:
         text = orjson.dumps(inputs)
     except orjson.JSONEncodeError:
@@ -34,8 +34,11 @@ def known_set(scope: object, inputs: object, make: Callable[[], Node]) -> Node:
 
 
 def without_texts(obj: JsonObject) -> JsonObject:
-    """An object with the same fields, and the same text in all of them. Lists stay, as their elements are named by
-    values; so do texts of one character or none, among which are Go's zero values."""
+    """Return a copy with strings replaced by a placeholder, as a cache key for the object's shape.
+
+    Lists are kept, because their items are identified by value. So are strings of at most one character, which
+    include Go's zero values.
+    """
     blank = {**obj}
     for key, value in obj.items():
         if type(value) is str:

@@ -1,8 +1,8 @@
-"""Typed merge and removal: how an applied configuration is laid over the live object.
+"""Schema-aware merging, field removal and type checking for server-side apply.
 
-Structs and maps merge by field, lists of type map and set by element, everything else is replaced. The order of
-lists follows the configuration, with elements that only the live object has left where they were.
-Upstream: structured-merge-diff/typed (merge, remove, validate).
+Structs and maps merge by field, lists of type map or set merge by item, and everything else is replaced. A merged
+list follows the configuration's order, and items that only the live object has stay where they were. Upstream:
+structured-merge-diff/typed (merge, remove, validate).
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _TEXTS = (Scalar.STRING, Scalar.BYTES, Scalar.TIME, Scalar.MICRO_TIME)
 
 
 def merge(live: dict[str, Any], applied: dict[str, Any], root: Type) -> dict[str, Any]:
-    """A new object; shares nothing with its arguments."""
+    """Return `applied` merged into `live`, as a new object that shares nothing with either."""
     return _merge_maps(live, applied, root)
 
 
@@ -43,11 +43,11 @@ def _merge_maps(live: dict[str, Any], applied: dict[str, Any], owner: Type) -> d
 
 def _merge(live: Any, applied: Any, wanted: Type, leaf: bool) -> Any:
     if applied is None and not leaf and isinstance(live, dict | list):
-        return meta.copy(live)  # null is an empty part: it owns the field, and takes nothing away
+        return meta.copy(live)  # Applying null claims the field but removes nothing from it.
     if leaf or type(live) is not type(applied) or deduced_list(applied, wanted):
         return meta.copy(applied)
     if isinstance(applied, dict):
-        # Two empty maps are a leaf; an empty one over a full one adds nothing.
+        # Two empty maps form a leaf, and an empty map merged into a non-empty one adds nothing.
         return _merge_maps(live, applied, wanted)
     if isinstance(applied, list):
         return _merge_lists(live, applied, wanted)
@@ -55,11 +55,12 @@ def _merge(live: Any, applied: Any, wanted: Type, leaf: bool) -> Any:
 
 
 def _merge_lists(live: list[Any], applied: list[Any], listed: Type) -> list[Any]:
-    """Upstream's order: elements both have in the configuration's order, the live one's own before what followed.
+    """Merge two lists in upstream's order.
 
-    Both lists are gone through side by side: `left` is the place in the live one, `right` that in the configuration,
-    `upcoming` that in `shared`, the elements of both. One of these that the live list has too early is passed over
-    there, and comes when it is the configuration's turn.
+    Shared items take the configuration's order, and live-only items stay before the item that followed them. The
+    lists are walked in parallel: `left` indexes the live list, `right` the configuration, and `upcoming` the list
+    `shared` of items in both. A shared item that comes too early in the live list is skipped there, and is emitted
+    when the configuration reaches it.
     """
     inner = listed.element or ANY
     leaf = inner.leaf
@@ -95,7 +96,7 @@ def _merge_lists(live: list[Any], applied: list[Any], listed: Type) -> list[Any]
                 left, right, upcoming = left + 1, right + 1, upcoming + 1
                 continue
             if element in wanted and upcoming < len(shared) and shared[upcoming] != element:
-                left += 1  # shared, but not the one whose turn it is
+                left += 1  # This item is shared, but is not the next one in the configuration.
                 continue
         if left < len(theirs):
             element, item = theirs[left]
@@ -115,12 +116,12 @@ def _merge_lists(live: list[Any], applied: list[Any], listed: Type) -> list[Any]
 
 
 def remove(value: dict[str, Any], fields: Node, root: Type) -> dict[str, Any]:
-    """`value` without the members of `fields`; shares with it. A list or map that loses all it has stays, empty."""
+    """Return `value` without the members of `fields`, sharing its parts. An emptied list or map is kept."""
     return _remove_from_map(value, fields, root) or {}
 
 
 def _remove(value: Any, fields: Node, wanted: Type, leaf: bool) -> Any:
-    """What is left of a value below which something is removed; None for nothing."""
+    """Return a nested value without the members of `fields`, or None if nothing remains."""
     if leaf or deduced_list(value, wanted):
         return None if isinstance(value, dict | list) else value
     if isinstance(value, dict):
@@ -158,7 +159,7 @@ def _remove_from_map(value: dict[str, Any], fields: Node, owner: Type) -> dict[s
 
 
 def named_members(fields: Node, owner: Type) -> Node:
-    """`fields` with every struct field that leads to a member made a member itself."""
+    """Return `fields` with every struct field on the path to a member added as a member itself."""
     result: Node = {}
     for element, node in fields.items():
         if element == "." or not node:
@@ -175,14 +176,14 @@ def named_members(fields: Node, owner: Type) -> Node:
 
 
 def problems(applied: dict[str, Any], root: Type) -> list[str]:
-    """Why a configuration is not of its type: `.spec.foo: field not declared in schema`."""
+    """Return a configuration's schema violations, such as `.spec.foo: field not declared in schema`."""
     found: list[str] = []
     _check(applied, root, (), found)
     return found
 
 
 def is_typed(value: Any, wanted: Type) -> bool:
-    """Whether a value can be walked as one of its type; lists may repeat elements, as in what is updated."""
+    """Return whether a value matches its type. Duplicate list items are allowed, as they are in updates."""
     found: list[str] = []
     _check(value, wanted, (), found)
     return all(_REPEATED in text for text in found)

@@ -1,7 +1,7 @@
-"""Who owns which field: managedFields recorded on every write, and server-side apply.
+"""The entry points for field ownership: updating managedFields on every write, and server-side apply.
 
-`record` is called by the pipeline on create, update and patch, after defaulting; `apply` makes the object of an apply
-patch. Both are functions of their arguments. Upstream: apimachinery pkg/util/managedfields and
+The pipeline calls `record` on create, update and patch, after defaulting, and `apply` to compute the result of an
+apply patch. Both depend only on their arguments. Upstream: apimachinery pkg/util/managedfields and
 structured-merge-diff/merge.
 """
 
@@ -39,11 +39,11 @@ from argosy.objects.types import JsonObject
 __all__ = ["apply", "record"]
 
 ChangeIn = Callable[[str], Comparison | None]
-"""By apiVersion; None: the same as in the version that was written."""
+"""Returns a write's changes as seen in another apiVersion, or None if they are the same as in the written one."""
 
 
 def same_in_all(_api_version: str) -> None:
-    """Of a kind whose versions have the same fields."""
+    """Return None. This is the `ChangeIn` for a kind whose versions all have the same fields."""
 
 
 _STRIPPED = frozenset(("f:apiVersion", "f:kind"))
@@ -60,7 +60,7 @@ _STRIPPED_METADATA = frozenset(
         "f:resourceVersion",
     )
 )
-"""Nobody owns what the server sets."""
+"""Metadata fields that never have an owner, because they identify the object or are set by the server."""
 
 
 def record(
@@ -73,11 +73,12 @@ def record(
     now_s: float,
     change_in: ChangeIn = same_in_all,
 ) -> None:
-    """Set `new`'s metadata.managedFields for a write by `manager`, in place.
+    """Update `new`'s metadata.managedFields in place for a write by `manager`.
 
-    `old` is the stored object, None on create; `new` is a private copy, complete as it will be stored. Nested parts
-    of managedFields may be shared with `old` afterwards. An object whose managedFields were emptied stays without.
-    Both are in the version that was written; `change_in` tells owners of another one what changed.
+    `old` is the stored object, or None on create. `new` is a private copy, complete as it will be stored, and may
+    afterwards share parts of managedFields with `old`. Both are in the API version that was written, and `change_in`
+    supplies the changes for managers that used another version. An object whose managedFields were cleared stays
+    untracked.
     """
     metadata = new.setdefault("metadata", {})
     given = metadata.pop("managedFields", None)
@@ -94,7 +95,7 @@ def record(
     try:
         differences = compare(old if old is not None else compiled.zero, new, compiled.type)
     except ElementError:
-        return  # as upstream: nobody owns anything of an object with a list whose elements cannot be told apart
+        return  # As upstream, drop managedFields if the object has a list whose items cannot be identified.
     mine = strip(union(differences.added, differences.modified))
     if not mine and not differences.removed:
         if kept and kept is not given:
@@ -120,7 +121,7 @@ def record(
 
 
 def _starting_point(given: object, before: object, creating: bool, subresource: bool) -> Managers | None:
-    """The managers to start from; None when this object's fields are not tracked."""
+    """Return the managers to start from, or None if this object's fields are not tracked."""
     if not subresource and is_reset(given):
         return Managers() if creating else None
     managed = None if subresource or given == before else decode(given)
@@ -132,7 +133,7 @@ def _starting_point(given: object, before: object, creating: bool, subresource: 
 
 
 def _created(new: JsonObject, compiled: CompiledSchema) -> Node:
-    """What the maker of an object owns."""
+    """Return the fields that the creator of an object owns."""
     try:
         differences = compare(compiled.zero, new, compiled.type)
     except ElementError:
@@ -141,7 +142,7 @@ def _created(new: JsonObject, compiled: CompiledSchema) -> Node:
 
 
 def _take(managed: Managers, change: Comparison, api_version: str, change_in: ChangeIn) -> None:
-    """Everybody loses what was written or removed, by the names of the version that they wrote in."""
+    """Remove the written and deleted fields from every manager, as named in that manager's API version."""
     for owner, owned in list(managed.owners.items()):
         seen = change if owned.api_version == api_version else change_in(owned.api_version) or change
         fields = difference(difference(difference(owned.fields, seen.added), seen.modified), seen.removed)
@@ -152,7 +153,7 @@ def _take(managed: Managers, change: Comparison, api_version: str, change_in: Ch
 
 
 def strip(fields: Node) -> Node:
-    """Without the fields that have no owner."""
+    """Return `fields` without those that never have an owner, such as apiVersion and metadata.uid."""
     kept: Node = {}
     for element, node in fields.items():
         if element == "f:metadata":
@@ -175,13 +176,14 @@ def apply(
     now_s: float,
     status_keeps: tuple[str, ...] = (),
 ) -> JsonObject:
-    """The object that server-side apply makes of `live` (None or empty: a creation), managedFields included.
+    """Return the result of a server-side apply to `live`, including managedFields.
 
-    The result shares nothing that may be changed with its arguments; it still is to be checked and defaulted. When
-    it equals `live`, managedFields keep their times, so that nothing is written. Raises ApiError: 400 for a wrong
-    kind or managedFields in the configuration, 409 with one cause per conflict unless `force`, 500 (as upstream) for
-    fields that the schema does not have. `status_keeps` are the keys of metadata that a write of the status leaves as
-    they are.
+    `live` is None or empty for a create. `status_keeps` lists the metadata keys that a status write leaves unchanged.
+    The result shares nothing mutable with the arguments, and still has to be checked and defaulted. If it equals
+    `live`, managedFields keep their timestamps, so that nothing is written.
+
+    Raises ApiError 400 if the configuration has the wrong kind or sets managedFields, 409 with one cause per conflict
+    unless `force` is set, and 500 (as upstream) for fields that are not in the schema.
     """
     owner = manager_of(APPLY, manager, compiled.api_version, subresource)
     return Applier(live or {}, applied, compiled, owner, now_s, strip, status_keeps).run(force)

@@ -1,7 +1,7 @@
-"""Walks over typed objects that give sets of fields: all of one object, or what differs between two.
+"""Computes field sets from typed objects: all fields of one object, or the differences between two.
 
-Lists of type map and set are walked by element, atomic values are leaves. Comparing prunes by plain equality, so its
-cost is that of what changed. Upstream: structured-merge-diff/typed (tofieldset, compare).
+Lists of type map or set are walked item by item, and atomic values are leaves. A comparison skips equal subtrees, so
+its cost is proportional to the change. Upstream: structured-merge-diff/typed (tofieldset, compare).
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from argosy.control_plane.apiserver.types.schema.types import ANY, KEY_DEFAULTS,
 
 
 class ElementError(ValueError):
-    """A list element that cannot be told from others."""
+    """A list item has no valid key to identify it."""
 
 
 @lru_cache(maxsize=8192, typed=True)
@@ -32,7 +32,7 @@ def _value_element(value: object) -> str:
 
 
 def element_of(item: Any, listed: Type) -> str:
-    """The path element of a list's item. Raises ElementError."""
+    """Return the path element that identifies a list item. Raises ElementError if the item has no valid key."""
     if listed.list_type == "set":
         if isinstance(item, dict | list):
             return "v:" + orjson.dumps(item, option=orjson.OPT_SORT_KEYS).decode()
@@ -61,7 +61,7 @@ def element_of(item: Any, listed: Type) -> str:
 
 
 def _default_key(listed: Type, name: str) -> object:
-    """What a key is that is left out: its default, or Go's zero where Go always writes it."""
+    """Return the value of an omitted list key: Go's zero value if Go always writes it, or else its default."""
     if listed.element is None:
         return KEY_DEFAULTS.get(name)
     field = listed.element.fields.get(name)
@@ -71,7 +71,7 @@ def _default_key(listed: Type, name: str) -> object:
 
 
 def child(owner: Type, key: str) -> tuple[Type, bool]:
-    """The type below a struct's or map's key, and whether it is owned as one value there."""
+    """Return the type under a struct's or map's key, and whether it is owned as a single value."""
     if owner.shape is Shape.STRUCT:
         found: Field | None = owner.fields.get(key)
         if found is not None:
@@ -83,12 +83,12 @@ def child(owner: Type, key: str) -> tuple[Type, bool]:
 
 
 def deduced_list(value: Any, wanted: Type) -> bool:
-    """A list that no schema knows is one value."""
+    """Return whether a value is a list without a schema, which is treated as atomic."""
     return wanted.untyped and isinstance(value, list)
 
 
 def elements(items: list[Any], listed: Type) -> dict[str, list[Any]]:
-    """Items by path element; duplicates keep each other company. Raises ElementError."""
+    """Group a list's items by path element, keeping duplicates. Raises ElementError if an item has no valid key."""
     result: dict[str, list[Any]] = {}
     for item in items:
         result.setdefault(element_of(item, listed), []).append(item)
@@ -96,12 +96,12 @@ def elements(items: list[Any], listed: Type) -> dict[str, list[Any]]:
 
 
 def field_set(obj: dict[str, Any], root: Type) -> Node:
-    """The fields that an applied configuration claims."""
+    """Return the fields that an apply configuration claims."""
     return _fields_of_map(obj, root)
 
 
 def _fields_of(value: Any, wanted: Type, leaf: bool) -> Node | None:
-    """None: no field at all (an empty list that is not atomic)."""
+    """Return the node for a value, or None if it claims no field, as with an empty non-atomic list."""
     if leaf or value is None or not isinstance(value, dict | list) or deduced_list(value, wanted):
         return LEAF
     if isinstance(value, dict):
@@ -130,7 +130,7 @@ def _fields_of_map(value: dict[str, Any], owner: Type) -> Node:
 
 @dataclass(slots=True)
 class Comparison:
-    """Roots of what an update added, changed and removed."""
+    """The sets of fields that an update added, modified and removed."""
 
     added: Node
     modified: Node
@@ -138,7 +138,10 @@ class Comparison:
 
 
 def compare(old: dict[str, Any], new: dict[str, Any], root: Type) -> Comparison:
-    """Raises ElementError for a list that validation let through, though an element of it has no key."""
+    """Return the fields that differ between two objects.
+
+    Raises ElementError if a list item has no key, which validation does not always prevent.
+    """
     added: Node = {}
     modified: Node = {}
     removed: Node = {}
@@ -155,7 +158,7 @@ def _compare_maps(
             if key not in old:
                 added["f:" + key] = LEAF
             elif before is not None:
-                modified["f:" + key] = LEAF  # null that was written is a value
+                modified["f:" + key] = LEAF  # An explicit null counts as a value.
         elif before is None:
             wanted, leaf = child(owner, key)
             if value and key in old and isinstance(value, list) and not leaf:
@@ -173,14 +176,14 @@ def _compare_maps(
             if _by_value(owner, key):
                 _compare(value, {}, wanted, leaf, "f:" + key, added, modified, removed)
             elif leaf and key in owner.nulls:
-                if value != []:  # which is null in Go's eyes
+                if value != []:  # Go treats an empty list as null.
                     modified["f:" + key] = LEAF
             else:
                 removed["f:" + key] = _whole(value, wanted, leaf)
 
 
 def _by_value(owner: Type, key: str) -> bool:
-    """Go has this struct even where JSON leaves it out: it is never added or removed, only its fields are."""
+    """Return whether Go holds this struct by value, so that only its fields can be added or removed, never itself."""
     found = owner.fields.get(key)
     return found is not None and found.by_value
 
@@ -188,7 +191,7 @@ def _by_value(owner: Type, key: str) -> bool:
 def _compare(
     before: Any, value: Any, wanted: Type, leaf: bool, element: str, added: Node, modified: Node, removed: Node
 ) -> None:
-    """Two values that differ, under `element` of their parents' nodes."""
+    """Record the differences between two unequal values under `element` in the three parent nodes."""
     if type(before) is not type(value) and wanted.untyped:
         modified[element] = _whole(value, wanted, leaf)
         below = {key: node for key, node in _whole(before, wanted, leaf).items() if key != SELF}
@@ -222,7 +225,7 @@ def _compare_lists(old: list[Any], new: list[Any], listed: Type, added: Node, mo
             if items != before:
                 modified[element] = LEAF
         elif len(items) > 1 or len(before) > 1:
-            # Duplicates are owned as one value, a single item field by field: the one goes and the other comes.
+            # Duplicates are owned as one value but a single item field by field, so record a remove and an add.
             removed[element] = _whole(before[0], inner, leaf) if len(before) == 1 else LEAF
             added[element] = _whole(items[0], inner, leaf) if len(items) == 1 else LEAF
         elif before[0] != items[0]:
@@ -233,7 +236,7 @@ def _compare_lists(old: list[Any], new: list[Any], listed: Type, added: Node, mo
 
 
 def _whole(value: Any, wanted: Type, leaf: bool) -> Node:
-    """Every path of a value that only one side has, itself included."""
+    """Return every path in a value that was added or removed as a whole, including the value itself."""
     if leaf or (not value and (value is None or not wanted.nulls)) or deduced_list(value, wanted):
         return LEAF
     result: Node = {SELF: LEAF}

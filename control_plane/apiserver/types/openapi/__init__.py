@@ -1,4 +1,4 @@
-"""OpenAPI v3 and v2, from the kinds that are served and upstream's definitions."""
+"""Builds the OpenAPI v2 and v3 documents from the served kinds and upstream's type definitions."""
 
 from argosy.control_plane.apiserver.types.openapi.documents import V2_PROTOBUF, OpenApi
 

@@ -1,7 +1,7 @@
-"""The OpenAPI documents that the API server serves, made when first asked for and kept as bytes.
+"""Builds the OpenAPI documents on first request and caches them as bytes.
 
-The hash in v3's root decides what clients cache for ever, so it covers everything a document depends on, without
-making the document: the definitions' version, the kinds, and the source code that builds both.
+Clients cache a v3 document forever under the hash in the v3 root. So that the document need not be built first, the
+hash covers its inputs instead: the version of the definitions, the kinds, and the source code that builds both.
 """
 
 from __future__ import annotations
@@ -22,14 +22,14 @@ from argosy.kinds.kind import Kind
 from argosy.objects.types import JsonObject
 
 V2_PROTOBUF = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
-"""Content type of `v2_protobuf`; clients ask for it with an @ before the version."""
+"""The content type of `v2_protobuf`. Clients request it with an @ before the version."""
 
 
 class OpenApi:
-    """Documents of a fixed set of kinds."""
+    """The OpenAPI documents for a fixed set of kinds."""
 
     def __init__(self, kinds: Sequence[Kind], catalog: Catalog, mark: bytes = b"") -> None:
-        """`mark` stands for what the hashes must cover beyond the kinds themselves."""
+        """Prepare the documents. `mark` is any extra input that the hashes must cover, such as CRD schemas."""
         self._kinds = kinds
         self._catalog = catalog
         self._release = catalog.release
@@ -48,7 +48,7 @@ class OpenApi:
         return path in self._groups
 
     def v3_root(self) -> bytes:
-        """`/openapi/v3`: where each group's document is, with its hash."""
+        """Return the body of `/openapi/v3`, which lists each group version's URL with its hash."""
         if not self._root:
             paths = {
                 path: {"serverRelativeURL": f"/openapi/v3/{path}?hash={self._hash(path)}"} for path in self._paths
@@ -57,7 +57,10 @@ class OpenApi:
         return self._root
 
     def v3_group(self, path: str) -> tuple[bytes, str]:
-        """(`/openapi/v3/{path}`'s body, its hash) for a path such as `api/v1`. Raises KeyError for another."""
+        """Return (body, hash) of `/openapi/v3/{path}`, for a path such as `api/v1`.
+
+        Raises KeyError if it is unknown.
+        """
         body = self._v3.get(path)
         if body is None:
             found = self._operations(path)
@@ -66,19 +69,19 @@ class OpenApi:
         return body, self._hash(path)
 
     def v2_json(self) -> bytes:
-        """`/openapi/v2`."""
+        """Return the body of `/openapi/v2` in JSON."""
         if not self._v2_json:
             self._v2_json = orjson.dumps(self._v2())
         return self._v2_json
 
     def v2_protobuf(self) -> bytes:
-        """`/openapi/v2` for clients that ask for protobuf."""
+        """Return the body of `/openapi/v2` in protobuf."""
         if not self._v2_protobuf:
             self._v2_protobuf = gnostic.encode(self._v2())
         return self._v2_protobuf
 
     def v2_hash(self) -> str:
-        """For the ETag of both v2 forms."""
+        """Return the hash for the ETag of both v2 encodings."""
         return self._hash("v2")
 
     def _v2(self) -> JsonObject:
@@ -86,14 +89,14 @@ class OpenApi:
         return v2.document(self._catalog, found, self._definitions(found, ALWAYS), self._release)
 
     def _operations(self, path: str) -> list[PathOperation]:
-        """Raises KeyError."""
+        """Return the operations in the document at `path`. Raises KeyError if the path is unknown."""
         if path not in self._groups:
             return [self._others[path]]
         discovery = [self._others[path]] if path in self._others else []
         return [*discovery, *operations(self._kinds, *self._groups[path])]
 
     def _definitions(self, found: Sequence[PathOperation], further: Sequence[str] = ()) -> dict[str, JsonObject]:
-        """Those that these operations reach."""
+        """Return the definitions that are reachable from these operations and from the names in `further`."""
         used = {gvk for operation in found for gvk in (operation.about, operation.body, operation.result) if gvk}
         roots = {name for gvk in used if (name := definition_of(self._catalog, gvk)) is not None}
         definitions = self._catalog.with_descriptions(self._catalog.reachable({*roots, *further}))
@@ -113,7 +116,7 @@ class OpenApi:
                 ).encode()
             )
             digest.update(repr([(s.name, s.group, s.version, s.kind, s.verbs) for s in kind.subresources]).encode())
-        # The definitions are built from the schema package's rules and the API's tables, so those count too.
+        # The definitions depend on the schema package and the API type tables, so hash their sources too.
         for source in (__file__, catalog_module.__file__, tables.__file__):
             directory = os.path.dirname(source)
             for name in sorted(os.listdir(directory)):

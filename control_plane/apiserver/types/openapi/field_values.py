@@ -1,7 +1,8 @@
-"""The values that fields of built-in kinds can have, and have by default, as the OpenAPI documents tell them.
+"""Adds the enum values and defaults of built-in fields to the OpenAPI documents.
 
-The published definitions, which the catalogue is made of, lack both; a running kube-apiserver has them. A field is
-`GROUP.TYPE.field` with the first word of its group, or none for the core group. Validation does not read this.
+A running kube-apiserver serves both, but the published definitions that the catalog is built from lack them. A field
+is named `GROUP.TYPE.field`, where GROUP is the first word of the API group and is omitted for the core group.
+Validation does not use these tables.
 """
 
 from __future__ import annotations
@@ -150,7 +151,7 @@ _ROWS: Final = (
         "FieldValueDuplicate, FieldValueForbidden, FieldValueInvalid, FieldValueRequired",
     ),
 )
-"""Fields, and their values or those of their items."""
+"""Pairs of space-separated fields and the comma-separated values allowed in them, or in their items."""
 ENUMS: Final = {field: sorted(values.split(", ")) for fields, values in _ROWS for field in fields.split()}
 
 _OF_VOLUMES: Final = {
@@ -159,7 +160,7 @@ _OF_VOLUMES: Final = {
     "ScaleIO": {"fsType": "xfs", "storageMode": "ThinProvisioned"},
 }
 DEFAULTS: Final[dict[str, object]] = {
-    # Keys of lists: clients that merge need them to tell which item is meant.
+    # These are list map keys, whose defaults clients need in order to identify items when merging.
     "ContainerPort.protocol": "TCP",
     "ServicePort.protocol": "TCP",
     "LocalObjectReference.name": "",
@@ -183,7 +184,7 @@ def with_enums(definitions: Mapping[str, JsonObject]) -> dict[str, JsonObject]:
 
 
 def with_defaults(definitions: Mapping[str, JsonObject]) -> dict[str, JsonObject]:
-    """For v3 only, as upstream."""
+    """Return the definitions with defaults added. Like upstream, only v3 has them."""
     return {name: _told(name, definition, "default", DEFAULTS) for name, definition in definitions.items()}
 
 
@@ -200,7 +201,7 @@ def _told(name: str, definition: JsonObject, keyword: str, table: Mapping[str, o
 
 
 def _with(schema: JsonObject, keyword: str, value: object) -> JsonObject:
-    """Of a list or a map it is said of the items."""
+    """Add a keyword to a schema, or to the schema of its items if it is a list or a map."""
     for inner in ("items", "additionalProperties"):
         if inner in schema:
             return {**schema, inner: {**schema[inner], keyword: value}}

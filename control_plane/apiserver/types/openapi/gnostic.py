@@ -1,7 +1,7 @@
-"""OpenAPI v2 as protobuf: gnostic's `openapi.v2.Document`, which kubectl before 1.24 asks for.
+"""Encodes OpenAPI v2 in protobuf as gnostic's `openapi.v2.Document`, which kubectl before 1.24 requests.
 
-A writer of the few messages that clients read, over the JSON document. Field numbers are gnostic's
-OpenAPIv2.proto. Values of extensions travel as YAML text, for which JSON will do.
+It converts the JSON document and writes only the messages that clients read. Field numbers come from gnostic's
+OpenAPIv2.proto. Extension values are YAML text, so JSON is valid for them.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ _METHODS = {"get": 2, "put": 3, "post": 4, "delete": 5, "options": 6, "head": 7,
 
 
 def encode(document: JsonObject) -> bytes:
-    """The document's bytes, `application/com.github.proto-openapi.spec.v2.v1.0+protobuf`."""
+    """Encode a v2 document as `application/com.github.proto-openapi.spec.v2.v1.0+protobuf`."""
     info = _text(1, document["info"]["title"]) + _text(2, document["info"]["version"])
     paths = [_text(1, path) + length_delimited(2, _path_item(item)) for path, item in document["paths"].items()]
     schemas = [
@@ -43,12 +43,12 @@ def _flag(field: int, value: bool) -> bytes:
 
 
 def _any(value: Any) -> bytes:
-    """Any.yaml."""
+    """Encode a value as gnostic's Any message, in its `yaml` field."""
     return length_delimited(2, orjson.dumps(value))
 
 
 def _extensions(field: int, node: Mapping[str, Any]) -> bytes:
-    """NamedAny of every x-… key."""
+    """Encode every `x-…` key of a node as a NamedAny message."""
     return b"".join(
         length_delimited(field, _text(1, key) + length_delimited(2, _any(value)))
         for key, value in node.items()
@@ -123,7 +123,7 @@ def _response(response: JsonObject) -> bytes:
 
 
 def _parameter(parameter: JsonObject) -> bytes:
-    """ParametersItem.parameter: a body, a query or a path parameter."""
+    """Encode a body, query or path parameter as `ParametersItem.parameter`."""
     required = bool(parameter.get("required"))
     name, where = _text(3, parameter["name"]), parameter["in"]
     if where == "body":

@@ -1,4 +1,4 @@
-"""The operations that are about no object: discovery, the version, and the issuer of tokens."""
+"""The OpenAPI operations for non-resource URLs: discovery, the version and the service account token issuer."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from argosy.control_plane.apiserver.types.openapi.path_operation import JSON, ME
 
 
 def of_server(group_versions: Iterable[tuple[str, str]]) -> Iterator[PathOperation]:
-    """`group_versions` are the built-in ones."""
+    """Yield all non-resource operations, with discovery for each of the built-in `group_versions`."""
     yield _discovery("api", "getCoreAPIVersions", "core", "the versions of the core group", "APIVersions")
     yield _discovery("apis", "getAPIVersions", "apis", "the groups and their versions", "APIGroupList")
     pairs = list(group_versions)

@@ -1,7 +1,7 @@
-"""The operations on the objects of a group and version, under upstream's ids and tags.
+"""Generates the OpenAPI operations for the resources of a group version, with upstream's operation IDs and tags.
 
-Generators name their classes and methods by those. kubectl reads whether PATCH of a kind takes `fieldValidation` and
-`dryRun`, which patch types it takes, and which kind an operation is about.
+Client generators name their classes and methods after those. kubectl reads which kind an operation applies to, which
+patch types it accepts, and whether PATCH supports `fieldValidation` and `dryRun`.
 """
 
 from __future__ import annotations
@@ -31,17 +31,17 @@ _VERBS: Final = {
     "create": ("post", "create", "create {part}{one}"),
     "delete": ("delete", "delete", "delete {part}{one}"),
 }
-"""Method, the word that ids begin with, and description."""
+"""For each verb, its HTTP method, the first word of its operation IDs and its description template."""
 _CONNECT: Final = frozenset(("exec", "attach", "portforward", "proxy"))
 
 
 def group_path(group: str, version: str) -> str:
-    """`api/v1` or `apis/apps/v1`."""
+    """Return a group version's URL path, such as `api/v1` or `apis/apps/v1`."""
     return f"apis/{group}/{version}" if group else f"api/{version}"
 
 
 def group_versions(kinds: Iterable[Kind]) -> list[tuple[str, str]]:
-    """Every served (group, version), in discovery's order."""
+    """Return every served (group, version), in discovery order."""
     return list(dict.fromkeys(pair for kind in kinds for pair in served_as(kind)))
 
 
@@ -53,13 +53,13 @@ def served_as(kind: Kind) -> list[tuple[str, str]]:
 
 
 def tag_of(group: str, version: str = "") -> str:
-    """`core_v1`, `rbacAuthorization_v1`; without a version, that of the group itself."""
+    """Return the tag of a group version, such as `core_v1` or `rbacAuthorization_v1`, or of the group alone."""
     head, *rest = (group.removesuffix(".k8s.io") or "core").replace("-", ".").split(".")
     return head + "".join(map(_capital, rest)) + (f"_{version}" if version else "")
 
 
 def id_part(tag: str) -> str:
-    """`RbacAuthorizationV1`."""
+    """Return a tag as it appears in operation IDs, such as `RbacAuthorizationV1`."""
     return "".join(map(_capital, tag.split("_")))
 
 
@@ -70,7 +70,7 @@ def operations(kinds: Sequence[Kind], group: str, version: str) -> list[PathOper
 
 @dataclass
 class _Resource:
-    """A kind in one of its versions."""
+    """Generates the operations of one kind in one API version."""
 
     kind: Kind
     group: str
@@ -110,7 +110,7 @@ class _Resource:
             yield from self._connections(sub) if sub.name in _CONNECT else self._of_subresource(sub)
 
     def _lists(self, path: str, noun: str, where: str) -> Iterator[PathOperation]:
-        """With the paths below `watch/`, which custom kinds do not tell of."""
+        """Yield the list operation and, for built-in kinds only, the deprecated `watch/` operations."""
         kind, is_watched = self.kind, "watch" in self.kind.verbs
         listing = PathOperation(
             self._root + path,

@@ -1,4 +1,4 @@
-"""Which parameters the API takes, what they are for, and their types, for the OpenAPI documents."""
+"""The types and descriptions of the API's query and path parameters, for the OpenAPI documents."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ QUERY: Final = {
     **{name: ("integer", text) for name, text in _INTEGERS.items()},
     **{name: ("string", text) for name, text in _STRINGS.items()},
 }
-"""Type and description by name."""
+"""The type and description of each query parameter, by name."""
 
 WRITE: Final = ("pretty", "dryRun", "fieldManager", "fieldValidation")
 DELETE: Final = (
@@ -84,7 +84,7 @@ OF_SUBRESOURCE: Final[dict[str, tuple[str, ...]]] = {
     "portforward": ("ports",),
     "proxy": ("path",),
 }
-"""What a subresource reads from the query besides the options of its verb."""
+"""The query parameters that each subresource takes in addition to those of its verb."""
 _IN_PATH: Final = {
     "name": "The object's name.",
     "namespace": "The namespace, which names and rights are bound to.",
@@ -93,7 +93,7 @@ _IN_PATH: Final = {
 
 
 def described(parameters: Iterable[tuple[str, str]]) -> Iterator[tuple[JsonObject, JsonObject]]:
-    """By name: what is said of each parameter, and the schema of its value."""
+    """Yield (OpenAPI parameter object, schema of its value) for each parameter, sorted by name."""
     for name, where in sorted(parameters):
         kind, text = QUERY[name] if where == "query" else ("string", _IN_PATH[name])
         said = {"name": name, "in": where, "description": text, **({"required": True} if where == "path" else {})}

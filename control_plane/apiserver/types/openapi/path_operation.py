@@ -1,4 +1,4 @@
-"""What can be done on one path by one method, in neither version of OpenAPI; `v2.py` and `v3.py` render it."""
+"""A version-neutral model of one HTTP method on one path, which `v2.py` and `v3.py` render as OpenAPI."""
 
 from __future__ import annotations
 
@@ -18,10 +18,10 @@ PATCH: Final = ("", "v1", "Patch")
 VERSION_INFO: Final = ("", "v1", "Info")
 _WITHOUT_KIND: Final = {PATCH: META + "Patch", VERSION_INFO: "io.k8s.apimachinery.pkg.version.Info"}
 _CODES: Final = {"post": (200, 201, 202), "put": (200, 201), "patch": (200, 201), "delete": (200, 202)}
-"""By action. A generated client decodes only the answers whose code it was told of."""
+"""The success codes of each action. A generated client decodes only responses whose code is documented."""
 
 Parameter = tuple[str, str]
-"""Its name, and where it is: path or query."""
+"""A parameter's name and location, which is "path" or "query"."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,12 +32,12 @@ class PathOperation:
     tag: str
     description: str
     action: str = ""
-    """x-kubernetes-action: get, list, watch, watchlist, post, put, patch, delete, deletecollection, connect."""
+    """The x-kubernetes-action: get, list, watch, watchlist, post, put, patch, delete, deletecollection or connect."""
     about: GroupVersionKind | None = None
     query: tuple[str, ...] = ()
     body: GroupVersionKind | None = None
     result: GroupVersionKind | None = None
-    """None: text."""
+    """The kind of the response, or None for plain text."""
     consumes: tuple[str, ...] = ANY
     produces: tuple[str, ...] = MEDIA
 
@@ -47,7 +47,7 @@ class PathOperation:
         return in_path | {(name, "query") for name in self.query}
 
     def heading(self) -> JsonObject:
-        """What both versions say alike."""
+        """Return the operation's fields that are identical in OpenAPI v2 and v3."""
         said: JsonObject = {"tags": [self.tag], "description": self.description, "operationId": self.id}
         if self.about is not None:
             group, version, kind = self.about
@@ -56,16 +56,17 @@ class PathOperation:
         return said
 
     def responses(self, success: JsonObject) -> JsonObject:
-        """`success` is what each answer of success holds."""
+        """Return the operation's responses object, with the fields of `success` in every successful response."""
         codes = _CODES.get(self.action, (200,))
         found = {str(code): {"description": HTTPStatus(code).phrase, **success} for code in codes}
         return {**found, "401": {"description": "Unauthorized"}}
 
 
 def by_path(operations: Sequence[PathOperation]) -> Iterator[tuple[str, set[Parameter], list[PathOperation]]]:
-    """Each path with the parameters that all its operations take, and those.
+    """Yield (path, the parameters that all its operations share, its operations) for each path.
 
-    Generators make arguments of a path's parameters and then of an operation's, so both are upstream's, by name.
+    Client generators turn the path's parameters and then the operation's into arguments, so this split and the order
+    by name match upstream's.
     """
     paths: dict[str, list[PathOperation]] = {}
     for operation in operations:
@@ -80,7 +81,7 @@ def definition_of(catalog: Catalog, wanted: GroupVersionKind) -> str | None:
 
 
 def schema_of(catalog: Catalog, wanted: GroupVersionKind | None, root: str) -> JsonObject:
-    """Of a body; `root` is where the document has its definitions."""
+    """Return the schema of a request or response body. `root` is the prefix for references to definitions."""
     if wanted is None:
         return {"type": "string"}
     name = definition_of(catalog, wanted)

@@ -1,4 +1,4 @@
-"""The OpenAPI v2 (Swagger) document of the whole API, for older clients and for generators."""
+"""Builds the OpenAPI v2 (Swagger) document of the whole API, for older clients and for client generators."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _DEFINITIONS: Final = "#/definitions/"
 def document(
     catalog: Catalog, operations: Sequence[PathOperation], definitions: Mapping[str, JsonObject], release: str
 ) -> JsonObject:
-    """One document for every group and version."""
+    """Return the single v2 document that covers all groups and versions."""
     paths: dict[str, JsonObject] = {}
     for path, shared, some in by_path(operations):
         paths[path] = {operation.method: _operation(catalog, operation, shared) for operation in some}

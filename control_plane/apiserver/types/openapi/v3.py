@@ -1,4 +1,7 @@
-"""OpenAPI v3 documents, one per group and version. They hold no empty list: Go's readers would not write it back."""
+"""Builds the OpenAPI v3 documents, one per group version.
+
+They contain no empty lists, which Go clients would drop when they encode a document again.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ _SCHEMAS: Final = "#/components/schemas/"
 def document(
     catalog: Catalog, operations: Sequence[PathOperation], definitions: Mapping[str, JsonObject], release: str
 ) -> JsonObject:
-    """The document of one group and version."""
+    """Return the v3 document of one group version."""
     paths: dict[str, JsonObject] = {}
     for path, shared, some in by_path(operations):
         paths[path] = {operation.method: _operation(catalog, operation, shared) for operation in some}
@@ -70,7 +73,7 @@ def _without_type(definition: JsonObject) -> JsonObject:
 
 
 def convert(node: Any) -> Any:
-    """A v2 schema as v3: references of another root, and wrapped where they have company."""
+    """Convert a v2 schema to v3: retarget references, and wrap those that have sibling keys in `allOf`."""
     if isinstance(node, list):
         return [convert(item) for item in node]
     if not isinstance(node, dict):

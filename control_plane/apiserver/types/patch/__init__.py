@@ -1,4 +1,4 @@
-"""The patches that clients send: JSON patch, JSON merge patch, strategic merge patch."""
+"""Parses and applies JSON patches, JSON merge patches and strategic merge patches."""
 
 from argosy.control_plane.apiserver.types.patch.patches import (
     APPLY_PATCH,

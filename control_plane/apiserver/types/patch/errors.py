@@ -1,4 +1,4 @@
-"""The two ways a patch fails before its result is looked at."""
+"""Builds upstream's errors for patches that are malformed or cannot be applied."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ REJECTED = "the server rejected our request due to an error in our request"
 
 
 def malformed(message: str) -> ApiError:
-    """400: the patch is not of its format."""
+    """Return the 400 error for a patch that is not valid in its format."""
     return status.bad_request(message)
 
 
 def rejected(message: str) -> ApiError:
-    """422: the patch does not fit the object. Upstream keeps the reason to itself; here it is a cause."""
+    """Return the 422 error for a patch that does not apply. Unlike upstream, include the reason as a cause."""
     return status.status_error(
         422,
         "Invalid",
@@ -27,13 +27,13 @@ def rejected(message: str) -> ApiError:
 
 
 def reason_of(error: ApiError) -> str:
-    """Why a patch failed: what `rejected` has as a cause."""
+    """Return why a patch failed: the error's first cause, as set by `rejected`, or else its message."""
     causes = error.status.get("details", {}).get("causes")
     return str(causes[0]["message"]) if causes else error.message
 
 
 def unmergeable(message: str) -> ApiError:
-    """500, as upstream, of a strategic patch that does not fit the object; with the reason."""
+    """Return upstream's 500 error for a strategic merge patch that cannot be merged into the object."""
     return status.status_error(500, "", message)
 
 
@@ -43,7 +43,7 @@ _NUMBERS: Final = ("int32", "int64", "float64")
 
 
 def as_converted(message: str) -> str:
-    """What Go's JSON decoder says of a wrong type, as the converter says it that reads strategic patches.
+    """Reword a type error of Go's JSON decoder as upstream's converter reports it for strategic merge patches.
 
     Upstream: apimachinery `pkg/runtime/converter.go`.
     """
@@ -64,7 +64,7 @@ def as_converted(message: str) -> str:
 
 
 def format_go(value: Any) -> str:
-    """A JSON value as Go's %v prints it: `map[image:x]`, `[a b]`, `<nil>`."""
+    """Format a JSON value as Go's %v does, such as `map[image:x]`, `[a b]` or `<nil>`."""
     if isinstance(value, dict):
         return "map[" + " ".join(f"{key}:{format_go(value[key])}" for key in sorted(value)) + "]"
     if isinstance(value, list):

@@ -1,8 +1,8 @@
-"""Structs that Go writes even when nobody set them: a JSON patch may add to them, on upstream's servers and so here.
+"""Temporarily adds the empty structs that Go always serializes, so that a JSON patch can add fields to them.
 
-`{"op": "add", "path": "/spec/containers/0/resources/limits", …}` works on a container without `resources`, because
-upstream patches the object as Go serialises it. The empty structs are put in before a patch, and what it left empty
-is taken out again.
+Upstream patches an object as Go serializes it, so `{"op": "add", "path": "/spec/containers/0/resources/limits", …}`
+works on a container without `resources`. Here the empty structs are inserted before the patch, and those that are
+still empty are removed afterwards.
 """
 
 from __future__ import annotations
@@ -14,11 +14,11 @@ from argosy.objects import meta
 
 
 class ImpliedStruct(dict[str, Any]):
-    """A struct that was put in."""
+    """An empty struct that `fill` inserted."""
 
 
 def fill(value: Any, of: Type) -> Any:
-    """A copy of a value of this type, with every struct that Go holds by value."""
+    """Return a copy of a value of type `of`, with every missing struct that Go holds by value inserted."""
     if of.shape is Shape.STRUCT and isinstance(value, dict):
         result = {
             name: fill(item, of.fields[name].type) if name in of.fields else meta.copy(item)
@@ -40,7 +40,7 @@ def _empty(of: Type) -> ImpliedStruct:
 
 
 def drop_empty(value: Any) -> Any:
-    """A copy without the structs that were put in and are still empty."""
+    """Return a copy without the inserted structs that are still empty."""
     if isinstance(value, list):
         return [drop_empty(item) for item in value]
     if not isinstance(value, dict):

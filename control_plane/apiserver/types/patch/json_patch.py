@@ -1,7 +1,8 @@
-"""JSON Patch (RFC 6902), strict: every operation must be complete, known, and apply, but for what upstream lets pass.
+"""Applies JSON Patch (RFC 6902) strictly, except where upstream is more lenient.
 
-The operations are the library jsonpatch's. `test` compares here, because Python takes 1 for true; and what `copy`
-may add to an object in all is bounded, because a few doublings would fill the memory.
+Every operation must be complete, known and applicable. The jsonpatch library performs the operations, except for
+`test`, because Python considers 1 equal to true. The total size that `copy` can add is limited, because a few
+doublings would exhaust memory.
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ Operations = list[JsonObject]
 
 
 def parse(patch: Any) -> Operations:
-    """The operations of a decoded patch document. Raises ApiError 400, or 413 for too many."""
+    """Validate a decoded patch and return its operations. Raises ApiError 400 if malformed, 413 if too many."""
     if not isinstance(patch, list):
         raise malformed(
             f"error decoding patch: json: cannot unmarshal {json_type(patch)} into Go value of type "
@@ -55,7 +56,7 @@ def parse(patch: Any) -> Operations:
 
 
 def unknown_members(operations: Operations) -> list[str]:
-    """What strict field validation reports of a JSON patch."""
+    """Return the messages that strict field validation reports for unknown members of operations."""
     return [
         f'json patch unknown field "[{index}].{member}"'
         for index, operation in enumerate(operations)
@@ -65,7 +66,7 @@ def unknown_members(operations: Operations) -> list[str]:
 
 
 def apply(obj: JsonObject, operations: Operations, of: Type = ANY) -> JsonObject:
-    """The patched object; `obj`, of that type, is not changed. Raises ApiError 422 naming what does not apply."""
+    """Return a patched copy of `obj`, whose type is `of`. Raises ApiError 422 if an operation does not apply."""
     result: Any = implied.fill(obj, of)
     copied_bytes = 0
     for operation in operations:
@@ -94,8 +95,11 @@ def apply(obj: JsonObject, operations: Operations, of: Type = ANY) -> JsonObject
 
 
 def _count_from_start(obj: Any, operation: JsonObject) -> JsonObject:
-    """Against the RFC, upstream's library counts a negative index from a list's end: -1 is its last item, or the
-    place behind it for what is put in."""
+    """Return the operation with its negative list indices resolved.
+
+    Contrary to the RFC, upstream's library counts them from the end of the list: -1 is the last item, or the position
+    after it for an insertion.
+    """
     name, changed = operation["op"], dict(operation)
     for member in ("from", "path") if name in ("copy", "move") else ("path",):
         if "/-" not in operation[member]:
@@ -112,7 +116,7 @@ def _count_from_start(obj: Any, operation: JsonObject) -> JsonObject:
 
 
 def _index(obj: Any, pointer: str, step: str, more: int) -> str:
-    """A step below `pointer`, where a list will have so many `more` items."""
+    """Resolve `step` if it is a negative index into the list at `pointer`, which is about to gain `more` items."""
     if not _FROM_END.fullmatch(step):
         return step
     holder = jsonpatch.JsonPointer(pointer).resolve(obj, None)
@@ -122,7 +126,7 @@ def _index(obj: Any, pointer: str, step: str, more: int) -> str:
 
 
 def _why(obj: Any, operation: JsonObject) -> str:
-    """What upstream's library (evanphx/json-patch) says of an operation that does not apply; never the document."""
+    """Return upstream's message (evanphx/json-patch) for a failed operation. It never quotes the document."""
     name, path = operation["op"], operation["path"]
     if name == "test":
         return f"testing value {path} failed: test failed"
@@ -154,8 +158,10 @@ def _complaint(operation: Any) -> str:
 
 
 def _is_absent_member(obj: Any, path: str) -> bool:
-    """Whether an object has no such field: against the RFC, upstream's library then adds what is to replace it, and
-    takes it for null in a test."""
+    """Return whether `path` names a missing field of an object.
+
+    Contrary to the RFC, upstream's library then treats `replace` as `add`, and `test` sees null.
+    """
     holder, key = jsonpatch.JsonPointer(path).to_last(obj)
     return isinstance(holder, dict) and key is not None and key not in holder
 
@@ -168,7 +174,7 @@ def _test(obj: Any, operation: JsonObject) -> None:
 
 
 def same(left: Any, right: Any) -> bool:
-    """Equality of JSON values: true is not 1, and 1 is 1.0."""
+    """Return whether two JSON values are equal. True differs from 1, but 1 equals 1.0."""
     if isinstance(left, bool) or isinstance(right, bool):
         return left is right
     if isinstance(left, dict):

@@ -1,4 +1,4 @@
-"""The order of a merged list: what the patch orders first, what only the server has put where it was before."""
+"""Orders a list after a strategic merge: patched items follow the patch, and the others keep their places."""
 
 from __future__ import annotations
 
@@ -10,7 +10,10 @@ JsonList = list[Any]
 
 
 def element_key(item: Any, merge_key: str = "") -> Any:
-    """What makes two elements the same: the value under the merge key, or the scalar itself. Raises ApiError 500."""
+    """Return a list item's identity: its value under the merge key, or the scalar itself.
+
+    Raises ApiError 500 if the key is missing or is not a scalar.
+    """
     if merge_key:
         if not isinstance(item, dict):
             raise unmergeable(f"expected a map[string]interface {{}}, but received a {type(item).__name__}")
@@ -23,7 +26,7 @@ def element_key(item: Any, merge_key: str = "") -> Any:
 
 
 def in_order(merged: JsonList, order: JsonList, live: JsonList, merge_key: str) -> JsonList:
-    """`merged` with the items named in `order` in that order, and the rest, in `live` order, among them."""
+    """Return `merged` with the items in `order` in that order, and the others interleaved in their `live` order."""
     rank = _ranks(order, merge_key)
     live_rank = _ranks(live, merge_key)
     ordered: list[tuple[Any, Any]] = []
@@ -45,7 +48,7 @@ def in_order(merged: JsonList, order: JsonList, live: JsonList, merge_key: str) 
 
 
 def _before(left: Any, right: Any, live_rank: dict[Any, int]) -> bool:
-    """Both were in the live list, and `left` stood in front."""
+    """Return whether both keys were in the live list and `left` came first."""
     return left in live_rank and right in live_rank and live_rank[left] < live_rank[right]
 
 

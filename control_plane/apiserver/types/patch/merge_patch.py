@@ -1,4 +1,4 @@
-"""JSON merge patch (RFC 7386)."""
+"""Applies JSON merge patches (RFC 7386)."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from argosy.objects.types import JsonObject
 
 
 def apply(obj: JsonObject, patch: JsonObject) -> JsonObject:
-    """The patched object; neither argument is changed, and the result shares nothing with them."""
+    """Return the patched object. Neither argument is modified, and the result shares nothing with them."""
     return _merge(obj, patch)
 
 

@@ -1,6 +1,6 @@
-"""One front to the three patches of JSON bodies; server-side apply has its own (managed_fields).
+"""A common interface to JSON, merge and strategic merge patches. Server-side apply is in `managed_fields`.
 
-The pipeline parses a patch once and applies it to every state of the object that a retry reads.
+The pipeline parses a patch once and applies it again to the latest object on every retry.
 """
 
 from __future__ import annotations
@@ -32,20 +32,23 @@ PATCH_TYPES = (JSON_PATCH, MERGE_PATCH, STRATEGIC_MERGE_PATCH, APPLY_PATCH)
 
 @dataclass(slots=True)
 class Patch:
-    """A parsed patch. `apply` gives the patched object, private and unchecked: run `CompiledSchema.check` over it."""
+    """A parsed patch. `apply` returns a private, unchecked object, on which `CompiledSchema.check` must be run."""
 
     apply: Callable[[JsonObject], JsonObject]
-    """Changes neither the object nor the patch. Raises ApiError 400 or 422."""
+    """Returns a patched copy of an object. Raises ApiError 400, 422 or 500 if the patch does not apply."""
     undecodable: Callable[[str], ApiError] | None = None
-    """The refusal of a result that is of no use, by what decoding says of it; None: as of any JSON."""
+    """Builds the error for an undecodable result from the decoder's message. None selects the default error."""
     problems: list[str] = field(default_factory=list)
-    """Duplicate fields, and members that a JSON patch does not have, for strict field validation."""
+    """Messages for strict field validation about duplicate fields and unknown JSON patch members."""
     merged: JsonObject | None = None
-    """The document of a merge patch, strategic or not: what it does not name stays as it is."""
+    """The document of a merge or strategic merge patch. Fields that it does not mention stay unchanged."""
 
 
 def parse_patch(content_type: str, body: bytes, compiled: CompiledSchema) -> Patch:
-    """A JSON, merge or strategic merge patch. Raises ApiError 400, 413 or 415."""
+    """Parse a JSON, merge or strategic merge patch.
+
+    Raises ApiError 400 if it is malformed, 413 if it has too many operations, and 415 for another content type.
+    """
     media = media_type(content_type)
     if media not in (JSON_PATCH, MERGE_PATCH, STRATEGIC_MERGE_PATCH):
         raise unsupported_media(PATCH_TYPES)

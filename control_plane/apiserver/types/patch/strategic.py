@@ -1,7 +1,7 @@
-"""Strategic merge patch: Kubernetes' own, in which lists merge by key, and directives say what merging cannot.
+"""Applies Kubernetes' strategic merge patches, in which lists merge by key and directives express other changes.
 
-Directives: `$patch: replace|delete|merge` in an object or list element, `$deleteFromPrimitiveList/FIELD`,
-`$setElementOrder/FIELD` and `$retainKeys`. Which lists merge, and by which key, comes from the schema
+The directives are `$patch: replace|delete|merge` in an object or list item, `$deleteFromPrimitiveList/FIELD`,
+`$setElementOrder/FIELD` and `$retainKeys`. The schema says which lists merge and by which key
 (x-kubernetes-patch-strategy, x-kubernetes-patch-merge-key). Upstream: apimachinery pkg/util/strategicpatch.
 """
 
@@ -28,12 +28,15 @@ JsonList = list[Any]
 
 
 def apply(obj: JsonObject, patch: JsonObject, schema: Type) -> JsonObject:
-    """The patched object; neither argument is changed. Raises ApiError 400 or 500."""
+    """Return the patched object without modifying the arguments.
+
+    Raises ApiError 400 for a malformed directive, and 500 (as upstream) if the patch cannot be merged.
+    """
     return _merge_map(meta.copy_object(obj), meta.copy_object(patch), schema)
 
 
 def _merge_map(original: JsonObject, patch: JsonObject, schema: Type) -> JsonObject:
-    """Merge `patch` into `original`; both are private and consumed."""
+    """Merge `patch` into `original` and return the result. Both must be private copies, as both are modified."""
     if PATCH in patch:
         return _with_directives(patch)
     _retain_keys(original, patch)
@@ -79,7 +82,7 @@ def _with_directives(patch: JsonObject) -> JsonObject:
 
 
 def _take(original: JsonObject, key: str, change: Any) -> None:
-    """A value that the original does not have, or has of another type: without nulls and directives."""
+    """Set a field that the original lacks or has with another type, dropping nulls and directives from the value."""
     if _is_plain(change):
         original[key] = change
         return
@@ -91,7 +94,7 @@ def _take(original: JsonObject, key: str, change: Any) -> None:
 
 
 def _is_plain(value: Any) -> bool:
-    """Whether it has neither nulls nor directives, as most have: to look costs less than to build it anew."""
+    """Return whether a value has no nulls or directives. Most have none, and checking is cheaper than copying."""
     if isinstance(value, dict):
         for key, item in value.items():
             if key.startswith("$") or (type(item) is not str and not _is_plain(item)):
@@ -109,7 +112,7 @@ def _without_nulls(value: Any) -> Any:
 
 
 def _without_directives(value: Any) -> tuple[bool, Any]:
-    """(whether to keep it at all, the value)."""
+    """Return (whether to keep the value, the value without directives)."""
     if isinstance(value, dict):
         if PATCH in value:
             return False, None
@@ -125,7 +128,7 @@ def _is_directive(key: str) -> bool:
 
 
 def _target(key: str, prefix: str, complaint: str) -> str:
-    """The field that `$prefix/FIELD` speaks of."""
+    """Return FIELD from the directive `$prefix/FIELD`."""
     head, slash, name = key.partition("/")
     if not slash or head != prefix:
         raise malformed(complaint)
@@ -164,7 +167,7 @@ def _retain_keys(original: JsonObject, patch: JsonObject) -> None:
 
 
 def _merge_ordered_lists(original: JsonObject, patch: JsonObject, schema: Type) -> None:
-    """Lists with a $setElementOrder directive: merged, then ordered by it."""
+    """Merge the lists that have a $setElementOrder directive, and order them as it specifies."""
     for directive in [key for key in patch if key.startswith(ORDER_PREFIX)]:
         order = patch.pop(directive)
         if not isinstance(order, list):
@@ -192,7 +195,7 @@ def _merge_ordered_lists(original: JsonObject, patch: JsonObject, schema: Type) 
 
 
 def _live_order(present: JsonList, merged: JsonList, change: JsonList, merge_key: str) -> JsonList:
-    """The order that server-only elements keep: upstream lets new elements take the places of deleted ones in it."""
+    """Return the live order for placing server-only items. As upstream, new items fill the slots of deleted ones."""
     if not merge_key:
         return present
     before = {element_key(item, merge_key) for item in present}
@@ -203,7 +206,7 @@ def _live_order(present: JsonList, merged: JsonList, change: JsonList, merge_key
 
 
 def _validate_order(change: JsonList, order: JsonList, merge_key: str) -> None:
-    """The patch's items must occur in the order list, in the same relative order."""
+    """Check that the patch's items appear in the order list, in the same relative order."""
     if not order or not change:
         return
     items = [item for item in change if not (isinstance(item, dict) and item.get(PATCH) == "delete")]
@@ -236,7 +239,7 @@ def _merge_list(original: JsonList, patch: JsonList, field: Field) -> JsonList:
 
 
 def _are_maps(original: JsonList, patch: JsonList) -> bool:
-    """Whether the elements are objects. They must all be of one type, and no lists."""
+    """Return whether the items of both lists are objects. Raises ApiError 500 for mixed types or nested lists."""
     kinds = {type(item) for item in (*original, *patch)}
     if len(kinds) > 1:
         raise unmergeable(f"list element types are not identical: {format_go([original, patch])}")
@@ -253,7 +256,7 @@ def _unique(items: JsonList) -> JsonList:
 
 
 def _special_elements(original: JsonList, patch: JsonList, merge_key: str) -> tuple[JsonList, JsonList]:
-    """Carry out `$patch` elements; gives (what is left of the original, the patch without them)."""
+    """Apply the items with a `$patch` directive, and return (remaining original items, remaining patch items)."""
     plain: JsonList = []
     gone: set[Any] = set()
     replace = False
@@ -277,7 +280,7 @@ def _special_elements(original: JsonList, patch: JsonList, merge_key: str) -> tu
 
 
 def _merge_elements(original: JsonList, patch: JsonList, field: Field) -> None:
-    """Merge each element of `patch` into its namesake in `original`, or append it."""
+    """Merge each item of `patch` into the item of `original` with the same key, or append it."""
     schema = _element(field)
     keys = [element_key(item, field.merge_key) for item in patch]
     where: dict[Any, int] = {}

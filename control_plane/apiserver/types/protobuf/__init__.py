@@ -1,4 +1,4 @@
-"""Kubernetes' protobuf: bodies of requests to JSON objects, and objects to answers."""
+"""Converts between Kubernetes' protobuf encoding and JSON objects, for request bodies and responses."""
 
 from argosy.api_types.messages import has_form
 from argosy.control_plane.apiserver.types.protobuf.decoder import decode_envelope

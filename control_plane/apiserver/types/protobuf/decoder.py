@@ -1,7 +1,7 @@
-"""Kubernetes protobuf bodies to JSON objects: the envelope, and messages by their tables.
+"""Decodes Kubernetes protobuf bodies, in which Go clients send built-in kinds, to JSON objects.
 
-Go clients send built-in kinds this way. The JSON is what Go would have written, without the zero values that Go
-always puts on the wire.
+Messages are decoded by the field tables in `argosy.api_types`. The result is the JSON that Go would have written,
+without the zero values that Go always includes in protobuf.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _VARINTS = frozenset((Form.BOOL, Form.INT32, Form.INT64))
 
 
 def decode_envelope(body: bytes) -> JsonObject:
-    """The object of an envelope, apiVersion and kind first. Raises ProtobufError."""
+    """Decode an enveloped object, with apiVersion and kind first. Raises ProtobufError if malformed or unknown."""
     if body[:4] != MAGIC:
         raise ProtobufError("provided data does not appear to be a protobuf message, expected prefix [107 56 115 0]")
     api_version = kind = encoding = content_type = ""
@@ -60,21 +60,21 @@ def decode_envelope(body: bytes) -> JsonObject:
 
 
 def decode_message(data: bytes, wanted: Message, depth: int = 0) -> JsonObject:
-    """The JSON object of a message; unknown field numbers are skipped. Raises ProtobufError."""
+    """Decode a message to a JSON object, skipping unknown fields. Raises ProtobufError if it is malformed."""
     result: JsonObject = {}
     _fill(result, data, wanted, depth)
     return result
 
 
 def _decode(data: bytes, field: ProtoField, depth: int) -> Any:
-    """The JSON of a field's message."""
+    """Decode the message in a list item or map value to JSON."""
     wanted = messages.message(field.message)
     found = decode_message(data, wanted, depth)
     return _choose(found, wanted) if wanted.choice else found
 
 
 def _choose(found: JsonObject, wanted: Message) -> Any:
-    """The last of a choice's fields that is there; a plain bool always is."""
+    """Return a choice message's JSON value: its highest-numbered field that is set. A plain bool always counts."""
     options = [wanted.fields[number] for number in sorted(wanted.fields, reverse=True)]
     absent = False if options[-1].form is Form.BOOL else None
     return next((found[option.name] for option in options if option.name in found), absent)
@@ -89,7 +89,7 @@ def _fill(result: JsonObject, data: bytes, wanted: Message, depth: int) -> None:
         if field is None:
             continue
         if field.absent_when_empty and not value and not raw:
-            result.pop(field.name, None)  # said twice, the last word counts
+            result.pop(field.name, None)  # If a field occurs twice, the last value wins.
             continue
         if field.is_map:
             _need(wire, LENGTH, wanted, field)
@@ -112,7 +112,7 @@ _KEEP_ZERO = frozenset((Form.QUANTITY, Form.DURATION, Form.INT_OR_STRING, Form.R
 
 
 def _put_message(result: JsonObject, raw: bytes, field: ProtoField, depth: int) -> None:
-    """A singular message. Said twice, the parts merge, as protobuf has it."""
+    """Decode a non-repeated message field into `result`. Repeated occurrences are merged, as protobuf specifies."""
     wanted = messages.message(field.message)
     if field.name == "~":
         _fill(result, raw, wanted, depth + 1)
@@ -136,7 +136,7 @@ def _append(
         items.append(_decode(raw, field, depth + 1))
     elif field.form in _VARINTS and wire == LENGTH:
         at = 0
-        while at < len(raw):  # packed
+        while at < len(raw):  # This is a packed repeated field.
             value, at = varint(raw, at)
             items.append(_scalar(VARINT, value, raw, field, wanted))
     else:

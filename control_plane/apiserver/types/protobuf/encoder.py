@@ -1,10 +1,10 @@
-"""JSON objects to Kubernetes protobuf: the inverse of `decoder`, by the same tables.
+"""Encodes JSON objects as Kubernetes protobuf for REST responses and watches. It is the inverse of `decoder`.
 
-The bytes are those of Go's generated code: fields by their numbers, maps by their keys, and every scalar and struct
-that Go holds by value, whether it was set or not. Answers, lists and watch frames of `rest` are made of them.
+The output matches Go's generated code byte for byte: fields are ordered by number and maps by key, and every scalar
+and struct that Go holds by value is written even if it is unset.
 
-An object has few of its kind's fields, and objects of a kind mostly have the same ones. So what to write is planned
-once for each set of keys, with all that is absent joined into constants.
+An object sets few of its kind's fields, and objects of one kind mostly set the same ones. So a write plan is built
+once per set of keys, with the absent fields merged into constant byte strings.
 """
 
 from __future__ import annotations
@@ -36,47 +36,47 @@ from argosy.control_plane.apiserver.types.protobuf.wire import (
 from argosy.objects.types import JsonObject
 
 MAX_PLANS: Final = 512
-"""Of one message. Clients choose which fields they set; what is beyond is planned each time."""
+"""The limit on cached plans per message type, since clients choose the fields. Further plans are not cached."""
 _NOTHING_MORE: Final = length_delimited(3, b"") + length_delimited(4, b"")
-"""An envelope's contentEncoding and contentType."""
+"""The envelope's empty contentEncoding and contentType fields."""
 
 _ITEM: Final = tag(2, LENGTH)
-"""Before a list's items, and before what is in an envelope."""
+"""The tag of field 2, which is both a list's items and an envelope's payload."""
 
 Write = Callable[[Any], bytes]
-"""The bytes of a value that is not null."""
+"""A function that encodes a non-null value."""
 
 
 class _Step(NamedTuple):
-    """How to write one field that is there."""
+    """One step of a plan, which writes one field that is present."""
 
     before: bytes
-    """The absent fields before it, and its own tag, unless `write` gives that."""
+    """The encoding of the preceding absent fields, plus this field's tag unless `write` emits it."""
     key: str | None
-    """None: the field's message is made of the object's own fields."""
+    """The field's JSON key, or None for an inlined message, which is built from the object's own fields."""
     write: Write | None
-    """None: a string."""
+    """The value's encoder, or None for a string."""
     has_length: bool
-    """It goes before what `write` gives."""
+    """Whether a length prefix goes before the encoded value."""
     if_null: bytes
-    """Instead of all that."""
+    """The bytes that replace this whole step if the value is null."""
 
 
 _Plan = tuple[tuple[_Step, ...], bytes]
-"""The steps, and the absent fields that come last."""
+"""A message's steps, and the encoding of the absent fields that follow the last step."""
 
 
 def encode(obj: JsonObject) -> bytes:
-    """An object in its envelope. Raises ProtobufError, also for a kind that has no protobuf form.
+    """Encode an object in its envelope. Its apiVersion is optional, since core discovery documents have none.
 
-    Documents of the core group's discovery have no apiVersion.
+    Raises ProtobufError if the kind has no protobuf form or the object does not match its schema.
     """
     api_version, kind = obj.get("apiVersion", ""), obj["kind"]
     return envelope(api_version, kind, encode_raw(obj, api_version, kind))
 
 
 def encode_raw(obj: JsonObject, api_version: str, kind: str) -> bytes:
-    """An object as lists hold it: its message alone. Raises ProtobufError."""
+    """Encode an object's message without an envelope. Raises ProtobufError if that is not possible."""
     wanted = messages.for_kind(api_version, kind)
     if wanted is None:
         raise ProtobufError(f'no kind "{kind}" is registered for version "{api_version}" in protobuf')
@@ -87,12 +87,15 @@ def encode_raw(obj: JsonObject, api_version: str, kind: str) -> bytes:
 
 
 def envelope(api_version: str, kind: str, raw: bytes) -> bytes:
-    """`runtime.Unknown` around a message, after the prefix that tells it from other formats."""
+    """Wrap a message in a `runtime.Unknown` envelope, preceded by the magic prefix."""
     return b"".join((MAGIC, _type_meta(api_version, kind), length_delimited(2, raw), _NOTHING_MORE))
 
 
 def list_parts(api_version: str, kind: str, metadata: JsonObject, items: Sequence[bytes]) -> Iterator[bytes]:
-    """A list in its envelope, to be joined; every kind's has the same two fields. `items` are from `list_item`."""
+    """Return the parts of an enveloped list, which has the same two fields for every kind.
+
+    `items` must come from `list_item`.
+    """
     first = length_delimited(1, _writer("meta.ListMeta")(metadata))
     size = len(first) + sum(map(len, items))
     start = MAGIC + _type_meta(api_version, kind) + _ITEM + varint_bytes(size) + first
@@ -100,17 +103,17 @@ def list_parts(api_version: str, kind: str, metadata: JsonObject, items: Sequenc
 
 
 def list_item(message: bytes) -> bytes:
-    """What `encode_raw` gave, as it stands in a list."""
+    """Add the tag and length that make a message from `encode_raw` a list item."""
     return _ITEM + varint_bytes(len(message)) + message
 
 
 def out_of_list(item: bytes) -> bytes:
-    """What `list_item` was given."""
+    """Return the message inside a list item. This is the inverse of `list_item`."""
     return item[varint(item, len(_ITEM))[1] :]
 
 
 def encode_event(kind: str, obj: bytes) -> bytes:
-    """A frame of a watch: its length in four bytes, then `meta/v1 WatchEvent` around an object in its envelope."""
+    """Return a watch frame: a four-byte length, then a meta/v1 WatchEvent around the enveloped object."""
     event = length_delimited(1, kind.encode()) + length_delimited(2, length_delimited(1, obj))
     return struct.pack(">I", len(event)) + event
 
@@ -122,7 +125,7 @@ def _type_meta(api_version: str, kind: str) -> bytes:
 
 @cache
 def _writer(name: str) -> Write:
-    """Writes the message `package.Type`."""
+    """Return the encoder for the message named `package.Type`."""
     wanted = messages.message(name)
     if wanted.choice:
         return _choice_writer(wanted)
@@ -176,12 +179,12 @@ def _plan(wanted: Message, there: frozenset[str]) -> _Plan:
 
 
 def _absent(number: int, field: ProtoField) -> bytes:
-    """What Go writes of a field that nobody set."""
+    """Return the bytes that Go writes for an unset field."""
     if field.pointer or field.repeated or field.is_map:
         return b""
     match field.form:
         case Form.BYTES | Form.STRINGS:
-            return b""  # slices, which are nil
+            return b""  # These are nil slices in Go.
         case Form.BOOL | Form.INT32 | Form.INT64:
             return tag(number, VARINT) + b"\0"
         case Form.DOUBLE:
@@ -194,11 +197,11 @@ def _absent(number: int, field: ProtoField) -> bytes:
 
 
 _WIRES: Final = {Form.BOOL: VARINT, Form.INT32: VARINT, Form.INT64: VARINT, Form.DOUBLE: FIXED64}
-"""What has no length before it."""
+"""The wire types of the forms that are not length-delimited."""
 
 
 def _value_writer(field: ProtoField) -> Write | None:
-    """Of a value without its tag and length; None for a string."""
+    """Return the encoder for a field's value without its tag and length, or None for a string."""
     match field.form:
         case Form.STRING:
             return None
@@ -214,7 +217,7 @@ def _value_writer(field: ProtoField) -> Write | None:
 
 
 def _many_writer(number: int, field: ProtoField) -> Write:
-    """Of a list or a map, with its tags."""
+    """Return the encoder for a list or map field, including its tags."""
     if not field.is_map:
         item = _item_writer(number, field)
         return lambda value: b"".join([item(each) for each in value])
@@ -231,7 +234,7 @@ def _many_writer(number: int, field: ProtoField) -> Write:
 
 
 def _item_writer(number: int, field: ProtoField) -> Write:
-    """Of one value with its tag, in a list, a map or a choice, where null is as good as zero."""
+    """Return the encoder for one tagged value in a list, map or choice, where null is encoded as zero."""
     wire = _WIRES.get(field.form, LENGTH)
     head, one = tag(number, wire), _value_writer(field) or str.encode
     zero = _absent(number, replace(field, pointer=False, repeated=False, is_map=False)) or head + b"\0"
@@ -248,7 +251,7 @@ def _item_writer(number: int, field: ProtoField) -> Write:
 
 
 def _choice_writer(wanted: Message) -> Write:
-    """A message that is one of its fields in JSON: an object or a list, beside a bool or instead of one."""
+    """Return the encoder for a choice message, whose JSON is just one of its fields: an object, a list or a bool."""
     fields = [
         (field, (_many_writer if field.repeated else _item_writer)(number, field))
         for number, field in sorted(wanted.fields.items())

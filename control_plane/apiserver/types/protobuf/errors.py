@@ -1,7 +1,7 @@
-"""What goes wrong with a protobuf body."""
+"""The error that protobuf encoding and decoding raise."""
 
 from __future__ import annotations
 
 
 class ProtobufError(ValueError):
-    """The bytes are not a Kubernetes protobuf message that is known here; the message is for the client."""
+    """Data is not a valid message of a known Kubernetes type. The error's text is meant for the client."""

@@ -1,4 +1,7 @@
-"""Messages whose JSON is no object, both ways: times, quantities, durations, int-or-string, embedded JSON."""
+"""Converts the protobuf messages that have a special JSON form, in both directions.
+
+They are times, quantities, durations, int-or-string, string lists and embedded JSON.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +35,7 @@ Json = str | int | float | bool | list[object] | JsonObject | None
 
 
 def text(data: bytes) -> str:
-    """A string; what is not UTF-8 is replaced, as Go's JSON writer does."""
+    """Decode a string, replacing invalid UTF-8 as Go's JSON encoder does."""
     return data.decode("utf-8", errors="replace")
 
 
@@ -41,14 +44,14 @@ def base64_text(data: bytes) -> str:
 
 
 def json_number(value: float) -> float:
-    """A float as JSON has it: whole ones without a point. Raises ProtobufError for what is no number there."""
+    """Return a float for JSON, as an integer if it is whole. Raises ProtobufError for NaN and infinity."""
     if not math.isfinite(value):
         raise ProtobufError(f"json: unsupported value: {value}")
     return int(value) if value.is_integer() and abs(value) < 1e21 else value
 
 
 def special(form: Form, data: bytes) -> Json:
-    """The JSON of a special message; None when it says nothing. Raises ProtobufError."""
+    """Decode a special message to its JSON value, or None if it is unset. Raises ProtobufError if malformed."""
     match form:
         case Form.QUANTITY:
             return next((text(raw) for number, wire, _, raw in fields(data) if number == 1 and wire == LENGTH), "0")
@@ -82,7 +85,7 @@ def _time(data: bytes, *, micro: bool) -> str | None:
     except OverflowError:
         raise ProtobufError(f"time of {seconds} seconds is out of range") from None
     if moment.year == 1 and seconds == -62135596800:
-        return None  # Go's zero time
+        return None  # This is Go's zero time.
     return utc_text(moment, micro=micro)
 
 
@@ -111,7 +114,7 @@ def _embedded_json(data: bytes) -> Json:
 
 
 def duration_text(nanoseconds: int) -> str:
-    """Go's time.Duration.String: `1h2m3.5s`, `150ms`, `0s`."""
+    """Format a duration like Go's time.Duration.String, as in `1h2m3.5s`, `150ms` or `0s`."""
     if nanoseconds == 0:
         return "0s"
     sign, left = ("-", -nanoseconds) if nanoseconds < 0 else ("", nanoseconds)
@@ -136,7 +139,7 @@ def _decimal(value: int, unit: int) -> str:
 
 
 def special_bytes(form: Form, value: Any) -> bytes:
-    """The special message of a JSON value: the inverse of `special`. Raises ValueError, TypeError."""
+    """Encode a JSON value as a special message, reversing `special`. Raises ValueError or TypeError if invalid."""
     if value is None:
         return special_zero(form)
     match form:
@@ -157,7 +160,7 @@ def special_bytes(form: Form, value: Any) -> bytes:
 
 
 def special_zero(form: Form) -> bytes:
-    """Of one that Go holds by value, and nobody set."""
+    """Return the encoding of an unset special message that Go holds by value."""
     match form:
         case Form.QUANTITY:
             return length_delimited(1, b"0")
@@ -170,7 +173,7 @@ def special_zero(form: Form) -> bytes:
 
 @lru_cache(4096)
 def _time_bytes(text: str, *, micro: bool) -> bytes:
-    """Objects of a list share many of their times."""
+    """Encode a timestamp. Results are cached, because the objects in a list share many timestamps."""
     since = datetime.fromisoformat(text) - _EPOCH
     seconds = since.days * 86400 + since.seconds
     return b"\x08%b\x10%b" % (varint_bytes(seconds), varint_bytes(since.microseconds * 1000 if micro else 0))

@@ -1,4 +1,4 @@
-"""Protobuf's wire format, both ways: tags, varints, lengths, and the skipping of what is unknown."""
+"""Reads and writes protobuf's wire format: tags, varints and length-delimited fields."""
 
 from __future__ import annotations
 
@@ -8,18 +8,18 @@ from argosy.control_plane.apiserver.types.protobuf.errors import ProtobufError
 
 MEDIA_TYPE = "application/vnd.kubernetes.protobuf"
 MAGIC = b"k8s\x00"
-"""What Kubernetes' protobuf begins with."""
+"""The prefix of every Kubernetes protobuf body."""
 VARINT, FIXED64, LENGTH, GROUP, GROUP_END, FIXED32 = range(6)
 MAX_DEPTH = 100
-"""Of nested messages and groups."""
+"""The nesting limit for messages and groups."""
 
 _TRUNCATED = "unexpected EOF"
 
 
 def fields(data: bytes) -> Iterator[tuple[int, int, int, bytes]]:
-    """(number, wire type, varint value, bytes) of each field; fixed-size values come as bytes. Groups are skipped.
+    """Yield (number, wire type, varint value, bytes) for each field. Fixed-size values come as bytes.
 
-    Raises ProtobufError.
+    Groups are skipped. Raises ProtobufError if the data is malformed.
     """
     at, end = 0, len(data)
     while at < end:
@@ -61,7 +61,7 @@ def fields(data: bytes) -> Iterator[tuple[int, int, int, bytes]]:
 
 
 def varint(data: bytes, at: int) -> tuple[int, int]:
-    """(unsigned value, next offset). Raises ProtobufError."""
+    """Read a varint and return (unsigned value, next offset). Raises ProtobufError if truncated or too large."""
     result = shift = 0
     while True:
         if at >= len(data):
@@ -79,7 +79,7 @@ def varint(data: bytes, at: int) -> tuple[int, int]:
 
 
 def _skip_group(data: bytes, at: int, number: int) -> int:
-    """The offset after the group's end."""
+    """Skip a group and return the offset after its end."""
     open_groups = [number]
     while open_groups:
         if len(open_groups) > MAX_DEPTH:
@@ -106,7 +106,7 @@ def _skip_group(data: bytes, at: int, number: int) -> int:
 
 
 def to_signed(value: int, bits: int = 64) -> int:
-    """A varint as Go's int32 or int64."""
+    """Interpret a varint's value as Go's int32 or int64."""
     value &= (1 << bits) - 1
     return value - (1 << bits) if value >> (bits - 1) else value
 
@@ -115,11 +115,11 @@ SMALL_END = 1 << 12
 SMALL = tuple(
     bytes((value,)) if value < 128 else bytes((value & 127 | 128, value >> 7)) for value in range(SMALL_END)
 )
-"""Most lengths and numbers, as `varint_bytes` has them."""
+"""Precomputed varints for small values, which cover most lengths and numbers."""
 
 
 def varint_bytes(value: int) -> bytes:
-    """A number as Go writes it: negative ones in ten bytes."""
+    """Encode a varint as Go does, in which a negative number takes ten bytes."""
     if 0 <= value < SMALL_END:
         return SMALL[value]
     value &= (1 << 64) - 1
@@ -132,10 +132,10 @@ def varint_bytes(value: int) -> bytes:
 
 
 def tag(number: int, wire: int) -> bytes:
-    """What a field begins with."""
+    """Encode a field's tag from its number and wire type."""
     return varint_bytes(number << 3 | wire)
 
 
 def length_delimited(number: int, data: bytes) -> bytes:
-    """A field of bytes, or of what is written as such."""
+    """Encode a length-delimited field, which holds bytes, a string or a message."""
     return tag(number, LENGTH) + varint_bytes(len(data)) + data

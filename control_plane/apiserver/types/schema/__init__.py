@@ -1,4 +1,4 @@
-"""The types of the API: upstream's definitions, compiled checks, and what patches and managed fields need."""
+"""The API's schemas: upstream's definitions, compiled checks, and type information for patches and managedFields."""
 
 from argosy.control_plane.apiserver.types.schema.catalog import Catalog
 from argosy.control_plane.apiserver.types.schema.schemas import (

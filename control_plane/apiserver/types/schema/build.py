@@ -1,6 +1,6 @@
-"""From OpenAPI definitions to the `Type` graph, one definition at a time and on demand.
+"""Builds the `Type` graph from OpenAPI definitions, one definition at a time and on demand.
 
-A struct enters the table before its fields are built, so recursive definitions (JSONSchemaProps) close onto
+A struct is registered before its fields are built, so that recursive definitions (JSONSchemaProps) refer to
 themselves.
 """
 
@@ -55,12 +55,14 @@ _KEPT_ZEROS = frozenset(
         ("v1.StatefulSetStatus", "availableReplicas"),
     )
 )
-"""Optional fields that are written even when they are empty, as are every kind's spec and status: structs and times
-that Go cannot leave out, and fields that became optional after they had been required. Clients that know no better
-refuse objects without them. Upstream writes null for `endpoints`, which its own do not read."""
+"""Optional fields that are written even when empty, like every kind's spec and status.
+
+They are structs and times that Go cannot omit, and fields that used to be required. Some clients reject objects
+without them. Upstream writes null for empty `endpoints`, which its own clients fail to read.
+"""
 
 _LEFT_OUT = frozenset((("v1.ValidatingAdmissionPolicyBindingSpec", "validationActions"),))
-"""Required lists that Go does not write when they are empty."""
+"""Required lists that Go omits when they are empty."""
 
 _NULL_LISTS = frozenset(
     (
@@ -70,11 +72,10 @@ _NULL_LISTS = frozenset(
         ("v2.HorizontalPodAutoscalerStatus", "currentMetrics"),
     )
 )
-"""Optional lists that Go writes as null when there are none: who leaves them out owns nothing, who writes an empty
-one owns it."""
+"""Optional lists that Go writes as null when unset. A manager owns one if it writes `[]`, but not if it omits it."""
 
 _KEPT_EMPTY = _NULL_LISTS | {("v1.ObjectMeta", "managedFields"), ("v2.HPAScalingRules", "policies")}
-"""An empty list of managers is a request of its own, and one of policies is refused."""
+"""Lists that are kept when empty. Empty managedFields requests a reset, and empty policies must be rejected."""
 
 _NULL_POINTERS = frozenset(
     (
@@ -84,22 +85,22 @@ _NULL_POINTERS = frozenset(
         ("v1.TypedObjectReference", "apiGroup"),
     )
 )
-"""Optional fields that Go writes as null, besides moments."""
+"""Optional pointer fields that Go writes as null when unset, other than timestamps."""
 _LEFT_OUT_TIME = ("v1.ObjectMeta", "creationTimestamp")
-"""The one moment that Go leaves out."""
+"""The only timestamp that Go omits when unset, instead of writing null."""
 
 _INTEGERS = {"int32": Scalar.INT32, "int64": Scalar.INT64}
 
 
 class TypeBuilder:
-    """Builds and keeps the types of one set of definitions."""
+    """Builds and caches the types of one set of definitions."""
 
     def __init__(self, definitions: Mapping[str, JsonObject]) -> None:
         self._definitions = definitions
         self._types: dict[str, Type] = {}
 
     def definition(self, name: str) -> Type:
-        """The type of a named definition. Raises KeyError."""
+        """Return the type of a named definition. Raises KeyError if there is no such definition."""
         special = _SPECIAL.get(name)
         if special is not None:
             return special
@@ -108,7 +109,7 @@ class TypeBuilder:
             return type_
         schema = self._definitions[name]
         if "properties" not in schema and schema.get("type") != "object":
-            # JSON, JSONSchemaPropsOrBool…: no type at all; or a named scalar.
+            # This is either untyped (JSON, JSONSchemaPropsOrBool and so on) or a named scalar.
             built = self.schema(schema)
             self._types[name] = built
             return built
@@ -122,7 +123,7 @@ class TypeBuilder:
         return built
 
     def schema(self, schema: JsonObject) -> Type:
-        """The type of an inline schema."""
+        """Return the type of an inline schema."""
         reference = schema.get("$ref")
         if isinstance(reference, str):
             return self.definition(ref_name(reference))
@@ -170,7 +171,7 @@ class TypeBuilder:
             kept = (built.go_name, name) in _KEPT_ZEROS or (of_kind and name in ("spec", "status"))
             if not kept and self._is_null(built, name, built_type, go, required):
                 built.nulls += (name,)
-            # Without a value Go writes null for bytes: as good as nothing.
+            # Go writes null for unset bytes, which is the same as omitting them.
             plain = built_type.shape is Shape.SCALAR and built_type.scalar is not Scalar.BYTES
             always = kept or (name in required and plain)
             strategies = str(item.get("x-kubernetes-patch-strategy", ""))
@@ -190,7 +191,7 @@ class TypeBuilder:
             )
 
     def _is_null(self, built: Type, name: str, wanted: Type, go: GoFields, required: set[str]) -> bool:
-        """Whether Go writes null for this field where there is nothing."""
+        """Return whether Go writes null for this field when it is unset."""
         field = built.go_name, name
         if wanted.shape is Shape.LIST:
             return field in _NULL_LISTS or (name in required and field not in _LEFT_OUT)
@@ -209,5 +210,5 @@ def _string_scalar(text_format: str) -> Scalar:
 
 
 def go_name(definition: str) -> str:
-    """`io.k8s.api.core.v1.PodSpec` → `v1.PodSpec`."""
+    """Return a definition's Go type name, such as `v1.PodSpec` for `io.k8s.api.core.v1.PodSpec`."""
     return ".".join(definition.split(".")[-2:])

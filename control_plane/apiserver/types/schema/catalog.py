@@ -1,6 +1,6 @@
-"""The OpenAPI definitions that the served kinds reach.
+"""The catalog of OpenAPI definitions that are reachable from the served kinds.
 
-The catalog keeps them without descriptions, which only the OpenAPI documents need and which are read on demand.
+It holds them without descriptions, which only the OpenAPI documents need and which are read on demand.
 """
 
 from __future__ import annotations
@@ -30,17 +30,17 @@ ALWAYS = (
     META + "WatchEvent",
     "io.k8s.apimachinery.pkg.version.Info",
 )
-"""Definitions that every API server speaks, whatever kinds it serves."""
+"""The definitions that every API server needs, whatever kinds it serves."""
 
 GroupVersionKind = tuple[str, str, str]
 
 
 class Catalog:
-    """Definitions by name, and the names by (group, version, kind)."""
+    """OpenAPI definitions by name, with an index from (group, version, kind) to name."""
 
     def __init__(self, definitions: dict[str, JsonObject], version: str) -> None:
         self.definitions = definitions
-        """Without descriptions. They must not be changed."""
+        """The definitions by name, without descriptions. They must not be modified."""
         self.version = version
         """The version of the package that the definitions come from, such as `1.36.3.8`."""
         self.release = ".".join(version.split(".")[:2])
@@ -49,7 +49,7 @@ class Catalog:
         for name, definition in definitions.items():
             for gvk in definition.get(GVK, ()):
                 key = (gvk["group"], gvk["version"], gvk["kind"])
-                # Meta kinds (DeleteOptions, WatchEvent) are listed under every group: the same definition.
+                # Meta kinds (DeleteOptions, WatchEvent) list every group, all with the same definition.
                 self._by_gvk.setdefault(key, name)
 
     @classmethod
@@ -61,7 +61,7 @@ class Catalog:
         return _load(None if kinds is None else frozenset(served(kinds)))
 
     def name_of(self, group: str, version: str, kind: str) -> str | None:
-        """The definition's name, or None for a kind that upstream does not have."""
+        """Return the name of a kind's definition, or None if the catalog does not have the kind."""
         return self._by_gvk.get((group, version, kind))
 
     def with_descriptions(self, names: Iterable[str] | None = None) -> dict[str, JsonObject]:
@@ -100,7 +100,7 @@ def _field_references(definition: JsonObject) -> list[str]:
 
 
 def served(kinds: Iterable[Kind]) -> set[GroupVersionKind]:
-    """Every (group, version, kind) that clients may send or get, with lists and subresources."""
+    """Return every (group, version, kind) that clients can send or receive, including lists and subresources."""
     result: set[GroupVersionKind] = set()
     for kind in kinds:
         versions = {(kind.group, kind.version)}
@@ -113,7 +113,7 @@ def served(kinds: Iterable[Kind]) -> set[GroupVersionKind]:
 
 
 def reachable(definitions: dict[str, JsonObject], roots: Iterable[str]) -> set[str]:
-    """The closure of `roots` under $ref."""
+    """Return the names of all definitions that are reachable from `roots` through $ref, including the roots."""
     seen: set[str] = set()
     todo = [name for name in roots if name in definitions]
     while todo:
@@ -137,5 +137,5 @@ def _references(node: Any) -> Iterable[str]:
 
 
 def ref_name(reference: str) -> str:
-    """`#/definitions/NAME` → NAME."""
+    """Return NAME from the reference `#/definitions/NAME`."""
     return reference.rpartition("/")[2]

@@ -1,9 +1,9 @@
-"""Compiled checks: one pass over an object that does what Go's decoder does to it.
+"""Compiles each type into a function that checks and normalizes an object in one pass, as Go's decoder would.
 
-For each type a plain closure is made once. It walks the value, drops nulls and unknown fields in place, normalises
-times and quantities, adds what Go writes even when it is empty, and reports unknown fields and wrong types. Paths are
-only built when there is something to report: a closure returns its findings, and its caller prepends where it was. A
-generic JSON-schema pass takes fifty times as long.
+The function drops nulls and unknown fields in place, normalizes times and quantities, adds the fields that Go writes
+even when empty, and reports unknown fields and wrong types. Paths are built only when there is something to report:
+each closure returns its findings, and its caller prepends its own position. Generic JSON Schema validation takes
+fifty times as long.
 """
 
 from __future__ import annotations
@@ -16,36 +16,36 @@ from argosy.control_plane.apiserver.types.schema import embedded_structs, go_sca
 from argosy.control_plane.apiserver.types.schema.types import ZEROS, Scalar, Shape, Type
 
 MAX_UNKNOWN = 100
-"""Upstream reports no more strict errors than this."""
+"""Upstream's limit on the number of strict decoding errors."""
 
 
 @dataclass(slots=True)
 class Finding:
-    """An unknown field (`message` empty), or a value that cannot be decoded."""
+    """An unknown field or, if `is_wrong`, a value that cannot be decoded."""
 
     path: list[str | int]
-    """Outermost first; ints are list indices. Built inside out."""
+    """The path to the value, outermost first, with ints as list indices. It is built from the inside out."""
     message: str = ""
     value: str = ""
-    """What the wrong value is, for the message that needs the struct's name: `string`, `number 1.5`."""
+    """The wrong value as Go describes it (`string`, `number 1.5`), for a message that also names the struct."""
     go_type: str = ""
     struct: str = ""
-    """The innermost Go struct around the value."""
+    """The name of the innermost Go struct that contains the value."""
 
     @property
     def is_wrong(self) -> bool:
-        """A value that cannot be decoded: what is around it need not be looked at any more."""
+        """Whether the value cannot be decoded, in which case the check stops."""
         return bool(self.message or self.go_type)
 
 
 class MapKey(str):
-    """A map's key in a path: Go's decoder leaves it out of its messages."""
+    """A map key in a path. It is marked because Go's decoder omits map keys from its messages."""
 
     __slots__ = ()
 
 
 Findings = list[Finding] | None
-"""At most `MAX_UNKNOWN` unknown fields; or one wrong value, and it is the last."""
+"""A check's result: None, up to `MAX_UNKNOWN` unknown fields, or one undecodable value, which comes last."""
 Check = Callable[[Any], Findings]
 Convert = Callable[[Any], object]
 
@@ -61,7 +61,10 @@ _PLAIN: dict[Scalar, type] = {Scalar.STRING: str, Scalar.INT32: int, Scalar.INT6
 
 @dataclass(slots=True)
 class ValueCheck:
-    """How to treat one value: `expected` is its Python type (None: `convert` decides), `nested` looks inside."""
+    """How to check one value.
+
+    `expected` is its Python type, or None if `convert` decides. `nested` checks its contents.
+    """
 
     expected: type | None
     nested: Check | None
@@ -70,14 +73,14 @@ class ValueCheck:
 
 
 class CheckCompiler:
-    """Makes and keeps the checks of types."""
+    """Compiles and caches the check function of each type."""
 
     def __init__(self) -> None:
         self._structs: dict[int, Check] = {}
         self._kept: list[Type] = []
 
     def struct(self, built: Type) -> Check:
-        """The check of a STRUCT value that is known to be a dict."""
+        """Return the check for a STRUCT type. The check assumes that its argument is a dict."""
         checker = self._structs.get(id(built))
         if checker is not None:
             return checker
@@ -85,14 +88,14 @@ class CheckCompiler:
         written = [(name, self._empty(item.type)) for name, item in built.fields.items() if item.write_zero]
         check = _struct_check(built.short_name, entries, written)
         self._structs[id(built)] = check
-        self._kept.append(built)  # so that ids stay unique
+        self._kept.append(built)  # Keep the type alive, so that its id() is not reused.
         for name, item in built.fields.items():
             entry = self.entry(item.type)
             entries[name] = (entry.expected, entry.nested, entry.convert, entry.type, item.drop_zero)
         return check
 
     def _empty(self, wanted: Type) -> Callable[[], object]:
-        """What stands for an absent field that is always written: of a struct, what it always has itself."""
+        """Return a factory for an absent field that Go always writes. A struct gets its own always-written fields."""
         if wanted.shape is not Shape.STRUCT:
             return list if wanted.shape is Shape.LIST else empty_of(wanted)
 
@@ -136,7 +139,7 @@ class CheckCompiler:
 
 
 def empty_of(wanted: Type) -> Callable[[], object]:
-    """What Go makes of null in a list or map: the zero value."""
+    """Return a factory for a type's zero value, which Go substitutes for null in a list or map."""
     if wanted.shape is Shape.SCALAR and wanted.scalar is not None:
         value = ZEROS.get(wanted.scalar)
         return lambda: value
@@ -168,7 +171,7 @@ def _mismatch(value: object, wanted: Type) -> Finding:
 
 
 def _wrong(value: object, wanted: Type, nested: Check | None, convert: Convert | None) -> tuple[object, Findings]:
-    """The slow path of a value that is not of the expected Python type: (value to keep, findings)."""
+    """Convert or reject a value that lacks the expected Python type, and return (value to keep, findings)."""
     if convert is not None:
         try:
             return convert(value), None
@@ -181,11 +184,11 @@ def _wrong(value: object, wanted: Type, nested: Check | None, convert: Convert |
 
 
 FieldEntry = tuple[type | None, Check | None, Convert | None, Type, bool]
-"""A `ValueCheck` unpacked for speed, and whether the zero value is dropped."""
+"""A `ValueCheck` unpacked into a tuple for speed, plus whether the zero value is dropped."""
 
 
 def _inside(findings: Findings, found: list[Finding], part: str | int, struct: str = "") -> list[Finding]:
-    """What was found so far, and what was found in one part of the value."""
+    """Prefix the paths in `found` with `part` and add them to `findings`. An undecodable value replaces all."""
     if found[-1].is_wrong:
         findings, found = None, found[-1:]
     elif findings is not None:
@@ -300,7 +303,7 @@ def _list_check(entry: ValueCheck, empty: Callable[[], object]) -> Check:
 
 
 def path_text(path: list[str | int]) -> str:
-    """`spec.containers[0].name`, as strict decoding and validation name fields."""
+    """Format a path as strict decoding and validation do, as in `spec.containers[0].name`."""
     text = ""
     for part in path:
         if isinstance(part, int):
@@ -311,7 +314,7 @@ def path_text(path: list[str | int]) -> str:
 
 
 def decoder_message(finding: Finding) -> str:
-    """The text of Go's decoder for a value that cannot be decoded. Indices and map keys are not part of its paths."""
+    """Return the message of Go's decoder for an undecodable value. Its paths omit list indices and map keys."""
     if finding.message:
         return finding.message
     names = ".".join([finding.struct, *(part for part in finding.path if type(part) is str)])

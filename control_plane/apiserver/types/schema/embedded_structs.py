@@ -1,4 +1,4 @@
-"""Structs that Go embeds in others: JSON does not show them, but Go's decoder names them where a value is wrong."""
+"""Lists Go's embedded structs, which are invisible in JSON but appear in the paths of Go's decoding errors."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _EMBEDDED: Final[Mapping[str, Mapping[str, str]]] = {
     "Probe": dict.fromkeys(("exec", "httpGet", "tcpSocket", "grpc"), "ProbeHandler"),
     "RuleWithOperations": _RULE,
 }
-"""By struct and field."""
+"""The embedded struct that holds a field, by outer struct and field name."""
 _EMBEDDED_REST: Final = {
     "EphemeralContainer": ("EphemeralContainerCommon", ("targetContainerName",)),
     "PersistentVolumeSpec": (
@@ -34,11 +34,11 @@ _EMBEDDED_REST: Final = {
     ),
     "Volume": ("VolumeSource", ("name",)),
 }
-"""Those that have all fields but these."""
+"""Structs whose fields all belong to one embedded struct, as (its name, the fields that are exceptions)."""
 
 
 def between(struct: str, name: str) -> str:
-    """The embedded structs between a struct and a field of it."""
+    """Return the dotted names of the embedded structs between a struct and its field, or an empty string."""
     rest, own = _EMBEDDED_REST.get(struct, ("", ()))
     if rest:
         return "" if name in own else rest

@@ -1,7 +1,6 @@
-"""Scalars that Go decodes with code of their own: times, base64, quantities, int-or-string.
+"""Converts the scalars that have custom JSON decoding in Go: times, base64 bytes, quantities and int-or-string.
 
-Each converter gives the value to keep, as Go would write it back (None for none), or raises ValueError with Go's
-message.
+Each converter returns the value as Go would write it back (None if unset), or raises ValueError with Go's message.
 """
 
 from __future__ import annotations
@@ -25,17 +24,17 @@ JSON_NAMES: dict[type, str] = {
 
 
 def json_name(value: object) -> str:
-    """What Go's decoder calls a JSON value of the wrong type: `string`, `number`, `bool`, `object`, `array`."""
+    """Return a JSON value's type as Go's decoder names it: `string`, `number`, `bool`, `object` or `array`."""
     return JSON_NAMES.get(type(value), "value")
 
 
 def number_name(value: float) -> str:
-    """Go names the literal when a number does not fit: `number 1.5`."""
+    """Return Go's description of a number that does not fit its type, such as `number 1.5`."""
     return f"number {value:g}" if isinstance(value, float) else f"number {value}"
 
 
 class WrongType(ValueError):
-    """JSON of another type than the Go type that holds the value."""
+    """A JSON value has a type that the Go field cannot hold."""
 
     def __init__(self, given: str, wanted: str) -> None:
         super().__init__(f"json: cannot unmarshal {given} into Go value of type {wanted}")
@@ -58,7 +57,7 @@ def micro_time(value: object) -> str | None:
 
 
 def bytes_text(value: object) -> str:
-    """Base64 of a Go []byte; line ends inside are dropped, as Go does."""
+    """Validate the base64 text of a Go []byte and return it without line breaks, which Go ignores."""
     text = _text(value, "[]uint8")
     if "\n" in text or "\r" in text:
         text = text.replace("\n", "").replace("\r", "")
@@ -79,7 +78,7 @@ def _bad_base64(text: str) -> int:
 
 
 def quantity_text(value: object) -> str:
-    """A quantity as it was written; numbers become text."""
+    """Validate a quantity and return it as written, or as canonical text if it was a JSON number."""
     if type(value) is str:
         quantity.parse(value)
         return value.strip()
@@ -87,7 +86,7 @@ def quantity_text(value: object) -> str:
 
 
 def canonical_quantity(value: object) -> str:
-    """A quantity of a resource list: rounded up to milli, canonical text."""
+    """Return the canonical text of a quantity in a resource list, rounded up to milli-units."""
     return _canonical(value) if isinstance(value, str) else quantity.of_milli(quantity.milli(value))
 
 
@@ -106,7 +105,7 @@ def int_or_string(value: object) -> object:
 
 
 def to_number(value: object) -> float:
-    """A float64, which Go writes without a fraction where it has none."""
+    """Return a float64 as Go writes it, which is without a fraction if it is whole."""
     if isinstance(value, bool) or not isinstance(value, int | float):
         raise WrongType(json_name(value), "float64")
     return int(value) if abs(value) < 1 << 53 and value == int(value) else value

@@ -1,7 +1,7 @@
-"""Times as Go's `time.Parse` takes them: metav1.Time and metav1.MicroTime, and what is said of those it refuses.
+"""Parses metav1.Time and metav1.MicroTime like Go's `time.Parse`, with the same error messages.
 
-Upstream: apimachinery `meta/v1/time.go` and `micro_time.go`. A MicroTime has exactly six decimals; a Time may have
-any number, and loses them.
+A MicroTime must have exactly six decimals. A Time may have any number, and they are dropped. Upstream: apimachinery
+`meta/v1/time.go` and `micro_time.go`.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _DECIMALS: Final = r"(?:[.,](\d+))?"
 
 _TIME: Final = (*_TO_THE_HOUR, ("05", r"(\d\d)" + _DECIMALS), _ZONE)
 _MICRO_TIME: Final = (*_TO_THE_HOUR, ("05", r"(\d\d)"), (".000000", r"[.,](\d{6})"), _ZONE)
-"""The parts of Go's layouts, and what fits them."""
+"""The elements of Go's time layout, each with the regular expression that matches it."""
 
 _LIMITS: Final = (
     ("month", 1, 12),
@@ -33,11 +33,11 @@ _LIMITS: Final = (
     ("time zone offset minute", 0, 60),
 )
 _ZERO: Final = datetime(1, 1, 1, tzinfo=UTC)
-"""Go's time that is none: it is written as null."""
+"""Go's zero time, which is written as null."""
 
 
 def _parse(text: str, layout: tuple[tuple[str, str], ...]) -> datetime:
-    """The moment in UTC. Raises ValueError with Go's message."""
+    """Parse a timestamp and return it in UTC. Raises ValueError, with Go's message, if it is invalid."""
     match = _pattern(layout).fullmatch(text)
     if match is None:
         raise ValueError(_misfit(text, layout))
@@ -64,7 +64,7 @@ def _pattern(layout: tuple[tuple[str, str], ...]) -> re.Pattern[str]:
 
 
 def _misfit(text: str, layout: tuple[tuple[str, str], ...]) -> str:
-    """Which part of the text does not fit which part of the layout."""
+    """Return Go's error message, which names the first part of the text that does not match the layout."""
     whole, rest = "".join(name for name, _ in layout), text
     for name, pattern in layout:
         match = re.match(pattern, rest, re.ASCII)
@@ -76,13 +76,13 @@ def _misfit(text: str, layout: tuple[tuple[str, str], ...]) -> str:
 
 @lru_cache(maxsize=1024)
 def time(text: str) -> str | None:
-    """A metav1.Time as Go writes it back, to the second in UTC; None for Go's zero time."""
+    """Normalize a metav1.Time to whole seconds in UTC, as Go does. Return None for Go's zero time."""
     moment = _parse(text, _TIME)
     return None if moment == _ZERO else utc_text(moment)
 
 
 def micro_time(text: str) -> str | None:
-    """A metav1.MicroTime as Go writes it back, in UTC; None for Go's zero time."""
+    """Normalize a metav1.MicroTime to UTC, as Go does. Return None for Go's zero time."""
     if _is_canonical(text):
         return text
     moment = _parse(text, _MICRO_TIME)
@@ -90,7 +90,7 @@ def micro_time(text: str) -> str | None:
 
 
 def _is_canonical(text: str) -> bool:
-    """Whether it is written as Go would write it, as the leases are that are renewed all the time."""
+    """Return whether a MicroTime is already normalized. This is the fast path for frequent Lease renewals."""
     if len(text) != 27 or text[19] != "." or text[26] != "Z" or not (text.isascii() and text[20:26].isdigit()):
         return False
     try:

@@ -31,7 +31,7 @@ def _patched(key: str, strategy: str = "merge") -> JsonObject:
 
 
 def _merged(*keys: str) -> JsonObject:
-    """Return the markers of a list that both merge. A strategic merge patch uses only the first key."""
+    """Return the markers of a list that both apply and strategic merge patches merge. Patches use the first key."""
     return _keyed(*keys) | _patched(keys[0])
 
 

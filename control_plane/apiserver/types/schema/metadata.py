@@ -1,6 +1,6 @@
-"""Object metadata on writes: names, what clients cannot set, what cannot change, and what is checked.
+"""Prepares and validates object metadata on writes: generated names, server-set fields and immutable fields.
 
-Rules: k8s.io/apiserver `registry/rest` (create.go, update.go, meta.go) and apimachinery `pkg/api/validation`.
+Upstream: k8s.io/apiserver `registry/rest` (create.go, update.go, meta.go) and apimachinery `pkg/api/validation`.
 """
 
 from __future__ import annotations
@@ -31,16 +31,20 @@ LENIENT_GROUPS: Final = frozenset(
         "policy",
     )
 )
-"""Whose objects, as custom ones, may have finalizers without a domain."""
+"""API groups whose objects, like custom resources, may have finalizers without a domain prefix."""
 IMMUTABLE: Final = "field is immutable"
 KEPT_IF_LEFT_OUT: Final = ("uid", "deletionGracePeriodSeconds")
 IDENTITY: Final = ("name", "namespace", "uid", "deletionTimestamp", "deletionGracePeriodSeconds")
 _GOOD_LABELS: Final = Memo[tuple[str, str], None](1024)
-"""Most objects have those of many others, and keep them through every write."""
+"""A cache of valid (key, value) labels. Most objects share their labels and keep them on every write."""
 
 
 def prepare_create(obj: JsonObject, kind: Kind, namespace: str, host: Host) -> None:
-    """uid, creation time and a generation that counts are the server's; deletion fields and selfLink are nobody's."""
+    """Set the server-owned metadata of a new object in place, and generate its name if needed.
+
+    It sets uid, creationTimestamp, namespace and, for kinds that track it, generation. It clears the deletion fields,
+    selfLink and resourceVersion.
+    """
     metadata = obj["metadata"]
     for key in ("deletionTimestamp", "deletionGracePeriodSeconds", "selfLink", "resourceVersion"):
         metadata.pop(key, None)
@@ -57,7 +61,7 @@ def prepare_create(obj: JsonObject, kind: Kind, namespace: str, host: Host) -> N
 
 
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
-    """What an update can never alter is taken from the old object, in place; more is judged by `validate_update`."""
+    """Copy the metadata that an update cannot change from `old`, in place. `validate_update` checks the rest."""
     metadata, before = new["metadata"], old["metadata"]
     for key in ("creationTimestamp", "generation"):
         if key in before:
@@ -73,7 +77,10 @@ def prepare_update(new: JsonObject, old: JsonObject) -> None:
 
 
 def drop_repeated_owners(obj: JsonObject, *, patched: bool) -> str:
-    """The same owner twice is once, in place; gives the warning about it (apiserver `endpoints/handlers/rest.go`)."""
+    """Remove duplicate ownerReferences in place, and return the warning, or an empty string if there were none.
+
+    Upstream: apiserver `endpoints/handlers/rest.go`.
+    """
     owners = obj["metadata"].get("ownerReferences") or []
     if len(owners) < 2:
         return ""
@@ -108,12 +115,12 @@ def name_complaints(kind: Kind, name: str) -> list[str]:
 
 
 def _mask_dash(prefix: str) -> str:
-    """A prefix as a name: it may end with a dash, as more comes after it."""
+    """Mask the trailing dash of a generateName prefix, so that the prefix can be validated as a name."""
     return prefix[:-2] + "a" if len(prefix) > 1 and prefix.endswith("-") else prefix
 
 
 def validate(obj: JsonObject, kind: Kind, *, created: bool = True) -> list[FieldError]:
-    """Not `created`: the object has long had its name, and what the name was made of no longer matters."""
+    """Return the errors in an object's metadata. generateName is checked only if `created`, that is, on create."""
     metadata = obj["metadata"]
     found: list[FieldError] = []
     if created and (prefix := metadata.get("generateName")):
@@ -174,7 +181,7 @@ def _validate_owners(owners: list[JsonObject]) -> list[FieldError]:
     for owner in owners:
         if errors.are_enough(found):
             break
-        path = "metadata.ownerReferences"  # without the position, as upstream
+        path = "metadata.ownerReferences"  # Like upstream, omit the index.
         for key, detail in (
             ("apiVersion", "version must not be empty"),
             ("kind", "must not be empty"),
@@ -219,7 +226,7 @@ def _validate_finalizers(finalizers: list[str], kind: Kind) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """Beyond `validate`: identity stays, and a deleted object gets no new finalizers."""
+    """Return the errors specific to updates: changed identity fields, and finalizers added during deletion."""
     found: list[FieldError] = []
     for key in IDENTITY:
         if new["metadata"].get(key) != old["metadata"].get(key):
@@ -238,10 +245,13 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def bump_generation(new: JsonObject, old: JsonObject, kind: Kind, subresource: str = "") -> None:
-    """One more when anything but metadata and status changed."""
+    """Set `new`'s generation, incrementing it if anything but metadata and status changed.
+
+    A kind can also count one metadata field, by `generation_counts`.
+    """
     if not kind.has_generation:
         return
-    counted = kind.custom and not kind.has_status  # without the subresource, status is a field like others
+    counted = kind.custom and not kind.has_status  # Without the subresource, status is an ordinary field.
     changed = _specification(old, counted) != _specification(new, counted)
     if kind.generation_counts and subresource != "status":
         part = kind.generation_counts
@@ -256,7 +266,7 @@ def _specification(obj: JsonObject, status: bool = False) -> JsonObject:
 
 
 def unchanged(new: JsonObject, old: JsonObject) -> bool:
-    """Whether a write would change nothing but who-wrote-what times: then nothing is written."""
+    """Return whether a write is a no-op, ignoring resourceVersion and the timestamps in managedFields."""
     if new.keys() != old.keys():
         return False
     for key, value in new.items():

@@ -51,7 +51,7 @@ class Models:
     """The models of the installed package. A module is read on first use and kept as long as this object."""
 
     def __init__(self, *, descriptions: bool) -> None:
-        """Raise RuntimeError if the package is not installed."""
+        """Locate the package. Raises RuntimeError if it is not installed."""
         self._descriptions = descriptions
         self._directory = _directory()
         self._sources: dict[str, dict[str, str]] = {}

@@ -1,6 +1,6 @@
-"""The Scale (autoscaling/v1) of a workload, and its replicas as a Scale sets them.
+"""Builds a workload's autoscaling/v1 Scale, and sets its replicas from one.
 
-Built-in kinds have their replicas where upstream has them, custom ones where their definition says.
+Built-in kinds use spec.replicas and status.replicas. Custom resources use the paths in their CRD.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from argosy.objects.types import JsonObject
 SPEC_REPLICAS: Final = ("spec", "replicas")
 STATUS_REPLICAS: Final = ("status", "replicas")
 _METADATA: Final = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")
-"""What a Scale has of its parent's."""
+"""The metadata fields that a Scale copies from its parent."""
 
 
 def scale_of(obj: JsonObject, kind: Kind) -> JsonObject:
@@ -34,7 +34,7 @@ def scale_of(obj: JsonObject, kind: Kind) -> JsonObject:
 
 
 def set_replicas(obj: JsonObject, kind: Kind, replicas: int) -> None:
-    """Those asked for, in place."""
+    """Set an object's desired replica count in place."""
     path = path_of_replicas(kind)
     here = obj
     for name in path[:-1]:
@@ -46,12 +46,15 @@ def set_replicas(obj: JsonObject, kind: Kind, replicas: int) -> None:
 
 
 def path_of_replicas(kind: Kind) -> tuple[str, ...]:
-    """Of those asked for."""
+    """Return the path of a kind's desired replica count."""
     return _paths(kind)[0]
 
 
 def _paths(kind: Kind) -> tuple[tuple[str, ...], tuple[str, ...], tuple[str, ...]]:
-    """Where replicas as asked for, as they are, and the selector's text are; no path for a selector of labels."""
+    """Return the paths of the desired replicas, the current replicas and the selector string.
+
+    The selector's path is empty for built-in kinds, which have a label selector instead.
+    """
     if not kind.custom:
         return SPEC_REPLICAS, STATUS_REPLICAS, ()
     spec, status, selector = (tuple(path.removeprefix(".").split(".")) if path else () for path in kind.scale_paths)

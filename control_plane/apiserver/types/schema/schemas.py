@@ -1,6 +1,6 @@
-"""The compiled schema of a kind: what the pipeline, the patches and managed fields ask.
+"""The compiled schema of each kind, which the pipeline, patches and managedFields use.
 
-`Schemas` is made once per API server from a `Catalog`; kinds are compiled when first asked for.
+Each API server creates one `Schemas` from a `Catalog`, and a kind is compiled on first use.
 """
 
 from __future__ import annotations
@@ -23,20 +23,20 @@ from argosy.objects.types import JsonObject
 
 @dataclass(slots=True)
 class CheckResult:
-    """What one pass found; the object itself was pruned and normalised in place."""
+    """The findings of one check. The object itself has been pruned and normalized in place."""
 
     errors: list[FieldError] = field(default_factory=list)
-    """Values that cannot be decoded: `field` is the JSON path, `message` the decoder's text."""
+    """Errors for undecodable values, with the JSON path in `field` and the decoder's text in `message`."""
     unknown: list[str] = field(default_factory=list)
-    """`unknown field "spec.foo"`, in the object's order."""
+    """Messages such as `unknown field "spec.foo"`, in the order of the object's fields."""
 
 
 _RESET: Final = {"v1.CertificateSigningRequest": ("spec", "status")}
-"""Of other kinds it is their status."""
+"""The kinds whose `CompiledSchema.reset` is not the default, which is just status."""
 
 
 class CompiledSchema:
-    """One kind in one version."""
+    """The compiled schema of one kind in one API version."""
 
     def __init__(self, group: str, version: str, kind: str, root: Type, check: checks.Check) -> None:
         self.group = group
@@ -44,15 +44,15 @@ class CompiledSchema:
         self.api_version = f"{group}/{version}" if group else version
         self.kind = kind
         self.type = root
-        """Strategic-merge metadata, list types and map keys."""
+        """The root of the type graph, with the strategic merge metadata, list types and map keys."""
         self.reset = tuple(name for name in _RESET.get(root.go_name, ("status",)) if name in root.fields)
-        """What a write of the object itself cannot change: the strategy takes it back, and nobody owns it by that."""
+        """Top-level fields that a write to the main resource can neither change nor take ownership of."""
         self.zero = zero_of(root)
-        """What Go makes of no object at all: the structs that are held by value. Not to be changed."""
+        """Go's zero value of the kind, with the structs that it holds by value. It must not be modified."""
         self._check = check
 
     def check(self, obj: JsonObject) -> CheckResult:
-        """Prune, normalise and check a private object, in place."""
+        """Prune, normalize and check an object in place. The object must be a private copy."""
         result = CheckResult()
         for finding in self._check(obj) or ():
             path = status.shorten(checks.path_text(finding.path))
@@ -63,17 +63,20 @@ class CompiledSchema:
         return result
 
     def decode_error(self, message: str) -> ApiError:
-        """400: this body cannot be handled as this kind."""
+        """Return the 400 error for a body that cannot be decoded as this kind."""
         return status.bad_request(
             f'{self.kind} in version "{self.version}" cannot be handled as a {self.kind}: {message}'
         )
 
     def strict_error(self, problems: Sequence[str]) -> ApiError:
-        """400: fieldValidation=Strict and unknown or duplicate fields."""
+        """Return the 400 error for unknown or duplicate fields under fieldValidation=Strict."""
         return self.decode_error(strict_message(problems))
 
     def decoded(self, obj: JsonObject) -> list[str]:
-        """Check the object of a create or update; gives the unknown fields. Raises the 400 of a wrong type."""
+        """Check the object of a create or update, and return the messages about unknown fields.
+
+        Raises ApiError 400 if a value cannot be decoded.
+        """
         result = self.check(obj)
         if result.errors:
             raise self.decode_error(result.errors[0].message)
@@ -81,17 +84,17 @@ class CompiledSchema:
 
 
 def strict_message(problems: Sequence[str]) -> str:
-    """Upstream's strict decoding error of unknown and duplicate fields."""
+    """Return upstream's strict decoding message for unknown and duplicate fields."""
     return "strict decoding error: " + ", ".join(problems[: checks.MAX_UNKNOWN])
 
 
 def patch_error(message: str, patched: str) -> ApiError:
-    """422 of a patch whose result cannot be decoded, or is not strict: cause `patch`."""
+    """Return the 422 error for a patch whose result cannot be decoded or fails strict field validation."""
     return status.invalid("", "", "", [status.invalid_value("patch", patched, message)])
 
 
 def zero_of(root: Type) -> JsonObject:
-    """What an object always has, empty: structs held by value, scalars that are always written, null for lists."""
+    """Return a struct's zero value in Go: its by-value structs, always-written scalars and null lists."""
     zero: JsonObject = {}
     for name, item in root.fields.items():
         if item.by_value:
@@ -104,17 +107,17 @@ def zero_of(root: Type) -> JsonObject:
 
 
 _COMPILING: Final = Lock()
-"""Types enter the table before they are whole, and large objects are read in a thread (`aside`)."""
+"""Serializes compilation: types are registered before they are complete, and `offload` threads compile too."""
 
 
 @lru_cache(maxsize=4)
 def _compilers(catalog: Catalog) -> tuple[TypeBuilder, CheckCompiler]:
-    """What they made of a catalogue serves every `Schemas` of it."""
+    """Return a catalog's type builder and check compiler, which all `Schemas` of that catalog share."""
     return TypeBuilder(catalog.definitions), CheckCompiler()
 
 
 class Schemas:
-    """Compiled kinds by (group, version, kind)."""
+    """The compiled schemas by (group, version, kind)."""
 
     def __init__(self, catalog: Catalog) -> None:
         self.catalog = catalog
@@ -122,20 +125,20 @@ class Schemas:
         self._kinds: dict[tuple[str, str, str], CompiledSchema] = {}
 
     def put(self, compiled: CompiledSchema) -> None:
-        """Know a kind that the catalogue does not have, or has otherwise: one of a custom resource."""
+        """Register the schema of a custom resource, overriding any definition of that kind in the catalog."""
         self._kinds[compiled.group, compiled.version, compiled.kind] = compiled
 
     def remove(self, group: str, version: str, kind: str) -> None:
         self._kinds.pop((group, version, kind), None)
 
     def definition(self, name: str) -> tuple[Type, checks.Check]:
-        """A struct of the catalogue and its check. Raises KeyError."""
+        """Return the type and check of a struct in the catalog. Raises KeyError if there is no such definition."""
         with _COMPILING:
             built = self._types.definition(name)
             return built, self._checks.struct(built)
 
     def for_kind(self, group: str, version: str, kind: str) -> CompiledSchema:
-        """The compiled kind. Raises KeyError when the catalogue does not have it."""
+        """Return a kind's compiled schema. Raises KeyError if it is neither registered nor in the catalog."""
         key = (group, version, kind)
         entry = self._kinds.get(key)
         if entry is not None:

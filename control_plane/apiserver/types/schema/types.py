@@ -1,7 +1,8 @@
-"""The types of the API as a graph: what an OpenAPI definition says that checks, patches and managed fields need.
+"""The API's types as a graph, with the parts of the OpenAPI definitions that checks, patches and managedFields need.
 
-One `Type` per definition, shared by all its users (definitions may be recursive), plus one per list or map
-property, because list semantics are declared at the property. Built by `schema.catalog`, never changed afterwards.
+Each definition has one shared `Type`, and definitions may be recursive. Each list or map property has its own `Type`,
+because list semantics are declared on the property. `schema.build` creates the graph, which is never modified
+afterwards.
 """
 
 from __future__ import annotations
@@ -13,13 +14,13 @@ from enum import Enum
 
 class Shape(Enum):
     STRUCT = "struct"
-    """Named fields; others are unknown."""
+    """An object with named fields. Any others are unknown."""
     MAP = "map"
-    """Any keys, one element type."""
+    """An object with arbitrary keys and one value type."""
     LIST = "list"
     SCALAR = "scalar"
     ANY = "any"
-    """Free JSON (RawExtension, FieldsV1, JSON): not looked into."""
+    """Arbitrary JSON (RawExtension, FieldsV1, JSON), which is not inspected."""
 
 
 class Scalar(Enum):
@@ -37,37 +38,37 @@ class Scalar(Enum):
 
 @dataclass(eq=False, slots=True)
 class Type:
-    """Identity is equality: the graph may have cycles."""
+    """A node of the type graph. Types compare by identity, because the graph may have cycles."""
 
     shape: Shape
     go_name: str
-    """What Go calls it in error messages: `v1.PodSpec`, `[]string`, `map[string]string`, `int32`."""
+    """The type's name in Go's error messages, such as `v1.PodSpec`, `[]string`, `map[string]string` or `int32`."""
     scalar: Scalar | None = None
     fields: dict[str, Field] = field(default_factory=dict)
-    """STRUCT: by JSON name."""
+    """For a STRUCT, its fields by JSON name."""
     element: Type | None = None
-    """MAP and LIST; of a STRUCT: what other fields than its own are, where it may have some."""
+    """For a MAP or LIST, the type of its values. For a STRUCT, the type of undeclared fields, if it allows any."""
     list_type: str = "atomic"
-    """LIST: atomic, set or map (x-kubernetes-list-type)."""
+    """For a LIST, one of atomic, set and map (x-kubernetes-list-type)."""
     map_keys: tuple[str, ...] = ()
-    """LIST of type map: the fields that identify an element (x-kubernetes-list-map-keys)."""
+    """For a LIST of type map, the fields that identify an item (x-kubernetes-list-map-keys)."""
     atomic: bool = False
-    """STRUCT or MAP owned and applied as one value (x-kubernetes-map-type: atomic)."""
+    """True for a STRUCT or MAP that is owned and applied as one value (x-kubernetes-map-type: atomic)."""
     untyped: bool = False
-    """STRUCT or MAP: any other value is allowed as well; lists are then one value."""
+    """True for a STRUCT or MAP that also accepts any other JSON value. Lists are then atomic."""
     nulls: tuple[str, ...] = ()
-    """STRUCT: fields that Go writes as null where there is no value. They are left out here, but they have owners."""
+    """For a STRUCT, the fields that Go writes as null when unset. Argosy omits them, but they still have owners."""
 
     @property
     def leaf(self) -> bool:
-        """Owned as one value: scalars, free JSON, atomic lists and maps."""
+        """Whether a value is owned as a whole, as are scalars, arbitrary JSON, and atomic lists, maps and structs."""
         if self.shape in (Shape.STRUCT, Shape.MAP):
             return self.atomic
         return self.shape is not Shape.LIST or self.list_type == "atomic"
 
     @property
     def short_name(self) -> str:
-        """The Go name without its package: `PodSpec`."""
+        """The Go name without its package, such as `PodSpec`."""
         return self.go_name.rpartition(".")[2]
 
 
@@ -78,24 +79,24 @@ class Field:
     name: str
     type: Type
     patch_strategies: frozenset[str] = frozenset()
-    """Strategic merge: merge, replace, retainKeys (x-kubernetes-patch-strategy)."""
+    """The strategic merge strategies, out of merge, replace and retainKeys (x-kubernetes-patch-strategy)."""
     merge_key: str = ""
-    """Strategic merge: the key of list elements (x-kubernetes-patch-merge-key)."""
+    """The key that identifies list items in a strategic merge (x-kubernetes-patch-merge-key)."""
     leaf: bool = False
-    """Owned as one value: the type is a leaf, or this field makes it one."""
+    """True if the value is owned as a whole, because of its type or of a marker on this field."""
     required: bool = False
-    """Always serialised, even when empty."""
+    """True if Go always serializes the field, even when it is empty."""
     by_value: bool = False
-    """Go holds the struct itself, not a pointer: it is there even when nobody set it."""
+    """True if Go holds the struct by value rather than by pointer, so that it exists even when unset."""
     drop_zero: bool = False
-    """Go cannot tell the zero value (`""`, 0, false, an empty list or map) from absence, and leaves it out."""
+    """True if Go treats the zero value (`""`, 0, false, an empty list or map) as unset and omits it."""
     write_zero: bool = False
-    """Nor here, and writes it: an object that came without the field has it afterwards."""
+    """True if Go writes the zero value when the field is unset, so that decoding adds a missing field."""
 
 
 ANY = Type(Shape.ANY, "interface {}")
 DEDUCED = Type(Shape.MAP, "interface {}", untyped=True)
-"""Free JSON of custom resources, walked by what it is: maps field by field, everything else as one value."""
+"""The type of schemaless JSON in custom resources. Maps merge field by field, and all else is atomic."""
 DEDUCED.element = DEDUCED
 SCALARS = {scalar: Type(Shape.SCALAR, scalar.value, scalar) for scalar in Scalar}
 
@@ -109,7 +110,7 @@ ZEROS: Mapping[Scalar, object] = {
     Scalar.QUANTITY: "0",
     Scalar.INT_OR_STRING: 0,
 }
-"""What Go has where nothing was given."""
+"""Go's zero value for each scalar type."""
 
 KEY_DEFAULTS = {"protocol": "TCP", "v1.LocalObjectReference.name": ""}
-"""Defaults of list map keys that may be left out (`+default` markers of core/v1): of any struct, or of the named."""
+"""Defaults of optional list map keys (`+default` markers in core/v1), by `field` or by `Type.field`."""

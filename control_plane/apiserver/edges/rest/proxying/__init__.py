@@ -1,1 +1,1 @@
-"""Requests that go on to another server: to pods, services and nodes, and to aggregated APIs."""
+"""Proxies requests to other servers: pods, Services, nodes and aggregated API servers."""

@@ -1,8 +1,8 @@
-"""Requests for an API that another server serves: authorised here, then passed on as they are, whatever they carry.
+"""Proxies REST requests to aggregated API servers, after authorizing them here.
 
-What comes back is passed on too, as it comes: objects, tables, watch streams; an upgraded connection (exec,
-WebSocket) is joined with the client's. Rules: k8s.io/kube-aggregator `pkg/apiserver/handler_proxy.go` and
-apimachinery `pkg/util/proxy/upgradeaware.go`.
+Request bodies are forwarded unchanged, and responses (objects, Tables, watches) are streamed back. An upgraded
+connection (exec, WebSocket) is relayed in both directions. Upstream: k8s.io/kube-aggregator
+`pkg/apiserver/handler_proxy.go` and apimachinery `pkg/util/proxy/upgradeaware.go`.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class Aggregated:
         self._served = served
 
     def remote(self, path: str) -> Remote | None:
-        """Who serves a path, when it is not us."""
+        """Return the aggregated API server that serves `path`, or None if the path is served locally."""
         if not self._parts.services.remotes:
             return None
         parts = path.split("/", 5)
@@ -49,14 +49,14 @@ class Aggregated:
         return None
 
     def action(self, http: web.BaseRequest, user: User) -> Action:
-        """What a request asks to be allowed here: what the other server allows comes on top."""
+        """Return the request's authorization attributes. The aggregated server also does its own authorization."""
         path = api_paths.parse(http.rel_url.raw_path, tails=True)
         if path is None:
             return Action(user, http.method.lower(), path=http.path)
         return requests.attempted_action(http, path, user)
 
     async def handle(self, http: web.BaseRequest, remote: Remote, action: Action) -> web.StreamResponse:
-        """Raises ApiError."""
+        """Authorize the request and proxy it. Raises ApiError if it is forbidden or cannot be proxied."""
         self._authorization.check(action, http.get(RECORD))
         try:
             return await self._pass_on(http, remote, action)
@@ -76,7 +76,7 @@ class Aggregated:
                 if answer.status == 101:
                     return await forwarding.join(http, answer)
                 if 300 <= answer.status < 400 and answer.header("location"):
-                    # It could send a client with its credentials anywhere (CVE-2022-3172).
+                    # A redirect could send the client and its credentials anywhere (CVE-2022-3172).
                     detail = "the backend attempted to redirect this request, which is not permitted"
                     raise errors.status_error(502, "BadGateway", detail)
                 return await forwarding.pass_back(http, answer, forwarding.answer_headers(answer), answer.body())

@@ -1,6 +1,6 @@
-"""Passing requests on to another server, and its answer back, whatever they carry.
+"""Reverse-proxy helpers that filter headers, stream responses back and relay upgraded connections.
 
-For aggregated APIs (`aggregated_requests.py`) and the proxy subresources (`proxies.py`). Rules: Go's
+Used for aggregated APIs (`aggregated_requests.py`) and the proxy subresources (`proxies.py`). Upstream: Go's
 `httputil.ReverseProxy` and apimachinery `pkg/util/proxy/upgradeaware.go`.
 """
 
@@ -25,12 +25,12 @@ HOP_BY_HOP: Final = frozenset(
     )
 )
 OURS: Final = frozenset(("host", "content-length", "authorization", "expect", "x-forwarded-for"))
-"""Headers of requests that we say ourselves, or that are nobody else's business."""
+"""Request headers that are not forwarded, because the proxy sets them or the backend must not see them."""
 DROPPED_PREFIXES: Final = ("x-remote-", "impersonate-")
 
 
 def request_headers(http: web.BaseRequest) -> list[tuple[str, str]]:
-    """A client's headers, without those that only concern its connection to us or say who it is."""
+    """Return the headers to forward: the client's, without hop-by-hop headers and those that carry its identity."""
     named = {part.strip().lower() for part in http.headers.get("Connection", "").split(",")}
     upgrade = upgrade_of(http)
     headers = [
@@ -59,7 +59,7 @@ def answer_headers(answer: http1.Response) -> CIMultiDict[str]:
 async def pass_back(
     http: web.BaseRequest, answer: http1.Response, headers: CIMultiDict[str], body: AsyncIterator[bytes]
 ) -> web.StreamResponse:
-    """An answer to the client, its body as it comes."""
+    """Stream the backend's response to the client."""
     for name, value in identifying_headers(http).items():
         headers.setdefault(name, value)
     response = web.StreamResponse(status=answer.status, headers=headers)
@@ -72,7 +72,7 @@ async def pass_back(
             await response.write(chunk)
         await response.write_eof()
     except HttpFailure:
-        # The client must see that there is something missing.
+        # Abort, so that the client can tell that the body is truncated.
         if http.transport is not None:
             http.transport.abort()
     except ConnectionError:
@@ -81,7 +81,7 @@ async def pass_back(
 
 
 async def join(http: web.BaseRequest, answer: http1.Response) -> web.StreamResponse:
-    """After 101: the client's connection and the server's are one from now on."""
+    """Forward a 101 response, then relay bytes between the client's connection and the backend's."""
     transport = http.transport
     if transport is None:
         raise ConnectionResetError("the client went away")

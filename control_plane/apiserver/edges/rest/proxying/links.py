@@ -1,8 +1,8 @@
-"""Links of a page that came through a proxy subresource lead back through it. Pure.
+"""Rewrites the links in a proxied HTML page so that they lead back through the proxy subresource. Does no I/O.
 
-Rules: apimachinery `pkg/util/proxy/transport.go`. Only what points at the proxied server itself is changed: absolute
-paths, and URLs with its address or the host that the client asked. Everything else of a page stays as it is, byte by
-byte; what is no proper HTML is passed over.
+Only links to the proxied server are changed: absolute paths, and URLs with the backend's address or the host that the
+client requested. The rest of the page is kept byte for byte, and malformed HTML is skipped. Upstream: apimachinery
+`pkg/util/proxy/transport.go`.
 """
 
 from __future__ import annotations
@@ -32,14 +32,14 @@ LINKS: Final = {
     "object": ("classid", "codebase", "data", "usemap"),
     "video": ("poster", "src"),
 }
-"""Which attributes of which elements hold URLs."""
+"""The attributes that hold URLs, by element."""
 _TEXT_ONLY: Final = {
     name: re.compile(f"</{name}", re.IGNORECASE)
     for name in ("iframe", "noembed", "noframes", "noscript", "script", "style", "textarea", "title", "xmp")
 }
-"""Elements in which a tag is text, and how they end."""
+"""Elements whose content is raw text rather than tags, each with the pattern of its end tag."""
 
-# Possessive throughout: a page is another's, and must not make the search slower than its length.
+# All quantifiers are possessive, so that matching takes linear time even on a hostile page.
 _TAG: Final = re.compile(r"<([a-zA-Z][^\s/>]*+)")
 _ATTRIBUTE: Final = re.compile(
     r"""[\s/]*+([^\s/>][^\s/>=]*+)(?:\s*+=\s*+(?:"([^"]*+)"|'([^']*+)'|([^\s>"'][^\s>]*+)))?+"""
@@ -49,11 +49,11 @@ _ATTRIBUTE: Final = re.compile(
 @dataclass(frozen=True)
 class Links:
     prefix: str
-    """The path of the proxy subresource, without a slash at its end."""
+    """The path of the proxy subresource, without a trailing slash."""
     backend: str
-    """Host and port that were asked in the client's place."""
+    """The host and port that the request was forwarded to."""
     asked: str
-    """The Host that the client asked."""
+    """The Host header of the client's request."""
 
     def rewritten(self, url: str) -> str:
         try:
@@ -70,7 +70,7 @@ class Links:
 
 
 def rewrite(page: str, link: Callable[[str], str]) -> Iterator[str]:
-    """The page in parts, every URL as `link` makes it."""
+    """Yield the page in parts, with every URL replaced by the result of `link`."""
     done = at = 0
     while (at := page.find("<", at)) >= 0:
         tag = _TAG.match(page, at)
@@ -99,7 +99,7 @@ def rewrite(page: str, link: Callable[[str], str]) -> Iterator[str]:
 
 
 def _past(page: str, at: int) -> int:
-    """Where a comment, declaration or end tag ends; negative when it does not."""
+    """Return where to resume after the comment, declaration or end tag at `at`, or -1 if it is unterminated."""
     if page.startswith("<!--", at):
         return page.find("-->", at + 2)
     return page.find(">", at) if page.startswith(("</", "<!", "<?"), at) else at + 1

@@ -1,8 +1,8 @@
-"""Where a proxy subresource leads: `NAME`, `NAME:PORT` or `SCHEME:NAME:PORT` of a pod, service or node.
+"""Resolves the backend of a proxy subresource from `NAME`, `NAME:PORT` or `SCHEME:NAME:PORT`.
 
-Rules: `ResourceLocation` in k8s.io/kubernetes `pkg/registry/core/{pod,service,node}`. A proxy is no way around the
-cluster's borders: a pod is reached at its own address, a service at pods of its namespace only, whatever its
-endpoints say, and nothing at an address that means something else on this machine.
+The proxy must not bypass the cluster's isolation. A pod is reached only at its own IP, and a Service only at pods in
+its namespace, whatever its endpoints say. Addresses with a special meaning on this machine, such as loopback, are
+rejected. Upstream: `ResourceLocation` in k8s.io/kubernetes `pkg/registry/core/{pod,service,node}`.
 """
 
 from __future__ import annotations
@@ -28,17 +28,17 @@ class Location:
     host: str
     port: int
     node: JsonObject | None = None
-    """Whose own API this is: it wants our certificate, and has to show its own."""
+    """The node, if the backend is its kubelet API, which requires mutual TLS."""
 
     @property
     def authority(self) -> str:
-        """As a URL has it."""
+        """The host and port as written in a URL, without the scheme's default port."""
         host = f"[{self.host}]" if ":" in self.host else self.host
         return host if self.port == PORTS[self.scheme] else f"{host}:{self.port}"
 
 
 def split(name: str) -> tuple[str, str, str] | None:
-    """(scheme, name, port), what is not said empty; None for what is no such name."""
+    """Split a name into (scheme, name, port), with omitted parts empty. Return None if it is malformed."""
     parts = name.split(":")
     if len(parts) > 3:
         return None
@@ -47,7 +47,7 @@ def split(name: str) -> tuple[str, str, str] | None:
 
 
 def is_proxyable(host: str) -> bool:
-    """Whether an address is one host's, seen from anywhere (Go's `IsGlobalUnicast`)."""
+    """Return whether `host` is a global unicast IP address (Go's `IsGlobalUnicast`)."""
     try:
         address = ipaddress.ip_address(host)
     except ValueError:
@@ -64,7 +64,7 @@ def is_proxyable(host: str) -> bool:
 
 
 class Locations:
-    """Over the caches, as they are when asked."""
+    """Finds proxy backends in the current contents of the watch caches."""
 
     def __init__(self, resources: Resources, endpoints: ServiceEndpoints, rng: Rng) -> None:
         self._resources = resources
@@ -72,7 +72,11 @@ class Locations:
         self._rng = rng
 
     def find(self, resource: str, namespace: str, name: str) -> Location:
-        """Raises ApiError 400, 404, 503."""
+        """Return the backend for a pod, Service or node.
+
+        Raises ApiError 400 for a malformed name, 404 if the object does not exist, and 503 if it has no such port or
+        no endpoints.
+        """
         parts = split(name)
         if parts is None:
             raise errors.bad_request(f'invalid {resource.removesuffix("s")} request "{name}"')
@@ -108,7 +112,10 @@ class Locations:
         return Location(scheme or "http", *addresses[self._rng.randrange(len(addresses))])
 
     def _is_pod(self, namespace: str, endpoint: JsonObject) -> bool:
-        """Anybody who may write endpoints could point them anywhere."""
+        """Return whether the endpoint is the IP of a pod in `namespace`.
+
+        Endpoints can be written to point anywhere.
+        """
         reference = endpoint.get("targetRef") or {}
         pod = self._resources.require("", "pods").cache.get(f"{namespace}/{reference.get('name')}")
         if pod is None or reference.get("namespace") != namespace:

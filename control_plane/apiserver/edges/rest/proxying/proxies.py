@@ -1,6 +1,7 @@
-"""The subresources `proxy` of pods, services and nodes: requests go there as they are, and answers come back.
+"""Serves the `proxy` subresource of pods, Services and nodes by forwarding requests to them.
 
-Links and redirects are made to lead through here again. Rules: apimachinery `pkg/util/proxy`.
+Links and redirects in responses are rewritten to lead back through the proxy. Upstream: apimachinery
+`pkg/util/proxy`.
 """
 
 from __future__ import annotations
@@ -31,13 +32,13 @@ from argosy.streaming.http1 import DialFailure, HttpFailure, Target
 from argosy.wire.http import trusting_context
 
 MAX_PAGE_BYTES: Final = 4 << 20
-"""Larger pages are passed on as they are."""
+"""Pages above this size are forwarded without rewriting their links."""
 PACKINGS: Final = {"gzip": 31, "deflate": -15}
-"""Content encodings in which links can be found, with zlib's word for them."""
+"""The content encodings that can be decompressed to rewrite links, each with its zlib `wbits` value."""
 CROSS_ORIGIN: Final = tuple(
     f"access-control-allow-{name}" for name in ("credentials", "headers", "methods", "origin")
 )
-"""What a backend allows other sites to do would be allowed with the API server."""
+"""CORS headers that are removed from responses, since a browser would apply them to the API server's origin."""
 REPEATABLE: Final = ("GET", "HEAD", "OPTIONS")
 
 
@@ -51,7 +52,7 @@ class Proxies:
         self._trusting = trusting_context()
 
     async def handle(self, http: web.BaseRequest, path: ApiPath, request: Request) -> web.StreamResponse:
-        """Raises ApiError."""
+        """Run admission, then proxy the request. Raises ApiError if it is denied or the backend is unreachable."""
         prefix, tail = _split_path(http.rel_url.raw_path, path)
         await connect_admission.admit_proxy(self._pipeline, request, tail)
         await self._pipeline.context.feeder.consistent()
@@ -60,7 +61,7 @@ class Proxies:
         query = f"?{http.rel_url.raw_query_string}" if http.rel_url.raw_query_string else ""
         upgrade = upgrade_of(http)
         if not tail and not upgrade and http.method in ("GET", "HEAD"):
-            # Relative links of a page only work below a slash.
+            # A page's relative links work only if its URL ends in a slash.
             return web.Response(status=301, headers={"Location": f"{prefix}/{query}"})
         answer = await self._ask(http, target, (tail or "/") + query, prefix + tail)
         try:
@@ -74,7 +75,7 @@ class Proxies:
             answer.close()
 
     async def _target(self, location: Location) -> Target:
-        """Raises ApiError 400 for an address that must not be reached through us."""
+        """Resolve a location to a dial target. Raises ApiError 400 if its address must not be proxied to."""
         host = await _resolve(location.host)
         if location.node is not None:
             return self._dialer.target(location.node, host, location.port)
@@ -87,7 +88,7 @@ class Proxies:
         headers += [("Host", http.headers.get("Host", "")), ("X-Forwarded-Uri", uri)]
         body: http1.Body = b""
         if not upgrade_of(http) and (http.can_read_body or http.method not in REPEATABLE):
-            # Also without a body: only what may be repeated goes out on a connection that may have ended.
+            # Stream even an empty body: only repeatable requests may use a pooled connection, which could be closed.
             await bodies.expect(http)
             body = http.content.iter_any()
             if http.content_length is None and http.can_read_body:
@@ -105,14 +106,14 @@ class Proxies:
 
 
 def _split_path(raw_path: str, path: ApiPath) -> tuple[str, str]:
-    """(the path up to `proxy`, what follows it with its slash), as the client wrote them."""
+    """Split a raw path into the part up to `proxy` and the rest, which keeps its leading slash."""
     count = 7 if path.namespace else 5
     parts = raw_path.lstrip("/").split("/", count)
     return "/" + "/".join(parts[:count]), "/" + parts[count] if len(parts) > count else ""
 
 
 async def _resolve(host: str) -> str:
-    """An address to dial. Raises ApiError 400."""
+    """Return the IP to dial for `host`. Raises ApiError 400 if the lookup fails or any address is not allowed."""
     if is_proxyable(host):
         return host
     try:
@@ -141,7 +142,10 @@ async def _pass_back(http: web.BaseRequest, answer: http1.Response, links: Links
 
 
 async def _page(body: AsyncIterator[bytes], headers: CIMultiDict[str], links: Links) -> AsyncIterator[bytes]:
-    """A page with its links rewritten, and `headers` as they are then. Raises HttpFailure."""
+    """Return an HTML body with its links rewritten, and update `headers` to match.
+
+    A page that is too large or cannot be decompressed is returned unchanged. Raises HttpFailure if reading fails.
+    """
     read = bytearray()
     async for chunk in body:
         read += chunk
@@ -153,13 +157,13 @@ async def _page(body: AsyncIterator[bytes], headers: CIMultiDict[str], links: Li
     headers.popall("content-length", None)
     headers.popall("content-encoding", None)
     text = page.decode("utf-8", "surrogateescape")
-    # In a thread, for others are waiting: a page may be large.
+    # A page can be large, so rewrite it off the event loop.
     html = await asyncio.to_thread(lambda: "".join(rewrite(text, links.rewritten)))
     return _chain(html.encode("utf-8", "surrogateescape"))
 
 
 def _unpack(data: bytes, encoding: str) -> bytes | None:
-    """None for what is too large, broken, or packed in another way."""
+    """Decompress a page. Return None if it is too large, corrupt or in an unsupported encoding."""
     if encoding in PACKINGS:
         unpacker = zlib.decompressobj(PACKINGS[encoding])
         try:

@@ -1,1 +1,1 @@
-"""Encryption at rest: what Kubernetes' EncryptionConfiguration says of it."""
+"""Encryption at rest, as configured by a Kubernetes EncryptionConfiguration."""

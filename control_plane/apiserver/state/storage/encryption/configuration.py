@@ -1,6 +1,7 @@
-"""The file of `--encryption-provider-config`: which resources are sealed, and by what (apiserver.config.k8s.io/v1).
+"""Parses and validates the `--encryption-provider-config` file (apiserver.config.k8s.io/v1).
 
-Rules and messages: k8s.io/apiserver `pkg/apis/apiserver/validation/validation_encryption.go`.
+The file says which resources are encrypted and by which providers. The rules and messages follow k8s.io/apiserver
+`pkg/apis/apiserver/validation/validation_encryption.go`.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ KMS_TIMEOUT_S: Final = 3.0
 class KmsSettings:
     name: str
     path: str
-    """Of the plug-in's socket."""
+    """The path of the KMS plugin's Unix socket."""
     timeout_s: float
 
 
@@ -42,9 +43,9 @@ class ProviderSettings:
 @dataclass(frozen=True)
 class EncryptionRule:
     resources: tuple[str, ...]
-    """`secrets`, `deployments.apps`, `*.apps`, `*.` (the core group), `*.*`."""
+    """Resource patterns, such as `secrets`, `deployments.apps`, `*.apps`, `*.` (the core group) and `*.*`."""
     providers: tuple[ProviderSettings, ...]
-    """The first seals, all open."""
+    """The providers in order. The first one encrypts, and any of them may decrypt."""
 
     def covers(self, group: str, resource: str) -> bool:
         return any(name in self.resources for name in (_join(resource, group), f"*.{group}", "*.*"))
@@ -55,14 +56,14 @@ def _join(resource: str, group: str) -> str:
 
 
 def parse(text: str) -> tuple[EncryptionRule, ...]:
-    """Raises ValueError with every complaint."""
+    """Parse an EncryptionConfiguration into its rules. Raises ValueError, listing all field errors, if invalid."""
     try:
         loaded, repeated, _ = yaml_io.first(text)
     except yaml_io.YamlError as error:  # Its message could quote part of a key.
         raise ValueError(f"the encryption provider configuration is not valid YAML (line {error.line})") from None
     if not isinstance(loaded, dict):
         raise ValueError("the encryption provider configuration is empty")
-    if repeated:  # the later one would win, and the earlier one's keys be lost
+    if repeated:  # The later field would win, and the earlier one's keys would be lost.
         raise ValueError(f"the encryption provider configuration has a field twice: {', '.join(map(str, repeated))}")
     kind = (loaded.get("apiVersion"), loaded.get("kind"))
     if kind != ("apiserver.config.k8s.io/v1", "EncryptionConfiguration"):
@@ -134,7 +135,7 @@ def _check_resources(resources: list[str], path: str) -> list[FieldError]:
 
 
 def _check_order(rules: list[EncryptionRule]) -> list[FieldError]:
-    """What an earlier rule covers already would never be asked."""
+    """Return an error for each resource that an earlier rule already covers, since its rule would never apply."""
     errors: list[FieldError] = []
     for index, rule in enumerate(rules):
         for name in rule.resources:

@@ -1,9 +1,10 @@
-"""The KMS v2 provider: an external vault, behind a plug-in on a Unix socket, keeps the key that seals our keys.
+"""The KMS v2 encryption provider, whose key encryption key is held by an external KMS behind a plugin socket.
 
-Upstream: k8s.io/apiserver `encrypt/envelope/kmsv2` and `encryptionconfig`. The plug-in seals a random seed once, and
-that is reused until the plug-in's key changes; each value's own key is derived from the seed and 32 random bytes
-(HKDF-SHA256, expand only), so that nothing wears out. What was sealed by other seeds (of other API servers, of
-earlier keys) is opened after asking the plug-in once.
+The plugin encrypts a random seed once, and the seed is reused until the plugin's key changes. Each value gets its own
+key, derived from the seed and 32 random bytes (HKDF-SHA256, expand only), so no key is overused. A value written with
+another seed, by another API server or under an earlier key, is readable after one call to the plugin for that seed.
+
+Upstream: k8s.io/apiserver `encrypt/envelope/kmsv2` and `encryptionconfig`.
 """
 
 from __future__ import annotations
@@ -35,15 +36,15 @@ MAX_KEY_ID_BYTES: Final = 1 << 10
 MAX_SEALED_SEED_BYTES: Final = 1 << 10
 MAX_ANNOTATION_BYTES: Final = 32 << 10
 SEED_LIFE_S: Final = 180.0
-"""A seed is not used for longer after the plug-in last confirmed its key."""
+"""How long a seed may be used for encryption after the plugin last confirmed its key ID."""
 MAX_SEEDS: Final = 1000
 HEALTHY_S: Final = 20.0
 UNHEALTHY_S: Final = 3.0
-"""How often the plug-in is asked for its status."""
+"""The status polling interval for an unhealthy plugin. `HEALTHY_S` applies otherwise."""
 
 
 class KmsError(Exception):
-    """The plug-in is away, not well, or answers nonsense."""
+    """The KMS plugin is unreachable or unhealthy, or sent an invalid response."""
 
 
 @dataclass(frozen=True)
@@ -63,18 +64,18 @@ def _derive_key(seed: bytes, info: bytes) -> bytes:
 
 
 class Kms:
-    """`refresh` must be called now and then: it makes the seed, and a new one when the key has changed."""
+    """A KMS v2 provider. Call `refresh` periodically: it creates the seed, and replaces it when the key changes."""
 
     def __init__(self, settings: KmsSettings, channel: Channel, host: Host) -> None:
         self.settings = settings
         self.name = settings.name
         self.prefix = f"k8s:enc:kms:v2:{settings.name}:".encode()
         self.problem = "no status yet"
-        """Why the plug-in is not healthy; empty when it is."""
+        """The reason why the plugin is unhealthy, or empty if it is healthy."""
         self._channel, self._host = channel, host
         self._seed: _Seed | None = None
         self._known: OrderedDict[bytes, bytes] = OrderedDict()
-        """Opened seeds and keys by their sealed form."""
+        """An LRU cache of decrypted seeds and data keys, keyed by `_identity`."""
         self._failed: dict[bytes, str] = {}
 
     @property
@@ -91,7 +92,7 @@ class Kms:
         except Unreadable:
             return False
 
-    # Sealing and opening
+    # Encryption and decryption
 
     def seal(self, key: str, value: bytes) -> bytes:
         seed = self._seed
@@ -162,10 +163,10 @@ class Kms:
         while len(self._known) > MAX_SEEDS:
             self._known.popitem(last=False)
 
-    # The plug-in
+    # Calls to the plugin
 
     async def refresh(self) -> float:
-        """Ask for the status; a new seed when the key is another. Seconds after which to ask again."""
+        """Poll the plugin's status and renew the seed if the key ID changed. Return the seconds to the next poll."""
         before = self.problem
         try:
             status = pb.StatusResponse.FromString(await self._call("Status", b""))
@@ -199,7 +200,7 @@ class Kms:
         return seed
 
     async def _call(self, method: str, request: bytes) -> bytes:
-        """Raises KmsError."""
+        """Call a method of the plugin and return its response. Raises KmsError if the call fails."""
         try:
             return await self._channel.unary(SERVICE + method, request, timeout_s=self.settings.timeout_s)
         except RpcError as error:
@@ -210,7 +211,7 @@ class Kms:
 
 
 def _identity(body: pb.EncryptedObject) -> bytes:
-    """What a seed is known by; everything that the plug-in is told of it."""
+    """Return a seed's cache key, which covers everything that the plugin is sent to decrypt it."""
     kept = pb.EncryptedObject(
         key_id=body.key_id,
         encrypted_dek_source=body.encrypted_dek_source,
@@ -221,7 +222,7 @@ def _identity(body: pb.EncryptedObject) -> bytes:
 
 
 def _check_status(status: pb.StatusResponse) -> None:
-    """Raises KmsError."""
+    """Validate the plugin's Status response. Raises KmsError if it is unhealthy or invalid."""
     if status.healthz != "ok":
         raise KmsError(f"got unexpected healthz status: {status.healthz}")
     if status.version not in ("v2", "v2beta1"):
@@ -237,7 +238,7 @@ def _check_key_id(key_id: str) -> None:
 
 
 def _check_sealed(answer: pb.EncryptResponse) -> None:
-    """Raises KmsError."""
+    """Validate the plugin's Encrypt response. Raises KmsError if a field is missing or too large."""
     _check_key_id(answer.key_id)
     if not answer.ciphertext:
         raise KmsError("encrypted DEK source is empty")

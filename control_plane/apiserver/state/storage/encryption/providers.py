@@ -1,7 +1,8 @@
-"""What seals one value and opens it again: identity, AES-GCM and AES-CBC under named keys.
+"""The encryption provider interface and the local providers: identity, AES-GCM and AES-CBC with named keys.
 
-Forms and prefixes are upstream's (k8s.io/apiserver `storage/value/encrypt`), so that stores can change hands:
-`k8s:enc:aesgcm:v1:KEYNAME:` + nonce + sealed bytes, with the store's key as additional data.
+Formats and prefixes are upstream's (k8s.io/apiserver `storage/value/encrypt`), so that either implementation can
+decrypt the other's values. For example, AES-GCM writes `k8s:enc:aesgcm:v1:KEYNAME:` + nonce + ciphertext, with the
+etcd key as additional authenticated data.
 """
 
 from __future__ import annotations
@@ -17,32 +18,32 @@ BLOCK_BYTES: Final = 16
 
 
 class Unreadable(ValueError):
-    """A value that no provider opens."""
+    """A stored value cannot be decrypted."""
 
 
 class Provider(Protocol):
     prefix: bytes
-    """What its values begin with; empty for identity, which reads what nobody sealed."""
+    """The prefix of this provider's values. It is empty for identity, which reads unencrypted values."""
 
     def seal(self, key: str, value: bytes) -> bytes:
-        """Raises Unsealable."""
+        """Encrypt the value of an etcd key. Raises Unsealable if that is not currently possible."""
 
     def open(self, key: str, sealed: bytes) -> bytes:
-        """A value with the prefix. Raises Unreadable."""
+        """Decrypt a value that starts with `prefix`. Raises Unreadable if that fails."""
 
     async def prepare(self, sealed: bytes) -> None:
-        """Fetch what opening this value needs; failing that, `open` says why."""
+        """Fetch the key material needed to decrypt a value. A failure is reported later, by `open`."""
 
     @property
     def marker(self) -> bytes:
-        """What it seals with now: another one after a rotation."""
+        """An identifier of the current encryption key, which changes when the key is rotated."""
 
     def is_current(self, sealed: bytes) -> bool:
-        """Whether it would seal this value with the same key today."""
+        """Return whether the value was encrypted with the current key."""
 
 
 class Unsealable(Exception):
-    """A value cannot be encrypted now, and is not stored plain instead."""
+    """A value cannot be encrypted at the moment. It is never stored unencrypted instead."""
 
 
 class IdentityProvider:
@@ -57,7 +58,7 @@ class IdentityProvider:
         return sealed
 
     async def prepare(self, sealed: bytes) -> None:
-        """Nothing is needed."""
+        """Do nothing: this provider has no key to fetch."""
 
     @property
     def marker(self) -> bytes:
@@ -68,7 +69,10 @@ class IdentityProvider:
 
 
 class _Keyed:
-    """Several named keys: the first seals, the name says which opens."""
+    """A provider with several named keys.
+
+    The first encrypts, and a value's key name selects the one to decrypt it.
+    """
 
     prefix: bytes
 
@@ -91,7 +95,7 @@ class _Keyed:
         raise Unreadable(why)
 
     async def prepare(self, sealed: bytes) -> None:
-        """Nothing is needed."""
+        """Do nothing: the keys are in the configuration."""
 
     @property
     def marker(self) -> bytes:
@@ -114,7 +118,7 @@ def gcm_seal(secret: bytes, nonce: bytes, value: bytes, key: str) -> bytes:
 
 
 def gcm_open(secret: bytes, data: bytes, key: str) -> bytes:
-    """Raises Unreadable."""
+    """Decrypt a nonce and AES-GCM ciphertext. Raises Unreadable if the data is truncated or fails authentication."""
     from cryptography.exceptions import InvalidTag
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
@@ -137,7 +141,7 @@ class AesGcm(_Keyed):
 
 
 class AesCbc(_Keyed):
-    """Kept for values that were written with it; it does not notice every change of its bytes."""
+    """The AES-CBC provider, kept for existing values. It is unauthenticated, so tampering can go undetected."""
 
     prefix = b"k8s:enc:aescbc:v1:"
 

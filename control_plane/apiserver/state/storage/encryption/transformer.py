@@ -1,7 +1,7 @@
-"""Seals what goes into the store and opens what comes out of it, as the configuration file says; follows the file.
+"""Encrypts values on their way into etcd and decrypts them on the way out, according to the configuration file.
 
-The store's client calls `seal`, `open` and, before it opens, `prepare`, which asks a KMS plug-in for what is missing.
-`run` follows the file and the plug-ins. Without a file nothing is sealed.
+`Store` calls `seal` to encrypt. To decrypt it calls `prepare`, which fetches missing keys from a KMS plugin, and then
+`open`. `run` reloads the file and polls the plugins. Without a file, nothing is encrypted.
 """
 
 from __future__ import annotations
@@ -37,14 +37,17 @@ log = logs.get("apiserver.state.storage.encryption.transformer")
 
 ROOT: Final = "/registry/"
 LOOK_S: Final = 1.0
-"""How often the file is looked at."""
+"""The interval at which the configuration file is checked for changes."""
 START_S: Final = 10.0
-"""How long the start waits for KMS plug-ins to give their first key."""
+"""How long startup waits for the KMS plugins to become healthy."""
 PLAIN: Final[tuple[Provider, ...]] = (IdentityProvider(),)
 
 
 class Transformer:
-    """`core`: the resources of the core group, whose store keys carry no group."""
+    """Applies the encryption rules to etcd keys.
+
+    `core` lists the core group's resources, whose keys have no group.
+    """
 
     def __init__(
         self,
@@ -59,13 +62,13 @@ class Transformer:
         self._rules: tuple[tuple[EncryptionRule, tuple[Provider, ...]], ...] = ()
         self._by_resource: dict[tuple[str, str], tuple[Provider, ...]] = {}
         self._current: dict[str, bytes] = {}
-        """By key of a covered resource: what its value is sealed with, where that is known and was current then."""
+        """By etcd key, the provider marker of the stored value, if that was current when last read or written."""
         self._text: str | None = None
-        """Of the file in force."""
+        """The text of the configuration file that is in effect."""
         self._due: dict[str, float] = {}
-        """When each plug-in is to be asked for its status, by provider name."""
+        """The monotonic time of each KMS plugin's next status poll, by provider name."""
         self._reloads: Counter[tuple[str]] = Counter()
-        """By `success` and `failure`. A wrong file fails anew each time that it is looked at."""
+        """Reload counts by `success` and `failure`. An invalid file counts as a failure on every check."""
         self._reloaded_at: dict[tuple[str], float] = {}
 
     @property
@@ -75,10 +78,13 @@ class Transformer:
     def is_healthy(self) -> bool:
         return not any(each.problem for each in self.kms)
 
-    # Values
+    # Encrypting and decrypting values
 
     def seal(self, key: str, value: bytes) -> bytes:
-        """Raises Unsealable."""
+        """Encrypt a value with its resource's first provider.
+
+        Raises Unsealable if the provider cannot encrypt now.
+        """
         first = self._of(key)[0]
         sealed = first.seal(key, value)
         if self._rules:
@@ -86,7 +92,7 @@ class Transformer:
         return sealed
 
     def is_stale(self, key: str) -> bool:
-        """Whether a value would be sealed otherwise now than it is in the store, as far as is known."""
+        """Return whether a rule covers the key and its value is not known to use the current encryption key."""
         providers = self._of(key)
         return providers is not PLAIN and self._current.get(key) != providers[0].marker
 
@@ -94,7 +100,7 @@ class Transformer:
         self._current.pop(key, None)
 
     def open(self, key: str, value: bytes) -> bytes:
-        """Raises Unreadable."""
+        """Decrypt a value with the provider that matches its prefix. Raises Unreadable if none can."""
         providers = self._of(key)
         if providers is PLAIN:
             return PLAIN[0].open(key, value)
@@ -129,10 +135,13 @@ class Transformer:
             found = self._by_resource[resource] = next(covering, PLAIN)
         return found
 
-    # The file
+    # The configuration file
 
     def load(self) -> bool:
-        """Take the file's rules; false when it has not changed. Raises OSError, ValueError."""
+        """Load the configuration file and return whether it changed.
+
+        Raises OSError if it cannot be read, and ValueError if it is invalid.
+        """
         if not self._path:
             return False
         with open(self._path, "rb") as file:
@@ -140,7 +149,7 @@ class Transformer:
         if text == self._text:
             return False
         rules = configuration.parse(text)
-        # A plug-in that goes on keeps its seeds: a new one would seal a new seed for nothing.
+        # Reuse unchanged KMS providers, so that they keep their seeds and need not encrypt a new one.
         held = {(each.name, each.settings): each for each in self.kms}
         loaded = [(rule, tuple(self._provider(each, held) for each in rule.providers)) for rule in rules]
         self._rules, self._text = tuple(loaded), text
@@ -163,7 +172,7 @@ class Transformer:
         return IdentityProvider()
 
     async def start(self) -> None:
-        """Until every plug-in has given its key, or for a while: what is not sealed by it goes on without."""
+        """Wait up to `START_S` for all KMS plugins to become healthy. Resources that do not use them work anyway."""
         waiting = self.kms
         deadline = self._host.clock.monotonic() + START_S
         while waiting:
@@ -174,7 +183,10 @@ class Transformer:
             await asyncio.sleep(LOOK_S)
 
     async def run(self, changed: Callable[[], None]) -> None:
-        """Follow file and plug-ins until cancelled; `changed` is called when more may be readable than before."""
+        """Reload the file and poll the plugins until cancelled.
+
+        Call `changed` when more values may be decryptable.
+        """
         while True:
             await asyncio.sleep(LOOK_S)
             if self._reload and self._reloaded():
@@ -192,7 +204,7 @@ class Transformer:
             self._due[each.name] = self._host.clock.monotonic() + await each.refresh()
 
     def _reloaded(self) -> bool:
-        """A file that is wrong is told of once, and the rules from before stay."""
+        """Reload the file and return whether it changed. An invalid file is logged once, and the old rules stay."""
         text = self._text
         try:
             if not self.load():
@@ -215,7 +227,7 @@ class Transformer:
         self._reloaded_at[status,] = self._host.clock.now()
 
     def families(self) -> Iterator[Lines]:
-        """Names and labels: k8s.io/apiserver `pkg/server/options/encryptionconfig/metrics`."""
+        """Yield the reload metrics, named as in k8s.io/apiserver `pkg/server/options/encryptionconfig/metrics`."""
         from argosy.daemon.exposition import family
 
         if self._text is None:

@@ -1,1 +1,1 @@
-"""What an expression may cost at most, found before it is evaluated."""
+"""Static estimation of the worst-case cost of a CEL expression."""

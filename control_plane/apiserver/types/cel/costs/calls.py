@@ -1,8 +1,8 @@
-"""What a call costs beyond its arguments, and how large its result is, by the function's name.
+"""Estimates the cost of a CEL function call, excluding its arguments, and the size of its result.
 
-Upstream: k8s.io/apiserver `pkg/cel/library/cost.go`, cel-go `checker/cost.go` (functionCost), `ext/sets.go`,
-`ext/lists.go`. Overloads that differ in cost are told apart by the types of what they are given; where these are only
-known when an expression runs, the range covers all of them.
+Rules are looked up by function name, and overloads with different costs are distinguished by their argument types. If
+a type is known only at runtime, the range covers all overloads. Upstream: k8s.io/apiserver `pkg/cel/library/cost.go`,
+and cel-go `checker/cost.go` (functionCost), `ext/sets.go` and `ext/lists.go`.
 """
 
 from __future__ import annotations
@@ -15,28 +15,28 @@ from typing import Final, NamedTuple
 from argosy.control_plane.apiserver.types.cel.costs.cost_ranges import ANY, LARGEST, NOTHING, ONE, Range, exactly
 
 TRAVERSAL: Final = 0.1
-"""Of a character."""
+"""The cost of scanning one character."""
 PATTERN: Final = 0.25
-"""Of a character of a regular expression, for each unit of the text."""
+"""The cost of one character of a regular expression, per unit of the cost of scanning the text."""
 NEW_LIST: Final = exactly(10)
 _FORMAT_PATTERN: Final = 128
 _FORMAT_SIZE: Final = 64
 _ADDRESS: Final = Range(4, 16)
 _SIZED: Final = ("string", "bytes")
 CONSTANT_EQUALITY: Final = ("quantity", "semver", "ip", "cidr")
-"""Kubernetes' own types that compare in one step."""
+"""The Kubernetes CEL types whose equality test has constant cost."""
 
 
 @dataclass(frozen=True, slots=True)
 class Operand:
-    """What a call is given."""
+    """The type and size of a call's target or argument."""
 
     kind: str
     size: Range | None = None
     item: Operand | None = None
-    """What a list has."""
+    """The type and size of a list's items."""
     number: int | None = None
-    """Of a literal."""
+    """The value, if the operand is an integer literal."""
 
     @property
     def extent(self) -> Range:
@@ -46,7 +46,7 @@ class Operand:
 class Cost(NamedTuple):
     steps: Range
     size: Range | None = None
-    """Of the result; None where the function does not say."""
+    """The size of the result, or None if the function's rule does not estimate it."""
 
 
 Target = Operand | None
@@ -61,7 +61,7 @@ def call_cost(function: str, target: Target, arguments: Arguments) -> Cost:
 
 
 def _scan(factor: float = TRAVERSAL, *, sized: bool = False) -> _Rule:
-    """Reads its text once, or `factor` says how often; a `sized` result is as long as the text."""
+    """Return a rule that costs `factor` per character of the text. If `sized`, the result is as long as the text."""
 
     def cost(target: Target, arguments: Arguments) -> Cost | None:
         text = target or (arguments[0] if arguments else None)
@@ -71,12 +71,12 @@ def _scan(factor: float = TRAVERSAL, *, sized: bool = False) -> _Rule:
 
 
 def _scan_first(target: Target, arguments: Arguments) -> Cost | None:
-    """startsWith and endsWith read as much as they look for."""
+    """Estimate startsWith and endsWith, whose cost depends only on the length of the argument."""
     return Cost(arguments[0].extent.scale(TRAVERSAL)) if len(arguments) == 1 else None
 
 
 def _over_list(target: Target, _arguments: Arguments) -> Cost | None:
-    """Each item is compared once; texts by their length."""
+    """Estimate a function that compares each list item once. Strings and bytes also cost their length."""
     if target is None:
         return None
     if target.item is None:
@@ -95,7 +95,7 @@ def _replace(target: Target, arguments: Arguments) -> Cost | None:
 
 
 def _replacement_size(text: int, old: int, new: int, *, unchanged: bool) -> int:
-    """How long a text becomes; an empty `old` is found around every character."""
+    """Return the length of a string after `replace`. An empty `old` matches around every character."""
     if old == 0:
         return min((min(text + 1, LARGEST)) * new + text, LARGEST)
     return text if unchanged else min(math.ceil(float(text) / float(old)) * new, LARGEST)
@@ -145,12 +145,12 @@ def _validate(_target: Target, arguments: Arguments) -> Cost | None:
 
 
 def _address(target: Target, arguments: Arguments) -> Cost | None:
-    """`ip` of a text; of a range it is a field."""
+    """Estimate `ip`, which scans a string argument, but is a constant-cost accessor on a CIDR."""
     return None if target is not None else _scan()(target, arguments)
 
 
 def _inside(*, mask: bool) -> _Rule:
-    """containsIP and containsCIDR, which has a `mask` to apply."""
+    """Return the rule for containsIP, or with `mask` for containsCIDR, which also applies a mask."""
 
     def cost(_target: Target, arguments: Arguments) -> Cost | None:
         if not arguments:
@@ -200,12 +200,12 @@ def _flatten(target: Target, arguments: Arguments) -> Cost | None:
 
 
 def _reverse(target: Target, _arguments: Arguments) -> Cost | None:
-    """Of a list; that of texts is newer than what Kubernetes has."""
+    """Estimate `reverse` on a list. The string overload is newer than Kubernetes' version of the library."""
     return _new_list(target.extent) if target is not None and target.kind not in _SIZED else None
 
 
 def _pairs(target: Target, arguments: Arguments) -> Cost | None:
-    """distinct and sort compare every item with every other; sortBy does so with its keys."""
+    """Estimate `distinct`, which compares every item with every other."""
     listed = arguments[0] if arguments else target
     if listed is None:
         return None
@@ -221,7 +221,7 @@ def _sort(target: Target, arguments: Arguments) -> Cost | None:
 
 
 def _to_text(_target: Target, arguments: Arguments) -> Cost | None:
-    """string(bytes), where four bytes may be one character."""
+    """Estimate string(bytes), in which up to four bytes become one character."""
     if len(arguments) != 1 or arguments[0].kind not in ("bytes", "dyn"):
         return None
     size = arguments[0].extent
@@ -240,7 +240,7 @@ def _quote(_target: Target, arguments: Arguments) -> Cost | None:
 
 
 def _or_one(cost: Cost, kind: str) -> Cost:
-    """Beside what costs one step, where the type is only known when it runs."""
+    """Widen a cost to include constant-cost overloads if the operand's type is known only at runtime."""
     return Cost(cost.steps.union(ONE), cost.size) if kind == "dyn" else cost
 
 
@@ -251,7 +251,7 @@ def _in(_target: Target, arguments: Arguments) -> Cost | None:
 
 
 def _add(_target: Target, arguments: Arguments) -> Cost | None:
-    """Texts are copied, lists are not."""
+    """Estimate `+`. Concatenation copies strings and bytes, but has constant cost for lists."""
     kind = _common_kind(arguments)
     if kind not in (*_SIZED, "list", "dyn"):
         return None
@@ -265,12 +265,12 @@ def _less(_target: Target, arguments: Arguments) -> Cost | None:
 
 
 def _common_kind(arguments: Arguments) -> str:
-    """Of the two sides of an operator that takes equal types."""
+    """Return the type of the operands of an operator that requires both to have the same type."""
     return next((each.kind for each in arguments if each.kind != "dyn"), "dyn")
 
 
 def _comparison(arguments: Arguments) -> Cost:
-    """As far as the shorter one goes."""
+    """Estimate a comparison, which scans at most the shorter operand."""
     most = min(arguments[0].extent.high, arguments[1].extent.high)
     return Cost(Range(min(most, 1), most).scale(TRAVERSAL))
 

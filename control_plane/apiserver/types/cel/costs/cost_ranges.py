@@ -1,7 +1,7 @@
-"""Ranges of sizes and costs, which end at the largest unsigned number instead of growing past it.
+"""Ranges of CEL sizes and costs, with arithmetic that saturates at the largest uint64.
 
-Upstream: cel-go `checker/cost.go` (SizeEstimate, CostEstimate). Its figures decide which definitions are taken, so
-that they are reckoned as there, in floating point where it does so.
+Estimates decide which CRDs are accepted, so they are computed exactly as upstream does, including its use of floating
+point. Upstream: cel-go `checker/cost.go` (SizeEstimate, CostEstimate).
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ LARGEST: Final = (1 << 64) - 1
 
 
 class Range(NamedTuple):
-    """From the least to the most that something can be."""
+    """The minimum and maximum of a size or a cost."""
 
     low: int
     high: int
@@ -25,7 +25,7 @@ class Range(NamedTuple):
         return Range(min(self.low * other.low, LARGEST), min(self.high * other.high, LARGEST))
 
     def scale(self, factor: float) -> Range:
-        """Rounded up."""
+        """Multiply both bounds by `factor`, rounding up."""
         return Range(_scale(self.low, factor), _scale(self.high, factor))
 
     def union(self, other: Range) -> Range:

@@ -1,7 +1,7 @@
-"""What a schema says of the size of its values, for the cost of rules: how many characters, items or keys at most.
+"""Derives from a schema the maximum number of characters, items or keys of each value, for CEL cost estimates.
 
-Where it says nothing, what a request can hold is the bound. Upstream: k8s.io/apiserver `pkg/cel/common/schemas.go`,
-`pkg/cel/types.go`, `pkg/cel/limits.go`.
+Where the schema sets no limit, the bound is what fits in one request. Upstream: k8s.io/apiserver
+`pkg/cel/common/schemas.go`, `pkg/cel/types.go` and `pkg/cel/limits.go`.
 """
 
 from __future__ import annotations
@@ -15,30 +15,30 @@ from argosy.control_plane.apiserver.types.schema.structural.structure import MET
 from argosy.objects.types import JsonObject
 
 MAX_REQUEST_BYTES: Final = 3 << 20
-"""Upstream's bound when it estimates, whatever a server takes."""
+"""The request size that upstream assumes in estimates, regardless of the server's actual limit."""
 _BRACKETS: Final = 2
 _KEY: Final = 6
-"""The least that a key of a map needs beside its value: two characters, quotes, colon and comma."""
+"""The minimum JSON bytes of a map entry besides its value: a two-character key, quotes, colon and comma."""
 _FIELD: Final = 4
-"""What a field needs beside its name and value."""
+"""The JSON bytes of a field besides its name and value: quotes, colon and comma."""
 _CHARACTER: Final = 4
-"""Bytes of the longest character."""
+"""The maximum number of bytes in a UTF-8 character."""
 
 
 @dataclass(frozen=True, slots=True)
 class DataType:
-    """A type of CEL, and how large its values are."""
+    """A CEL type with bounds on the size of its values."""
 
     kind: str
-    """`object`, `map`, `list`, `dyn`, a scalar of CEL, or the name of a type that Kubernetes adds."""
+    """`object`, `map`, `list`, `dyn`, a CEL scalar type, or the name of a type that Kubernetes adds."""
     max_elements: int = 0
-    """Characters, items or keys; 0 for what has no size."""
+    """The maximum number of characters, items or keys, or 0 for a type without a size."""
     min_bytes: int = 1
-    """Of the shortest JSON."""
+    """The length of the shortest JSON encoding of a value."""
     element: DataType | None = None
     fields: Mapping[str, DataType] = field(default_factory=dict)
     any_field: DataType | None = None
-    """Of a map whose keys may be written as fields."""
+    """The value type of a map whose keys can be selected like fields."""
 
 
 DYNAMIC: Final = DataType("dyn")
@@ -57,13 +57,13 @@ _RESOURCE_TEXT: Final = DataType("string", MAX_REQUEST_BYTES - 2, 2)
 
 
 class DataTypes:
-    """Of the nodes of one schema, each made once."""
+    """Builds and caches the DataType of each node of one schema."""
 
     def __init__(self) -> None:
         self._known: dict[tuple[int, bool], DataType | None] = {}
 
     def of(self, node: Node, resource: bool = False) -> DataType | None:
-        """None for what rules cannot see."""
+        """Return a node's type, or None if the node is not visible to CEL rules."""
         key = id(node), resource
         if key not in self._known:
             self._known[key] = self._make(node, resource)
@@ -108,12 +108,12 @@ class DataTypes:
 
 
 def is_map(node: Node) -> bool:
-    """An object with a schema for the values of any key."""
+    """Return whether a node is a map, that is, whether its additionalProperties is a schema."""
     return node.additional is not None and isinstance(node.schema.get("additionalProperties"), dict)
 
 
 def _names_itself(fields: Mapping[str, DataType]) -> bool:
-    """Whether a resource's own schema says all of what every resource has."""
+    """Return whether a resource's schema itself declares apiVersion, kind, metadata.name and generateName."""
     if not fields.keys() >= set(META_FIELDS):
         return False
     return fields["metadata"].fields.keys() >= {"name", "generateName"}
@@ -131,7 +131,7 @@ def _text(schema: JsonObject) -> DataType:
 
 
 def _characters(schema: JsonObject, default: int) -> int:
-    """In bytes, as a request is bounded in them."""
+    """Return a string's size limit in bytes, the unit of the request limit, or `default` without a maxLength."""
     return _bound(schema, "maxLength", -1) * _CHARACTER if schema.get("maxLength") is not None else default
 
 

@@ -1,8 +1,8 @@
-"""The most that a compiled expression can cost, from what its schema says of the size of values.
+"""Estimates the worst-case cost of a compiled CEL expression from the size limits in its schema.
 
-Upstream refuses a definition whose rules may cost too much, so that the figures are its own, oddities included:
-cel-go `checker/cost.go`, apiextensions-apiserver `pkg/apiserver/schema/cel/compilation.go`. A value's size is looked
-up by the path that leads to it from `self`; `calls` knows the functions.
+Upstream rejects a CRD whose rules could cost too much, so the estimates match upstream's exactly, quirks included. A
+value's size is looked up by its path from `self`, and `calls` has the costs of functions. Upstream: cel-go
+`checker/cost.go` and apiextensions-apiserver `pkg/apiserver/schema/cel/compilation.go`.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ _NEW_MAP: Final = exactly(30)
 _NEW_MESSAGE: Final = exactly(40)
 _ACCUMULATORS: Final = ("@result", "__result__")
 _OPTIONAL_VALUE: Final = "@target"
-"""What optMap and optFlatMap are called on."""
+"""The variable that the optMap and optFlatMap macros bind their target to."""
 _EMPTY: Final = Range(LARGEST, 0)
 _PRIMITIVES: Final = {1: "bool", 2: "int", 3: "uint", 4: "double", 5: "string", 6: "bytes"}
 _WELL_KNOWN: Final = {1: "any", 2: "timestamp", 3: "duration"}
@@ -31,11 +31,11 @@ _RESULTS: Final = {
     **dict.fromkeys(("cidr", "masked"), "cidr"),
     **{name: name for name in ("url", "semver", "ip")},
 }
-"""Functions whose results are maps here and types of their own upstream."""
+"""The upstream result types of functions whose results are represented as maps here."""
 
 
 class _Entries(NamedTuple):
-    """The sizes of what a list or a map that an expression makes has in it."""
+    """The sizes of the keys and values in a list or map that an expression builds."""
 
     kind: str
     key: Range
@@ -46,41 +46,44 @@ class _Entries(NamedTuple):
 
 
 class _Local(NamedTuple):
-    """A variable of a macro."""
+    """A variable that is bound by a macro."""
 
     path: Path
     type: DataType
     size: Range | None = None
     entries: _Entries | None = None
     value: pb.Expr | None = None
-    """Of a variable that upstream has not: its macro writes the value wherever it is used."""
+    """The bound expression, for a variable that upstream lacks because its macro repeats the expression inline."""
 
 
 class Estimator:
-    """For the expressions about values of one type. `messages` are its objects' types by the compiler's names."""
+    """Estimates expressions over values of type `root`. `messages` has the object types by their compiler names."""
 
     def __init__(self, root: DataType, messages: Mapping[str, DataType]) -> None:
         self._root = root
         self._messages = messages
 
     def estimate_of(self, checked: pb.CheckedExpr, variable: str) -> Range:
-        """Of an expression whose value has another name than `self`."""
+        """Estimate an expression that refers to the root value as `variable` instead of `self`."""
         return _Estimate(self._root, self._messages, checked.type_map, (variable,)).cost(checked.expr)
 
     def estimate(self, checked: pb.CheckedExpr, *, optional_old: bool = False) -> Range:
-        """An `optional_old` expression stands in one that binds its oldSelf, which is not counted."""
+        """Estimate a rule over `self` and `oldSelf`.
+
+        With `optional_old`, the rule is wrapped in an expression that binds oldSelf, and the wrapper is not counted.
+        """
         values = ("self",) if optional_old else ("self", "oldSelf")
         expr = checked.expr.comprehension_expr.result if optional_old else checked.expr
         return _Estimate(self._root, self._messages, checked.type_map, values).cost(expr)
 
 
 class _Estimate:
-    """Of one expression. Sizes and paths are kept by the ids of its parts."""
+    """The state of one estimate. Sizes and paths are keyed by subexpression ID."""
 
     def __init__(
         self, root: DataType, messages: Mapping[str, DataType], types: Mapping[int, pb.Type], values: tuple[str, ...]
     ) -> None:
-        """`values` are the variables of type `root`."""
+        """Start an estimate. `values` names the variables whose type is `root`."""
         self._root = root
         self._messages = messages
         self._types = types
@@ -160,7 +163,7 @@ class _Estimate:
         return costs[0].plus(costs[1].union(costs[2]))
 
     def _join_entries(self, expr: pb.Expr) -> None:
-        """Of the last two arguments, where both are known."""
+        """Set a call's entry sizes to the union of those of its last two arguments, if both are known."""
         left, right = (self._entries_of(each) for each in expr.call_expr.args[-2:])
         joined = left and left.union(right)
         if joined is not None:
@@ -271,7 +274,7 @@ class _Estimate:
         return Operand(type_.kind, self._size(expr), item, number)
 
     def _schema_type(self, path: tuple[str, ...]) -> DataType | None:
-        """By a path whose first step is any variable, as upstream looks it up."""
+        """Return the schema type at a path, or None. Like upstream, ignore which variable the path starts from."""
         here: DataType | None = self._root
         for step in path[1:]:
             if here is None:
@@ -287,7 +290,7 @@ class _Estimate:
         return None if found is None else Range(0, found.max_elements)
 
     def _size(self, expr: pb.Expr) -> Range | None:
-        """None where nothing bounds it."""
+        """Return the size of an expression's value, or None if it is unbounded."""
         found = self._sizes.get(expr.id)
         if found is None:
             found = _literal_size(expr)
@@ -320,7 +323,7 @@ class _Estimate:
             self._entries[to.id] = entries
 
     def _type(self, expr: pb.Expr) -> DataType:
-        """By the path where that leads into the schema, which knows lists in lists as the compiler does not."""
+        """Return an expression's type, preferring the schema's: unlike the compiler, it knows nested lists' types."""
         steps = self._path(expr).steps
         if steps and steps[0] in self._values:
             found = self._schema_type(steps)
@@ -337,7 +340,7 @@ class _Estimate:
         return self._compiler_type(self._types.get(expr.id))
 
     def _result(self, call: pb.Expr.Call) -> DataType | None:
-        """Of functions whose results the compiler knows less of than upstream's."""
+        """Return the result type of a function for which this compiler knows less than upstream's, or else None."""
         if call.function in _RESULTS:
             return DataType(_RESULTS[call.function])
         if call.function.startswith("format."):
@@ -378,7 +381,7 @@ def _sum(costs: list[Range]) -> Range:
 
 
 def _is_bind(fold: pb.Expr.Comprehension) -> bool:
-    """What cel.bind becomes: a loop over nothing."""
+    """Return whether a comprehension is an expanded cel.bind, which is a loop over an empty list."""
     condition = fold.loop_condition.const_expr
     return (
         fold.iter_range.HasField("list_expr")
@@ -390,7 +393,7 @@ def _is_bind(fold: pb.Expr.Comprehension) -> bool:
 
 
 def _is_format_check(call: pb.Expr.Call) -> bool:
-    """What `named_formats` writes around a check, which upstream has not."""
+    """Return whether a call is the wrapper that `named_formats` adds around `validate`, which upstream lacks."""
     if call.function != "optional.ofNonZeroValue":
         return False
     return call.args[0].call_expr.function == "validate"

@@ -1,15 +1,15 @@
-"""The path from a variable to a value: field names, `@items`, `@keys`, `@values`.
+"""The path from a CEL variable to a value, as a sequence of field names, `@items`, `@keys` and `@values`.
 
-Upstream keeps paths in slices of Go, which share memory while it has room: of two paths that go on from a common one,
-the later writes its step over the earlier one's. What a value's size is looked up by is then another's, and whether a
-rule is refused depends on it; so the memory is kept here as it is there.
+Upstream stores paths in Go slices, which share a backing array while it has spare capacity. When two paths extend a
+common one, the later overwrites the earlier one's last step, so that a value's size is looked up under the wrong
+path. That affects which rules are rejected, so this module reproduces the aliasing.
 """
 
 from __future__ import annotations
 
 
 class Path:
-    """A path; `steps` is the true one, `lookup_steps` what upstream takes for it by now."""
+    """A path to a value. `steps` is the true path, and `lookup_steps` is what upstream's slice would now hold."""
 
     __slots__ = ("_length", "_memory", "steps")
 
@@ -26,7 +26,7 @@ class Path:
         return tuple(self._memory[: self._length])
 
     def then(self, step: str) -> Path:
-        """The path that goes on from here."""
+        """Return this path extended by one step, sharing memory as Go's `append` would."""
         found = Path()
         found.steps = (*self.steps, step)
         found._length = self._length + 1

@@ -1,7 +1,7 @@
-"""The compiled schema of one version of a custom resource: what decoding does to its objects.
+"""The compiled schema of one version of a custom resource, which is applied when its objects are decoded.
 
-Upstream's decoder of custom resources knows metadata, and drops what the schema does not have; everything else is
-said by validation, as 422. Upstream: `pkg/apiserver/customresource_handler.go` (unstructuredSchemaCoercer).
+As upstream, decoding checks only metadata and prunes unknown fields. All other problems are reported by validation,
+as 422. Upstream: `pkg/apiserver/customresource_handler.go` (unstructuredSchemaCoercer).
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
-"""Objects within custom resources (x-kubernetes-embedded-resource): they say what they are, and have real metadata.
+"""Prunes and validates the objects embedded in custom resources (x-kubernetes-embedded-resource).
 
-Upstream: apiextensions-apiserver `pkg/apiserver/schema/objectmeta`, algorithm.go and validation.go.
+They must have an apiVersion and a kind, and their metadata is a real ObjectMeta. Upstream: apiextensions-apiserver
+`pkg/apiserver/schema/objectmeta`, algorithm.go and validation.go.
 """
 
 from __future__ import annotations
@@ -41,7 +42,7 @@ _SPACED: Final = Kind("", "v1", "", "", "", namespaced=True, name_is_path_segmen
 
 
 def resources(value: Any, node: Node, path: str = "") -> Iterator[tuple[str, JsonObject]]:
-    """Those of a value and their paths, outer ones first."""
+    """Yield (path, object) for each embedded resource in a value, outer ones first."""
     if not node.has_embedded:
         return
     if isinstance(value, list):
@@ -60,7 +61,7 @@ def resources(value: Any, node: Node, path: str = "") -> Iterator[tuple[str, Jso
 
 
 def prune(obj: JsonObject, root: Node) -> list[str]:
-    """Drop unknown fields of their metadata; gives the first paths."""
+    """Drop unknown fields from embedded resources' metadata, and return up to `MAX_UNKNOWN` of their paths."""
     unknown: list[str] = []
     for path, resource in resources(obj, root):
         given = resource.get("metadata")
@@ -73,7 +74,10 @@ def prune(obj: JsonObject, root: Node) -> list[str]:
 
 
 def undecodable(obj: JsonObject, root: Node, check: Check) -> list[FieldError]:
-    """Values that cannot be what these fields are; `check` is that of ObjectMeta, which normalises in place."""
+    """Return errors for embedded resources whose apiVersion, kind or metadata cannot be decoded.
+
+    `check` is the check for ObjectMeta, which also normalizes in place.
+    """
     found: list[FieldError] = []
     for path, resource in resources(obj, root):
         if errors.are_enough(found):
@@ -97,7 +101,7 @@ def undecodable(obj: JsonObject, root: Node, check: Check) -> list[FieldError]:
 
 
 def json_type(value: object) -> str:
-    """What Go's decoder calls a value that is no object."""
+    """Return the name that Go's decoder uses for the type of a non-object JSON value."""
     return {str: "string", bool: "bool", list: "array"}.get(type(value), "number")
 
 
@@ -106,7 +110,7 @@ def _undecodable(path: str, value: object, detail: str) -> FieldError:
 
 
 def validate(obj: JsonObject, root: Node, old: JsonObject | None = None) -> list[FieldError]:
-    """What is wrong with those that `old` does not have as they are."""
+    """Return the validation errors of embedded resources, skipping any that `old` contains unchanged."""
     found: list[FieldError] = []
     for path, resource in resources(obj, root):
         if errors.are_enough(found):

@@ -1,6 +1,6 @@
-"""What a schema may say of its lists and maps: list types, their keys, map types.
+"""Validates the list types, list map keys and map types in a CRD's schema.
 
-Upstream: apiextensions-apiserver `pkg/apis/apiextensions/validation/validation.go`, validateMapListKeysMapSet.
+Upstream: validateMapListKeysMapSet in apiextensions-apiserver `pkg/apis/apiextensions/validation/validation.go`.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ MAP_TYPE = "x-kubernetes-map-type"
 
 
 def list_and_map_rules(schema: JsonObject, path: str) -> list[FieldError]:
-    """Of one level."""
+    """Return the errors in one schema node's list and map extensions, without recursing."""
     found = _map_type(schema, path)
     listed = schema.get(LIST_TYPE)
     kind = schema.get("type") or ""

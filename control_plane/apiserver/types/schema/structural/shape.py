@@ -1,6 +1,7 @@
-"""What a schema makes of an object: unknown fields go, nulls that may not be go, defaults come in.
+"""Prunes and defaults custom resources: drops unknown fields and disallowed nulls, and fills in defaults.
 
-All functions change a private object in place. Upstream: `pkg/apiserver/schema/pruning` and `…/defaulting`.
+All functions modify a private object in place. Upstream: `pkg/apiserver/schema/pruning` and
+`pkg/apiserver/schema/defaulting`.
 """
 
 from __future__ import annotations
@@ -14,11 +15,11 @@ from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 MAX_KEPT: Final = 10 * MAX_UNKNOWN
-"""Of the unknown fields the first in order are told; no more than these are held at a time."""
+"""The limit on unknown field paths held in memory. Only the first `MAX_UNKNOWN` in sorted order are reported."""
 
 
 def prune(obj: JsonObject, root: Node) -> list[str]:
-    """Drop what the schema does not have; gives the paths. Metadata at the root is not looked into."""
+    """Drop the fields that are not in the schema and return their paths. The root's metadata is left alone."""
     unknown: list[str] = []
     _prune_map(obj, root, "", unknown, True, root.preserve)
     unknown.sort()
@@ -30,7 +31,10 @@ _NOTHING: Final = Node({})
 
 
 def _prune(value: Any, node: Node, path: str, unknown: list[str], keep: bool) -> None:
-    """`keep`: a list around this preserves what its items hold; the fields that a schema names end that."""
+    """Prune an object or a list.
+
+    `keep` is set if an enclosing list preserves unknown fields. It is not inherited by declared properties.
+    """
     keep = keep or node.preserve
     if isinstance(value, dict):
         _prune_map(value, node, path, unknown, node.embedded, keep)
@@ -65,9 +69,9 @@ def _prune_map(value: dict[str, Any], node: Node, path: str, unknown: list[str],
 
 
 def default(value: Any, node: Node) -> bool:
-    """Nulls that are not allowed count as absent; then absent fields with defaults get them, level by level.
+    """Apply the schema's defaults recursively, and return whether anything changed.
 
-    Gives whether anything changed.
+    A null in a non-nullable field counts as absent: it gets the default, or is dropped if there is none.
     """
     if isinstance(value, dict):
         return _default_map(value, node)
@@ -93,9 +97,9 @@ def _default_map(value: dict[str, Any], node: Node) -> bool:
         if found is None:
             continue
         if item is None:
-            if found.nullable or not found.schema:  # of `additionalProperties: true`
+            if found.nullable or not found.schema:  # The schema is empty for `additionalProperties: true`.
                 continue
-            if found.has_default:  # of additionalProperties
+            if found.has_default:  # This default comes from additionalProperties.
                 value[key] = meta.copy(found.default)
                 changed = True
             else:

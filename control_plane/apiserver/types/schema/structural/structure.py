@@ -1,7 +1,8 @@
-"""A structural schema as a tree of nodes, which pruning, defaulting, checks, rules and managed fields walk.
+"""Parses a CRD's structural schema into the tree that pruning, defaulting, validation, CEL and managedFields use.
 
-`parse` takes a schema that `schema_validation` let pass, or one read from the store: it trusts no types, so that one
-that somebody wrote past the API cannot crash a server. Upstream: apiextensions-apiserver `pkg/apiserver/schema`.
+`parse` takes a schema that passed `schema_validation` or was read from etcd. It checks the type of everything it
+reads, so that a schema written directly to etcd cannot crash the server. Upstream: apiextensions-apiserver
+`pkg/apiserver/schema`.
 """
 
 from __future__ import annotations
@@ -15,36 +16,37 @@ MAX_DEPTH: Final = 100
 META_FIELDS: Final = ("apiVersion", "kind", "metadata")
 RESERVED: Final = frozenset(META_FIELDS)
 MAX_PATH: Final = 4096
-"""Paths are made for every value, and a key of a megabyte may stand over thousands."""
+"""The limit on a field path's length. Otherwise a megabyte key could be repeated in thousands of paths."""
 
 
 def inside(path: str, key: str) -> str:
-    """The path of a field or a map's value; cut where no sensible one is as long."""
+    """Return the path of a field or map value below `path`, truncated to `MAX_PATH`."""
     return f"{path}.{key}"[:MAX_PATH] if path else key[:MAX_PATH]
 
 
 @dataclass(slots=True)
 class Node:
-    """One level of a schema."""
+    """One node of a structural schema."""
 
     schema: JsonObject
-    """As written; for value checks and documents. Not to be changed."""
+    """The node's schema as written, for value validation and OpenAPI. It must not be modified."""
     type: str = ""
     nullable: bool = False
     properties: dict[str, Node] = field(default_factory=dict)
     additional: Node | None = None
-    """Of additionalProperties; for `true` a node that preserves everything, while upstream empties objects there."""
+    """The node for additionalProperties. For `true` it preserves everything, whereas upstream prunes objects there.
+    """
     closed: bool = False
-    """additionalProperties is false: other fields are refused, not dropped."""
+    """True if additionalProperties is false, so that unknown fields are rejected rather than pruned."""
     items: Node | None = None
     default: Any = None
     has_default: bool = False
     has_defaults: bool = False
-    """Here or below."""
+    """True if this node or a descendant has a default."""
     preserve: bool = False
     embedded: bool = False
     has_embedded: bool = False
-    """Here or below."""
+    """True if this node or a descendant is an embedded resource."""
     int_or_string: bool = False
     list_type: str = "atomic"
     map_keys: tuple[str, ...] = ()
@@ -54,15 +56,15 @@ class Node:
     one_of: tuple[Node, ...] = ()
     none_of: Node | None = None
     rules: tuple[JsonObject, ...] = ()
-    """x-kubernetes-validations."""
+    """The CEL rules from x-kubernetes-validations."""
     has_rules: bool = False
-    """Here or below."""
+    """True if this node or a descendant has CEL rules."""
     checks: Any = None
-    """What `values` compiled for this node, when first needed."""
+    """The value checks, which `values` compiles and caches here on first use."""
 
 
 def parse(schema: Any, depth: int = 0) -> Node:
-    """The tree of a schema."""
+    """Return a schema's tree. A part that is malformed or too deep becomes a node that preserves everything."""
     if not isinstance(schema, dict) or depth > MAX_DEPTH:
         return Node({}, preserve=True)
     node = Node(schema)
@@ -120,7 +122,7 @@ def _nodes(schemas: Any, depth: int) -> tuple[Node, ...]:
 
 
 def key_of(item: Any, node: Node) -> tuple[Any, ...] | None:
-    """The identity of an element of a list of type map; None when it has none."""
+    """Return the key of an item in a list of type map, or None if it has no valid key."""
     if not isinstance(item, dict) or node.list_type != "map":
         return None
     key = tuple(item.get(name) for name in node.map_keys)
@@ -128,7 +130,7 @@ def key_of(item: Any, node: Node) -> tuple[Any, ...] | None:
 
 
 def by_key(old: Any, node: Node) -> dict[tuple[Any, ...], Any]:
-    """The elements of an old list by their keys; empty for lists whose elements have no identity."""
+    """Index an old list's items by key. The result is empty unless the list is of type map."""
     if not isinstance(old, list) or node.list_type != "map":
         return {}
     found: dict[tuple[Any, ...], Any] = {}

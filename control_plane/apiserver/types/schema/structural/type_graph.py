@@ -1,8 +1,8 @@
-"""A structural schema as the `Type` graph that patches and managed fields walk.
+"""Converts a CRD's structural schema to the `Type` graph that patches and managedFields use.
 
-What a schema does not know is walked by what it turns out to be: maps field by field, lists as one value. That is
-allowed in maps without properties, and everywhere below x-kubernetes-preserve-unknown-fields.
-Upstream: kube-openapi `pkg/schemaconv/openapi.go`.
+Values that the schema does not describe get a deduced type, in which maps merge field by field and lists are atomic.
+They are allowed in objects without properties and anywhere below x-kubernetes-preserve-unknown-fields. Upstream:
+kube-openapi `pkg/schemaconv/openapi.go`.
 """
 
 from __future__ import annotations
@@ -21,14 +21,14 @@ _SCALARS: Final = {
 
 
 def root(node: Node, metadata: Type) -> Type:
-    """The type of an object with this schema."""
+    """Return the root type of a custom resource with this schema. `metadata` is the type of ObjectMeta."""
     built = _map(node, metadata, True, node.preserve)
     assert built.shape is Shape.STRUCT
     return built
 
 
 def _type(node: Node, metadata: Type, keep: bool) -> Type:
-    """`keep`: unknown fields are preserved somewhere above."""
+    """Return a node's type. `keep` is set if an ancestor preserves unknown fields."""
     keep = keep or node.preserve
     if node.type in _SCALARS:
         return _SCALARS[node.type]

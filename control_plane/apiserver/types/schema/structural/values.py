@@ -1,8 +1,8 @@
-"""Whether an object's values are what its schema allows: types, bounds, patterns, enums, combinations, list keys.
+"""Validates a custom resource against its schema: types, bounds, patterns, enums, combinators and list keys.
 
-A node's checks are compiled when it is first met, so that a large schema costs what its objects use. On an update,
-what did not change is not complained about again (KEP-4008, ratcheting). Messages are those of kube-openapi's
-validators, as apiextensions-apiserver `pkg/apiserver/validation/validation.go` hands them on.
+A node's checks are compiled on first use, so a large schema costs only what its objects use. On an update, unchanged
+values are not validated again (validation ratcheting, KEP-4008). The messages are those of kube-openapi's validators,
+as reported by apiextensions-apiserver `pkg/apiserver/validation/validation.go`.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from argosy.objects.types import JsonObject
 MISSING: Final = object()
 MAX_ERRORS: Final = 200
 NOWHERE: Final = "<nil>"
-"""Where upstream says that a combination (oneOf…) failed."""
+"""The field path that upstream reports for errors at the root and for failed combinators such as oneOf."""
 
 Check = Callable[[Any, str, list[FieldError]], None]
 _BLOCKING: Final = (
@@ -40,14 +40,14 @@ NOT_CHECKED: Final = (
 
 
 def validate(value: Any, node: Node, path: str = "", old: Any = MISSING) -> list[FieldError]:
-    """What is wrong with a value; `old` is the value that it replaces."""
+    """Return a value's validation errors. `old` is its previous value, for ratcheting."""
     found: list[FieldError] = []
     _walk(value, node, path, old, found, root=not path)
     return found[:MAX_ERRORS]
 
 
 def validate_part(value: Any, node: Node, path: str, old: Any = MISSING) -> list[FieldError]:
-    """The same of what upstream checks by itself: its texts name what is wrong from there on."""
+    """Validate a subtree that upstream validates on its own, so that paths in messages are relative to it."""
 
     def shorten(error: FieldError) -> FieldError:
         name = error.field.removeprefix(f"{path}.").partition(".")[0].partition("[")[0]
@@ -58,7 +58,7 @@ def validate_part(value: Any, node: Node, path: str, old: Any = MISSING) -> list
 
 
 def blocks_rules(found: list[FieldError]) -> bool:
-    """Whether CEL rules make no sense on an object with these errors."""
+    """Return whether these errors are severe enough that the CEL rules must be skipped."""
     return any(error.cause in _BLOCKING for error in found)
 
 
@@ -138,7 +138,7 @@ def _wrong_type(node: Node, path: str, given: str) -> FieldError:
 
 
 def _compile(node: Node) -> tuple[Check, ...]:
-    """The type first; its failure ends the others."""
+    """Compile a node's checks. The type check comes first, and if it fails only the enum check still runs."""
     checks: list[Check] = [_type_check(node)]
     schema = node.schema
     values = schema.get("enum")
@@ -242,7 +242,7 @@ def _string_checks(schema: JsonObject) -> list[Check]:
         checks.append(_length(shortest, longest))
     pattern = schema.get("pattern")
     if isinstance(pattern, str) and pattern:
-        with contextlib.suppress(PatternError):  # the rules for schemas refuse it
+        with contextlib.suppress(PatternError):  # CRD validation rejects an invalid pattern.
             checks.append(_pattern(pattern, compile_pattern(pattern)))
     name = schema.get("format")
     fits = string_formats.check_of(name) if isinstance(name, str) and name else None
@@ -300,7 +300,7 @@ def _list_checks(schema: JsonObject, node: Node) -> list[Check]:
 
 
 def _unique(node: Node) -> Check:
-    """The elements of sets and maps differ (`pkg/apiserver/schema/listtype`)."""
+    """Return the check that a set or map list has no duplicate items (`pkg/apiserver/schema/listtype`)."""
 
     def check(value: Any, path: str, found: list[FieldError]) -> None:
         if not isinstance(value, list):
