@@ -1,1 +1,1 @@
-"""CEL, the Common Expression Language, as Kubernetes has it; the language itself is Google's (cel-expr-python)."""
+"""Kubernetes' dialect of the Common Expression Language (CEL), built on Google's cel-expr-python."""

@@ -1,7 +1,7 @@
-"""What evaluations may cost, so that nobody's rules hold up a server.
+"""Limit the cost of CEL evaluation, so that expensive rules cannot stall a server.
 
-Upstream counts the steps of each expression. Here every evaluation costs a constant and the number of values that it
-is given; the library itself bounds the loops of one expression.
+Upstream counts the steps of each expression. Here an evaluation costs a constant plus the number of values in its
+input, and the CEL library bounds the loops within one expression.
 """
 
 from __future__ import annotations
@@ -9,15 +9,17 @@ from __future__ import annotations
 from typing import Any, Final
 
 BUDGET: Final = 1_000_000
-"""Of one object's rules, or of one policy with one parameter."""
+"""The total cost allowed for one object's rules, or for one policy with one parameter."""
 EVALUATION: Final = 20
 PART: Final = 20_000
-"""Of an expression that is evaluated in parts: each may take 10,000 steps of loops, some milliseconds."""
+"""The cost of one part of an expression that is evaluated in parts. A part may run 10,000 loop iterations, which take
+a few milliseconds.
+"""
 EXHAUSTED: Final = "validation failed due to running out of cost budget, no further validation rules will be run"
 
 
 class BudgetExhausted(Exception):
-    """The budget is spent."""
+    """The cost budget has run out."""
 
     def __init__(self) -> None:
         super().__init__(EXHAUSTED)
@@ -28,14 +30,14 @@ class Budget:
         self._left = amount
 
     def spend(self, cost: int) -> None:
-        """Raises BudgetExhausted."""
+        """Deduct `cost` from the budget. Raises BudgetExhausted if that overdraws it."""
         self._left -= cost
         if self._left < 0:
             raise BudgetExhausted
 
 
 def size(value: Any) -> int:
-    """How many values there are."""
+    """Return the number of values in a JSON tree, including the maps and lists themselves."""
     if isinstance(value, dict):
         return 1 + sum(size(item) for item in value.values())
     if isinstance(value, list):

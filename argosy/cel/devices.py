@@ -1,6 +1,6 @@
-"""Expressions that select devices: `device.attributes["gpu.example.com"].model == "large"`.
+"""Evaluate DRA device selectors, such as `device.attributes["gpu.example.com"].model == "large"`.
 
-Upstream: k8s.io/dynamic-resource-allocation `cel`. The API server has checked their types and their cost.
+The API server has already checked their types and cost. Upstream: k8s.io/dynamic-resource-allocation `cel`.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from argosy.cel.error_messages import TOO_MANY_STEPS
 from argosy.objects.types import JsonObject
 
 MAX_DOMAINS: Final = 32
-"""That one expression may look into in vain."""
+"""The maximum number of missing domains that one expression may look up."""
 _NO_KEY: Final = "no such key: "
 _PLAIN_READ: Final = re.compile(
     r"""\bdevice\.(?:driver\b|(?:attributes|capacity)\[(?:"[\w.-]+"|'[\w.-]+')\]\.\??(\w+)\b(?!\s*[(/]))"""
@@ -38,9 +38,10 @@ def _compiled(text: str) -> Expression | str:
 
 
 def selects(text: str, driver: str, offer: JsonObject) -> bool | str:
-    """Whether the expression is true of a device of a ResourceSlice, or its error.
+    """Return whether the expression matches a device of a ResourceSlice, or an error message if it fails.
 
-    Devices differ in serial numbers that few expressions read: it is evaluated once for all that are alike to it.
+    Devices often differ only in attributes that few expressions read, such as serial numbers. The result is therefore
+    cached by the values that the expression reads.
     """
     names = _names_read(text)
     if names is None:
@@ -54,7 +55,9 @@ def selects(text: str, driver: str, offer: JsonObject) -> bool | str:
 
 @lru_cache(maxsize=256)
 def _names_read(text: str) -> frozenset[str] | None:
-    """Of attributes and capacities; None when it uses the device in any other way than by such names."""
+    """Return the attribute and capacity names that the expression reads, or None if it uses `device`
+    in other ways.
+    """
     return None if "device" in _PLAIN_READ.sub("", text) else frozenset(_PLAIN_READ.findall(text))
 
 
@@ -78,8 +81,12 @@ def _selects(text: str, driver: str, offer: JsonObject) -> bool | str:
 
 
 def _evaluate(expression: Expression, device: JsonObject) -> Any:
-    """A domain that the device lacks is empty, and yet not `in` its maps. The library's maps have no defaults, so a
-    key that was missed is added as a domain; missed again, it was a name within one. Raises CelError."""
+    """Evaluate the expression, treating domains that the device lacks as empty. Raises CelError if it fails.
+
+    A missing domain must read as empty without being `in` the device's maps, but the library's maps have no default
+    values. So a missing key is added as an empty domain and the evaluation is retried. If the same key is missing
+    again, it was a name within a domain, and the error is real.
+    """
     missed: set[str] = set()
     while True:
         try:
@@ -94,7 +101,7 @@ def _evaluate(expression: Expression, device: JsonObject) -> Any:
 
 
 def _device(driver: str, offer: JsonObject) -> JsonObject:
-    """Raises ValueError."""
+    """Build the CEL `device` variable. Raises ValueError if a version or quantity is invalid."""
     device: JsonObject = {"driver": driver, "allowMultipleAllocations": bool(offer.get("allowMultipleAllocations"))}
     for field, value_of in (("attributes", _attribute), ("capacity", _capacity)):
         domains: dict[str, JsonObject] = {}

@@ -1,7 +1,7 @@
-"""Environments to compile expressions in, and expressions to evaluate; the only importer of cel-expr-python.
+"""Compile and evaluate CEL expressions. This is the only module that imports cel-expr-python.
 
-An evaluation stops after 10,000 iterations of its loops (cel-cpp's own bound), some milliseconds. Loading the
-library costs memory, so that it waits for the first expression.
+An evaluation stops after 10,000 loop iterations (cel-cpp's own limit), which take a few milliseconds. The library
+uses a lot of memory, so it is not loaded until the first expression needs it.
 """
 
 from __future__ import annotations
@@ -16,13 +16,13 @@ from argosy.pb import checked_pb2
 
 MAX_EXPRESSION_CHARS: Final = 64 << 10
 ABSTRACT: Final = "kubernetes.authorization."
-"""Types of this prefix have no fields, only functions."""
+"""The name prefix of opaque types, which have functions but no fields."""
 _ABSENT: Final = re.compile(r"\.\s*(transformMap(?:Entry)?)\s*\(")
-"""The library compiles them, but cannot evaluate what comes out."""
+"""Matches the macros that the library can compile but not evaluate."""
 
 
 class CelError(Exception):
-    """An expression that cannot be compiled or evaluated; the message is for its author."""
+    """An expression failed to compile or evaluate. The message is meant for the expression's author."""
 
 
 @cache
@@ -34,7 +34,7 @@ def _library() -> Any:
 
 @cache
 def _extensions(more: str = "") -> Any:
-    """Those of Kubernetes 1.36."""
+    """Return a library configuration with the CEL extensions of Kubernetes 1.36, followed by the YAML in `more`."""
     names = ("bindings", "encoders", "lists", "math", "optional", "strings", "two-var-comprehensions")
     listed = "".join(f"- name: {name}\n" for name in names)
     return _library().NewEnvConfigFromYaml(f"extensions:\n{listed}{more}")
@@ -48,32 +48,32 @@ def _functions() -> tuple[Any, ...]:
 
 
 class Data:
-    """Values for expressions of one environment, made CEL's once for all of them."""
+    """Variable values that are converted to CEL once and shared by the expressions of one environment."""
 
     def __init__(self, activation: Any, nulls: frozenset[str]) -> None:
         self.activation = activation
         self.nulls = nulls
-        """The variables that are null."""
+        """The names of the variables whose value is null."""
 
 
 class Expression:
-    """A compiled expression. `type` is CEL's name of its result: BOOL, STRING, DYN…"""
+    """A compiled expression. `type` is the CEL name of its result type, such as BOOL, STRING or DYN."""
 
     def __init__(self, compiled: Any, text: str) -> None:
         self._compiled = compiled
         self._text = text
         self.result_type: Any = compiled.return_type()
-        """For the variables of another environment."""
+        """The result type as a library object, which can declare a variable in another environment."""
         self.type: str = self.result_type.name()
 
     def syntax_tree(self) -> checked_pb2.CheckedExpr:
-        """Its parts, with their types."""
+        """Return the type-checked syntax tree of the expression."""
         from google.protobuf.any_pb2 import Any as AnyMessage
 
         return checked_pb2.CheckedExpr.FromString(AnyMessage.FromString(self._compiled.serialize()).value)
 
     def evaluate(self, data: Mapping[str, Any] | Data) -> Any:
-        """The result as Python's own. Raises CelError."""
+        """Evaluate the expression and return the result as a Python value. Raises CelError if it fails."""
         try:
             if isinstance(data, Data):
                 result = self._compiled.eval(data.activation)
@@ -89,8 +89,11 @@ class Expression:
 
 
 class Environment:
-    """Variables by name, of types in CEL's text form (`dyn`, `string`, `list(int)`, `pkg.Message`), or of the type
-    of an expression's result. `declare` gives functions beyond those of all expressions."""
+    """The variables and functions that expressions are compiled against.
+
+    `variables` maps each name to a type, either as text (`dyn`, `string`, `list(int)`, `pkg.Message`) or as an
+    expression's `result_type`. `declare` returns functions to add to the standard ones.
+    """
 
     def __init__(
         self,
@@ -106,7 +109,7 @@ class Environment:
         self._mixed: Any = None
 
     def data(self, values: Mapping[str, Any]) -> Data:
-        """Raises CelError for what CEL has no values for."""
+        """Convert variable values for repeated evaluation. Raises CelError if CEL cannot represent a value."""
         try:
             nulls = frozenset(name for name, value in values.items() if value is None)
             return Data(self._environment.Activation(nul_strings.whole(values)), nulls)
@@ -114,7 +117,7 @@ class Environment:
             raise CelError(error_messages.of_evaluation(str(error))) from None
 
     def compile(self, text: str) -> Expression:
-        """Raises CelError, with every fault and its place."""
+        """Compile an expression. Raises CelError, which lists every error with its position, if it is invalid."""
         if len(text) > MAX_EXPRESSION_CHARS:
             raise CelError(f"an expression may have at most {MAX_EXPRESSION_CHARS} characters")
         if absent := _ABSENT.search(text):
@@ -140,7 +143,7 @@ _SCALARS: Final = ("string", "int", "uint", "double", "bool", "bytes", "timestam
 
 
 def _type(cel: Any, text: str) -> Any:
-    """The library reads no nested types by itself."""
+    """Convert a type name to a library type. The library cannot parse nested types itself."""
     if text in _SCALARS:
         return getattr(cel.Type, text.upper())
     if text.startswith("list("):

@@ -1,4 +1,4 @@
-"""cel-cpp's faults in the words of cel-go, which users of Kubernetes know."""
+"""Translate cel-cpp's error messages into cel-go's wording, which Kubernetes users know."""
 
 from __future__ import annotations
 
@@ -29,12 +29,12 @@ TOO_MANY_STEPS: Final = "operation cancelled: actual cost limit exceeded"
 
 
 def of_compilation(text: str) -> str:
-    """Every fault with its place."""
+    """Translate a compile error message, keeping the position of each error."""
     return _QUALIFIED.sub(_first_name, _STRUCT.sub(r"\1", _STATUS.sub("", text)))
 
 
 def _first_name(match: re.Match[str]) -> str:
-    """Of `a.b.c` it is `a` that is not declared, and where it stands."""
+    """Rewrite an undeclared reference to `a.b.c` so that it names and points at `a`."""
     before = _NAME_BEFORE.search(match["text"][: int(match["column"]) - 1])
     start = before.start() if before is not None else int(match["column"]) - 1
     place = f"<input>:{match['line']}:{start + 1}"
@@ -42,7 +42,10 @@ def _first_name(match: re.Match[str]) -> str:
 
 
 def of_evaluation(text: str, expression: str = "", nulls: Collection[str] = ()) -> str:
-    """`nulls` are the variables of the expression that are null: a field of theirs is a key that is not there."""
+    """Translate an evaluation error message.
+
+    `nulls` names the variables that are null. Selecting a field of one is reported as a missing key.
+    """
     text = _CODE.sub("", text)
     if text.startswith("Applying SELECT to non-message type"):
         found = (match for match in _FIELD.finditer(expression) if match["name"] in nulls)
@@ -64,6 +67,6 @@ def of_evaluation(text: str, expression: str = "", nulls: Collection[str] = ()) 
 
 
 def message_line(value: object) -> str:
-    """What a messageExpression gave, where that is one line of a sensible length; else nothing."""
+    """Return the result of a messageExpression if it is a single line of at most MAX_BYTES, or else ""."""
     text = value.strip() if isinstance(value, str) else ""
     return text if "\n" not in text and len(text.encode()) <= MAX_BYTES else ""

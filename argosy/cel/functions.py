@@ -1,9 +1,10 @@
-"""What Kubernetes adds to CEL: lists, regular expressions, URLs, quantities, addresses, sets, versions, formats.
+"""Kubernetes' CEL functions for lists, regular expressions, URLs, quantities, IPs, sets, versions and formats.
 
-Upstream: k8s.io/apiserver `pkg/cel/library`, cel-go `ext/sets.go`. Values of types of their own (URL, Quantity, IP,
-CIDR) are maps here, made and read by these functions only. A function that raises makes an error of the evaluation.
-Not there: `indexOf` and `lastIndexOf` of lists (the library's strings have the names): an expression that uses them
-is refused when it is compiled.
+The special types (URL, Quantity, IP, CIDR) are represented as maps that only these functions create and read. An
+exception in a function becomes an evaluation error. `indexOf` and `lastIndexOf` on lists are not supported, because
+the library's string extension takes those names; an expression that uses them fails to compile.
+
+Upstream: k8s.io/apiserver `pkg/cel/library`, cel-go `ext/sets.go`.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ MAX_PATTERN_CHARS: Final = 4096
 
 
 def plain(value: Any) -> Any:
-    """A value as Python's own, all the way down."""
+    """Recursively convert a CEL value to plain Python values."""
     if hasattr(value, "plain_value"):
         return value.plain_value()
     if isinstance(value, list):
@@ -190,7 +191,7 @@ def _part_of_semver(index: int) -> Callable[[Json], int]:
 
 
 def _compare(left: Json, right: Json) -> int:
-    """Of two quantities, or of two versions."""
+    """Compare two quantities or two semantic versions, and return -1, 0 or 1."""
     one: Any
     other: Any
     if "semver" in plain(left):
@@ -239,13 +240,13 @@ def _is_global_unicast(value: Json) -> bool:
 
 
 _Row = tuple[str, bool, Any, list[Any], Callable[..., Any]]
-"""Name, whether it is a member of its first parameter, type of the result, types of the parameters, function."""
+"""One overload: name, whether it is a method of its first parameter, result type, parameter types, implementation."""
 _MEMBER: Final = True
 _ALONE: Final = False
 
 
 def _value_rows(cel: Any) -> tuple[_Row, ...]:
-    """Of lists, sets, texts, URLs, quantities, versions and formats."""
+    """Return the overloads for lists, sets, strings, URLs, quantities, versions and formats."""
     kinds = cel.Type
     text, number, truth, real, anything = kinds.STRING, kinds.INT, kinds.BOOL, kinds.DOUBLE, kinds.DYN
     items, table = kinds.List(anything), kinds.Map(text, anything)
@@ -294,7 +295,7 @@ def _value_rows(cel: Any) -> tuple[_Row, ...]:
 
 
 def _address_rows(cel: Any) -> tuple[_Row, ...]:
-    """Of IP addresses and their ranges."""
+    """Return the overloads for IP addresses and CIDRs."""
     text, number, truth = cel.Type.STRING, cel.Type.INT, cel.Type.BOOL
     table = cel.Type.Map(text, cel.Type.DYN)
     return (
@@ -320,7 +321,7 @@ def _address_rows(cel: Any) -> tuple[_Row, ...]:
 
 
 def declarations(cel: Any) -> tuple[Any, ...]:
-    """Function declarations for `cel.NewEnv`."""
+    """Return the declarations of all these functions, for `cel.NewEnv`."""
     overloads: dict[str, list[Any]] = {}
     for index, (name, is_member, result, parameters, implementation) in enumerate(
         (*_value_rows(cel), *_address_rows(cel))

@@ -1,8 +1,10 @@
-"""What calls of functions cost while admission's expressions run, by upstream's strict count.
+"""Charge for function calls in admission expressions, following upstream's strict cost model.
 
-The library counts nothing but loops, so what is written in Python charges for itself. The library's own string
-functions get a toll before them: `text.trim()` runs as `text.trim_toll().trim()`.
-Figures: k8s.io/apiserver `pkg/cel/library/cost.go`, `pkg/apis/cel/config.go`; cel-go `ext/sets.go`.
+The CEL library only counts loop iterations, so the functions written in Python charge their own cost. Calls to the
+library's string functions are preceded by a "toll", a function that only charges the cost: `text.trim()` runs as
+`text.trim_toll().trim()`.
+
+The costs come from k8s.io/apiserver `pkg/cel/library/cost.go` and `pkg/apis/cel/config.go`, and cel-go `ext/sets.go`.
 """
 
 from __future__ import annotations
@@ -35,19 +37,21 @@ _METER: Final = ContextVar[_Meter | None]("meter", default=None)
 
 
 class Account:
-    """Of expressions that share a budget."""
+    """Tracks the cost of expressions that share one budget."""
 
     def __init__(self, amount: int) -> None:
         self._budget = Budget(amount)
         self._dearest = 0
-        """Of the expressions with variables."""
+        """The highest cost so far among the expressions that use variables."""
 
     @contextlib.contextmanager
     def metering(self, variables: int = 0) -> Iterator[None]:
-        """Around one evaluation. Raises CelError, BudgetExhausted.
+        """Meter one evaluation that uses `variables` variables, and charge it to the budget.
 
-        Upstream evaluates each of the `variables` once, with a limit of its own. Here they are part of every
-        expression that uses them, so that only the dearest of those is paid for.
+        Upstream evaluates each variable once, under a separate limit. Here variables are part of every expression
+        that uses them, so only the most expensive of those expressions is charged.
+
+        Raises CelError if the evaluation fails or exceeds its own limit, and BudgetExhausted if the budget runs out.
         """
         meter, failure = _Meter(EXPRESSION_LIMIT * (1 + variables)), None
         token = _METER.set(meter)
@@ -61,7 +65,7 @@ class Account:
         if variables:
             cost, self._dearest = max(cost - self._dearest, 0), max(cost, self._dearest)
         self._budget.spend(cost)
-        # `||` and `exists` swallow the error of a call.
+        # Check the limit again here, because `||` and `exists` can swallow the error that a call raised.
         if meter.spent > meter.limit:
             raise CelError(TOO_MANY_STEPS)
         if failure is not None:
@@ -69,7 +73,10 @@ class Account:
 
 
 def charge(cost: int) -> None:
-    """Before the work is done. Raises ValueError beyond the expression's limit; free where nobody meters."""
+    """Charge `cost` to the evaluation being metered, if there is one. Call this before doing the work.
+
+    Raises ValueError if the expression exceeds its cost limit.
+    """
     meter = _METER.get()
     if meter is not None:
         meter.spent += cost
@@ -110,11 +117,11 @@ TOLLS: Final[dict[str, Callable[[str], int]]] = {
     **dict.fromkeys(("replace", "split"), _twice),
     **dict.fromkeys(("indexOf", "lastIndexOf"), _traversal),
 }
-"""A toll sees only the string that the function is called on."""
+"""The cost function of each toll. It sees only the string that the function is called on, not the arguments."""
 
 
 def metered(name: str, function: Callable[..., Any], plain: Callable[[Any], Any]) -> Callable[..., Any]:
-    """One of Kubernetes' functions, paying for its calls. `plain` makes Python's values of its arguments."""
+    """Wrap a Kubernetes CEL function so that each call is charged. `plain` converts arguments to Python values."""
     cost = _COSTS.get(name)
     if cost is None:
         return function
@@ -128,14 +135,14 @@ def metered(name: str, function: Callable[..., Any], plain: Callable[[Any], Any]
 
 
 def declarations(cel: Any) -> list[Any]:
-    """Of the tolls, for `cel.NewEnv`."""
+    """Return the declarations of the toll functions, for `cel.NewEnv`."""
 
     def toll(name: str) -> Any:
         def paying(text: str) -> str:
             charge(TOLLS[name](text))
             return text
 
-        # A function of the type string could not give back one with a NUL.
+        # The result type is dyn because a function declared to return a string cannot return one with a NUL.
         overload = cel.Overload(name + TOLL, cel.Type.DYN, [cel.Type.STRING], True, giving_whole(paying))
         return cel.FunctionDecl(name + TOLL, [overload])
 

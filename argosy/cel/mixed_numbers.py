@@ -1,8 +1,8 @@
-"""Comparisons of numbers of different types (`self.ratio < 1`), which upstream's compiler takes since 1.28.
+"""Support comparisons between numeric types (`self.ratio < 1`), which upstream has accepted since 1.28.
 
-The library can evaluate them, but its compiler knows no such overloads, nor lets a standard function have more. So an
-expression that lacks them is compiled where all comparisons are declared anew, and evaluated where they are the
-library's own. Upstream: cel-go `CrossTypeNumericComparisons`.
+The library can evaluate them, but its compiler has no such overloads and does not allow adding any to a standard
+function. An expression that needs them is therefore compiled in an environment that redeclares all comparisons, and
+then evaluated in the standard environment. Upstream: cel-go `CrossTypeNumericComparisons`.
 """
 
 from __future__ import annotations
@@ -20,12 +20,12 @@ _MISSING: Final = re.compile(
 
 
 def is_missing(fault: str) -> bool:
-    """Whether the compiler's message is about such a comparison."""
+    """Return whether a compile error is about a comparison between different numeric types."""
     return _MISSING.search(fault) is not None
 
 
 def declarations() -> str:
-    """For the library's configuration in YAML: the standard comparisons once more, and those of mixed numbers."""
+    """Return library configuration (YAML) that redeclares the standard comparisons and adds the mixed ones."""
     lines = ["stdlib:", "  exclude_functions:", *(f"  - name: '{operator}'" for operator in _OPERATORS), "functions:"]
     for operator, name in _OPERATORS.items():
         lines += [f"- name: '{operator}'", "  overloads:"]

@@ -1,8 +1,10 @@
-"""Named formats: `format.dns1123Label().validate(text)` is optional.none(), or a list of what is wrong.
+"""CEL named formats: `format.dns1123Label().validate(text)` returns optional.none() or a list of errors.
 
-Upstream: k8s.io/apiserver `pkg/cel/library/format.go`. Functions given to the library cannot return optional values:
-`validate` returns the list, and `expand` writes `optional.ofNonZeroValue(…)` around its calls before an expression
-is compiled. So a format is only found where it is named; `format.named(text)` is not there.
+Custom functions cannot return optional values in this CEL library. So `validate` returns a plain list, and `expand`
+wraps each call in `optional.ofNonZeroValue(…)` before the expression is compiled. This only works where the call
+names the format directly, so `format.named(text)` is not supported.
+
+Upstream: k8s.io/apiserver `pkg/cel/library/format.go`.
 """
 
 from __future__ import annotations
@@ -25,7 +27,7 @@ _FAULT: Final = re.compile(r"<input>:(?P<line>\d+):(?P<column>\d+)(?P<rest>.*)\n
 
 
 def _prefix(check: Callable[[str], list[str]]) -> Callable[[str], list[str]]:
-    """Of what a name starts with, which may end in a dash."""
+    """Adapt a name check to validate a name prefix, which may end in a dash."""
     return lambda text: check(text[:-2] + "a" if len(text) > 1 and text.endswith("-") else text)
 
 
@@ -52,14 +54,14 @@ CHECKS: Final[dict[str, Callable[[str], list[str]]]] = {
 
 @dataclass
 class Expansion:
-    """An expression as it is compiled, and what was put in: the offset in it, and the length."""
+    """A rewritten expression with its original. `added` holds the offset in `text` and length of each insertion."""
 
     text: str
     original: str
     added: list[tuple[int, int]] = field(default_factory=list)
 
     def original_places(self, message: str) -> str:
-        """The compiler's message with the places and lines of the original."""
+        """Rewrite a compile error so that its positions and quoted lines refer to the original expression."""
         return _FAULT.sub(self._place, message) if self.added else message
 
     def _place(self, match: re.Match[str]) -> str:
@@ -71,7 +73,10 @@ class Expansion:
 
 
 def expand(text: str) -> Expansion:
-    """As it was, when there are no formats, or when parentheses or quotes do not match."""
+    """Wrap each `format.NAME().validate(…)` call in `optional.ofNonZeroValue(…)`.
+
+    The text is left unchanged if it has no such call, or has unbalanced parentheses or quotes.
+    """
     unchanged, result = Expansion(text, text), Expansion("", text)
     if "validate" not in text:
         return unchanged
@@ -102,7 +107,7 @@ def expand(text: str) -> Expansion:
 
 
 def _end_of_string(text: str, at: int, quote: str, *, raw: bool) -> int:
-    """Behind the closing quote; -1 without one."""
+    """Return the offset just after the closing quote, or -1 if there is none."""
     if raw:
         found = text.find(quote, at)
         return found if found < 0 else found + len(quote)

@@ -1,6 +1,7 @@
-"""Strings with a NUL, on their way into the library.
+"""Pass strings that contain a NUL character to the CEL library intact.
 
-It cuts a Python string there, so that a rule would judge less than is stored. A StringValue it takes whole.
+The library truncates a Python string at the first NUL, so a rule would validate only part of the stored value. It
+does not truncate a protobuf StringValue.
 """
 
 from __future__ import annotations
@@ -12,17 +13,20 @@ import orjson
 
 
 def whole(value: Any) -> Any:
-    """The same value to an expression. Raises ValueError for a key with a NUL, which nothing can stand for."""
+    """Return `value` with every string that contains a NUL wrapped in a StringValue.
+
+    Raises ValueError if a map key contains a NUL, because keys cannot be wrapped.
+    """
     try:
         if b"\\u0000" not in orjson.dumps(value, default=lambda _other: None):
             return value
     except orjson.JSONEncodeError:
-        pass  # such as a number of more than 64 bits
+        pass  # For example, an integer wider than 64 bits.
     return _wrapped(value)
 
 
 def giving_whole(function: Callable[..., Any]) -> Callable[..., Any]:
-    """For a function that expressions call."""
+    """Wrap a CEL function so that NUL characters in its result are preserved."""
     return lambda *arguments: whole(function(*arguments))
 
 

@@ -1,7 +1,7 @@
-"""Regular expressions that users write, in schemas, in CEL and in configuration.
+"""Compile the regular expressions that users write in schemas, CEL and configuration.
 
-They are Go's, so that Google's RE2 reads them: Python's own engine spells some things otherwise, and can be kept busy
-for hours by a bad pattern. RE2 takes time in proportion to the text.
+They use Go's syntax, so Google's RE2 compiles them. Python's engine has a slightly different syntax and can backtrack
+for hours on a bad pattern, whereas RE2 runs in time linear in the input.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ import re2
 _OPTIONS: Final = re2.Options()
 _OPTIONS.log_errors = False
 
-# What RE2 says, and what Go says of the same.
+# Maps RE2's error messages to Go's.
 _GO_ERRORS: Final = {
     "missing ]": "missing closing ]",
     "missing )": "missing closing )",
@@ -29,7 +29,7 @@ _GO_ERRORS: Final = {
 
 
 class PatternError(ValueError):
-    """The text is no pattern; the message is Go's."""
+    """A regular expression is invalid. The message matches Go's."""
 
 
 class Match(Protocol):
@@ -41,7 +41,7 @@ class Match(Protocol):
 
 
 class Pattern(Protocol):
-    """As much of `re.Pattern` as is used."""
+    """The subset of `re.Pattern` that callers use."""
 
     def search(self, text: str) -> Match | None: ...
 
@@ -50,7 +50,7 @@ class Pattern(Protocol):
 
 @functools.lru_cache(maxsize=4096)
 def compile_pattern(text: str) -> Pattern:
-    """Raises PatternError."""
+    """Compile a Go regular expression. Raises PatternError if it is invalid."""
     try:
         return cast(Pattern, re2.compile(text, _OPTIONS))
     except re2.error as error:

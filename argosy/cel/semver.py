@@ -6,7 +6,7 @@ import re
 from typing import Final
 
 Key = tuple[int, int, int, bool, tuple[tuple[bool, int, str], ...]]
-"""Orders versions: numbers, then releases after what comes before them."""
+"""A sort key: major, minor, patch, whether it is a release (pre-releases sort first), and pre-release identifiers."""
 
 _NUMBER: Final = r"(0|[1-9][0-9]{0,18})"
 _EARLIER: Final = r"(?:0|[1-9][0-9]*|[0-9]*[A-Za-z-][0-9A-Za-z-]*)"
@@ -16,7 +16,7 @@ _VERSION: Final = re.compile(
 
 
 def parse(text: str) -> Key:
-    """Raises ValueError."""
+    """Return the sort key of a semantic version. Raises ValueError if it is invalid."""
     match = _VERSION.fullmatch(text)
     if match is None:
         raise ValueError(f"{text!r} is no semantic version")
@@ -29,7 +29,10 @@ def parse(text: str) -> Key:
 
 
 def normal(text: str) -> str:
-    """Without a leading v and leading zeros, with all three numbers. Raises ValueError."""
+    """Normalize a version: remove a leading `v` and leading zeros, and add a missing minor or patch number.
+
+    Raises ValueError if a version with fewer than three numbers has pre-release or build metadata.
+    """
     parts = text.removeprefix("v").split(".", 2)
     if len(parts) < 3 and re.search("[+-]", parts[-1]):
         raise ValueError("short version cannot contain PreRelease/Build meta data")

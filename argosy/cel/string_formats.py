@@ -1,4 +1,4 @@
-"""String formats of schemas, and what does not fit them; unknown formats fit everything, as upstream has it.
+"""Validate strings against the `format` of an OpenAPI schema. As upstream, an unknown format accepts any value.
 
 Upstream: apiextensions-apiserver `pkg/apiserver/validation/formats.go`, kube-openapi `pkg/validation/strfmt`.
 """
@@ -145,7 +145,7 @@ _OF_NUMBERS: Final = {"integer": ("int32", "int64"), "number": ("float", "double
 
 
 def is_known(name: str, type_: str) -> bool:
-    """Whether values of that type have such a format. In those of strings, dashes and case do not count."""
+    """Return whether `name` is a known format for the type. String format names ignore dashes and case."""
     return normal(name) in _BY_NORMAL if type_ in ("", "string") else name in _OF_NUMBERS.get(type_, ())
 
 

@@ -1,4 +1,4 @@
-"""URIs as schemas and CEL have them: what Go's `url.ParseRequestURI` takes, absolute or a path from the root."""
+"""Parse URIs for schemas and CEL like Go's `url.ParseRequestURI`: an absolute URI or an absolute path."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _AS_WRITTEN: Final = re.compile(r"[A-Za-z0-9\-_.~!$&'()*+,;=:@\[\]/%]*")
 
 @dataclass(frozen=True)
 class Uri:
-    """`host` has the port; `path` is escaped, and empty where the rest has no slash (`mailto:a`)."""
+    """A parsed URI. `host` includes the port. `path` is escaped, and is empty for an opaque URI (`mailto:a`)."""
 
     scheme: str
     host: str = ""
@@ -41,7 +41,7 @@ class Uri:
 
 
 def parse(text: str) -> Uri:
-    """Raises ValueError."""
+    """Parse an absolute URI or an absolute path. Raises ValueError if it is invalid."""
     if not text or any(char < " " or char == "\x7f" for char in text):
         raise ValueError(f"{text!r} is no URI")
     scheme, rest = "", text

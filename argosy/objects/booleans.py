@@ -1,4 +1,4 @@
-"""What Go's strconv.ParseBool takes, as Kubernetes' flags, queries and annotations have it."""
+"""The strings that Go's strconv.ParseBool accepts, as used in Kubernetes flags, query parameters and annotations."""
 
 from __future__ import annotations
 

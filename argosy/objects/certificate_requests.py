@@ -1,7 +1,7 @@
-"""CertificateSigningRequests as nodes make them: what is sent for a certificate, and how the answer is read.
+"""Build the CertificateSigningRequests (CSRs) that nodes send, and read the issued certificate.
 
-`argosy join` asks for a node's first client certificate with a bootstrap token, the node agent for its serving
-certificate and for both anew before they end. Who approves and signs is `argosy.control_plane.controllers`.
+`argosy join` requests a node's first client certificate with a bootstrap token. The kubelet requests its serving
+certificate, and renews both before they expire. `argosy.control_plane.controllers` approves and signs the CSRs.
 """
 
 from __future__ import annotations
@@ -20,21 +20,21 @@ SERVING: Final = "kubernetes.io/kubelet-serving"
 NODES_GROUP: Final = "system:nodes"
 NODE_PREFIX: Final = "system:node:"
 ADDRESS: Final = "authentication.argosy.dev/address"
-"""In a request's `spec.extra`: the address from which a node asked, as the API server saw it."""
+"""The key in a CSR's `spec.extra` that holds the node's source address, as seen by the API server."""
 _USAGES: Final = {CLIENT: ["digital signature", "client auth"], SERVING: ["digital signature", "server auth"]}
 
 
 class Refused(Exception):
-    """The cluster denied a request or could not sign it; the message is its reason."""
+    """The cluster denied a CSR or failed to sign it. The message is the reason."""
 
 
 def node_user(node: str) -> str:
-    """The name that a node's certificates carry."""
+    """Return the user name in a node's certificates."""
     return NODE_PREFIX + node
 
 
 def new(signer: str, request: bytes) -> JsonObject:
-    """An object to create, for CLIENT or SERVING; `request` is PKCS #10, PEM."""
+    """Return a CSR object for the CLIENT or SERVING signer. `request` is a PEM-encoded PKCS #10 request."""
     return {
         "apiVersion": f"{GROUP}/v1",
         "kind": "CertificateSigningRequest",
@@ -44,7 +44,10 @@ def new(signer: str, request: bytes) -> JsonObject:
 
 
 def answer(obj: JsonObject) -> bytes | None:
-    """The certificate, PEM; None as long as there is none. Raises Refused."""
+    """Return the CSR's PEM certificate, or None if it has not been issued yet.
+
+    Raises Refused if the CSR was denied, signing failed, or the certificate is not valid base64.
+    """
     for kind in ("Denied", "Failed"):
         found = conditions.get(obj, kind)
         if found is not None and found.get("status") == "True":

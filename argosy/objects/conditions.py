@@ -1,4 +1,4 @@
-"""`status.conditions`: find one, or set one so that lastTransitionTime moves only when its status does."""
+"""Read and update `status.conditions`, changing lastTransitionTime only when a condition's status changes."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from argosy.objects.types import JsonObject
 
 
 def get(obj: JsonObject, type_: str) -> JsonObject | None:
-    """The condition of that type of `obj.status`."""
+    """Return the object's status condition of the given type, or None."""
     for condition in (obj.get("status") or {}).get("conditions") or ():
         if condition.get("type") == type_:
             found: JsonObject = condition
@@ -22,7 +22,7 @@ def is_true(obj: JsonObject, type_: str) -> bool:
 
 
 def make(type_: str, status: bool | str, time: str, reason: str = "", message: str = "") -> JsonObject:
-    """A condition; `status` is a bool or `True`, `False`, `Unknown`; `time` RFC 3339."""
+    """Build a condition. `status` is a bool or one of `True`, `False` and `Unknown`; `time` is in RFC 3339."""
     condition: JsonObject = {
         "type": type_,
         "status": status if isinstance(status, str) else str(bool(status)),
@@ -36,15 +36,15 @@ def make(type_: str, status: bool | str, time: str, reason: str = "", message: s
 
 
 def observed(condition: JsonObject, obj: JsonObject) -> JsonObject:
-    """A condition that says of which generation of `obj` it tells."""
+    """Return the condition with observedGeneration set to the object's generation, if it has one."""
     generation = (obj.get("metadata") or {}).get("generation")
     return {**condition, "observedGeneration": generation} if generation else condition
 
 
 def with_condition(conditions: Sequence[JsonObject], new: JsonObject) -> list[JsonObject]:
-    """A list with `new` in the place of the condition of its type, or at the end.
+    """Return a new list in which `new` replaces the condition of the same type, or is appended.
 
-    While the status stays the same the old lastTransitionTime is kept. The operands are not changed.
+    The old lastTransitionTime is kept if the status is unchanged. The arguments are not modified.
     """
     result = list(conditions)
     for index, old in enumerate(result):
@@ -62,7 +62,10 @@ def without(conditions: Sequence[JsonObject], type_: str) -> list[JsonObject]:
 
 
 def same(old: JsonObject | None, new: JsonObject) -> bool:
-    """Whether both say the same, times aside. Some kinds' conditions always have a message, be it empty."""
+    """Return whether two conditions have the same type, status, reason and message.
+
+    A missing field equals an empty one, because some kinds always include `message`.
+    """
     return old is not None and all(
         (old.get(key) or "") == (new.get(key) or "") for key in ("type", "status", "reason", "message")
     )

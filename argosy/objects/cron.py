@@ -1,12 +1,12 @@
-"""Cron schedules as Kubernetes reads them: five fields, `@hourly` and its like, `@every 1h30m`, in a time zone.
+"""Parse Kubernetes cron schedules: five fields, descriptors such as `@hourly`, or `@every 1h30m`, in a time zone.
 
     schedule = parse("30 4 * * mon", "Europe/Berlin")
     schedule.next(unix_seconds)
 
-The rules, errors and daylight saving are those of github.com/robfig/cron v3 `ParseStandard`, which upstream uses and
-which no Python library follows: croniter and cronsim take 7 for Sunday, `L` and `#`, know neither `?` nor `@every`,
-and make up for an hour that a change of clocks skips, where robfig's runs nothing in it and runs twice in an hour
-that comes twice. Tests hold the common part against cronsim.
+The syntax, errors and daylight saving behaviour follow `ParseStandard` of github.com/robfig/cron v3, which upstream
+uses. No Python library matches it: croniter and cronsim accept 7 for Sunday, `L` and `#`, and support neither `?` nor
+`@every`. They also catch up on an hour that a clock change skips, whereas robfig/cron runs nothing in a skipped hour
+and runs twice in a repeated one. Tests compare the common subset with cronsim.
 """
 
 from __future__ import annotations
@@ -21,22 +21,22 @@ from zoneinfo import ZoneInfo
 from argosy.objects import durations
 
 YEARS_AHEAD: Final = 5
-"""A schedule that names no day in so many years (31 February) never comes."""
+"""How far ahead to search. A schedule with no match in that time, such as 31 February, never fires."""
 LONGEST_REMEMBERED: Final = 256
-"""Characters of a schedule that is parsed once only."""
+"""The maximum length, in characters, of a schedule whose parse result is cached."""
 
 
 class CronError(ValueError):
-    """The text is no schedule; the message is robfig's."""
+    """A schedule is invalid. The message matches robfig/cron's."""
 
 
 class Schedule(Protocol):
     def next(self, after_s: float) -> float | None:
-        """The first time after `after_s`, Unix seconds; None when there is none within five years."""
+        """Return the first scheduled Unix time after `after_s`, or None if there is none within five years."""
         ...
 
     def last(self, after_s: float, until_s: float) -> float | None:
-        """The last time after `after_s` and not after `until_s`."""
+        """Return the last scheduled time in the interval (`after_s`, `until_s`], or None."""
         ...
 
 
@@ -69,7 +69,7 @@ _EVERY = "@every "
 
 @dataclass(frozen=True)
 class Every:
-    """At a fixed distance, on whole seconds."""
+    """A schedule that fires at a fixed interval, on whole seconds."""
 
     seconds: int
 
@@ -89,7 +89,7 @@ class Calendar:
     months: frozenset[int]
     weekdays: frozenset[int]
     both_days: bool
-    """Day of month and of week must both match (one is a star), not just one of them."""
+    """True if both day of month and day of week must match (one is a wildcard). Otherwise either is enough."""
     zone: tzinfo
 
     def next(self, after_s: float) -> float | None:
@@ -104,7 +104,7 @@ class Calendar:
             elif not self._day_matches(local):
                 at = self._midnight(local + timedelta(days=1))
             elif local.hour not in self.hours:
-                # In absolute time: an hour that the clocks skip is not seen, one that comes twice is seen twice.
+                # Advance in absolute time, so a skipped hour is never visited and a repeated hour is visited twice.
                 at += 3600 - local.minute * 60
             elif local.minute not in self.minutes:
                 at += 60
@@ -112,7 +112,7 @@ class Calendar:
                 return float(at)
 
     def last(self, after_s: float, until_s: float) -> float | None:
-        # Searched from the end, in growing steps: years may have been missed.
+        # Search backwards in growing windows, because years of runs may have been missed.
         reach_s = 120.0
         while True:
             start_s = max(after_s, until_s - reach_s)
@@ -124,7 +124,7 @@ class Calendar:
             reach_s *= 4
 
     def _midnight(self, day: datetime, *, first: bool = False) -> int:
-        """The start of that day; where midnight is skipped, the first moment after."""
+        """Return the Unix time at which the day (or with `first`, its month) starts, even if DST skips midnight."""
         start = day.replace(hour=0, minute=0, second=0, microsecond=0, fold=0)
         if first:
             start = start.replace(day=1)
@@ -136,18 +136,18 @@ class Calendar:
 
 
 def zone(name: str) -> tzinfo:
-    """Raises CronError for a zone that the time zone database does not have."""
+    """Return the IANA time zone with this name. Raises CronError if it is unknown."""
     try:
         return ZoneInfo(name)
     except (KeyError, ValueError, OSError):
-        # OSError: the name of a folder of the database.
+        # OSError means that the name is a directory in the time zone database.
         raise CronError(f"unknown time zone {name}") from None
 
 
 def parse(text: str, time_zone: str = "") -> Schedule:
-    """`time_zone` is an IANA name; empty: UTC. `TZ=NAME ` or `CRON_TZ=NAME ` in the text goes before it.
+    """Parse a cron schedule. Raises CronError if it is invalid.
 
-    Raises CronError.
+    `time_zone` is an IANA name, or empty for UTC. A `TZ=NAME ` or `CRON_TZ=NAME ` prefix in the text overrides it.
     """
     return _parse_cached(text, time_zone) if len(text) <= LONGEST_REMEMBERED else _parse(text, time_zone)
 
@@ -208,7 +208,7 @@ def _field(field: str, bounds: _Bounds) -> tuple[frozenset[int], bool]:
 
 
 def _range(part: str, bounds: _Bounds) -> tuple[range, bool]:
-    """The values of `number`, `first-last`, `*` or `?`, with `/step` or without; and whether it is every value."""
+    """Expand `number`, `first-last`, `*` or `?`, with an optional `/step`. Also return whether it is a wildcard."""
     base, *steps = part.split("/")
     ends = base.split("-")
     star = ends[0] in ("*", "?")

@@ -1,4 +1,4 @@
-"""Durations and ages: how kubectl prints them, and Go's text form as flags and fields carry it."""
+"""Format durations and ages as kubectl does, and parse the Go duration strings used in flags and fields."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from argosy.objects.times import parse_rfc3339
 
 UNKNOWN = "<unknown>"
 MAX_NS = (1 << 63) - 1
-"""Go's durations are 64-bit numbers: 292 years. A negative one may be longer by one."""
+"""Go's largest duration (int64 nanoseconds, about 292 years). A negative duration may be 1 ns longer."""
 _UNITS_NS = {
     "ns": 1,
     "us": 10**3,
@@ -21,13 +21,13 @@ _UNITS_NS = {
     "h": 3600 * 10**9,
 }
 _PART = re.compile(r"(?!\Z)([0-9]*)\.?([0-9]*)([^0-9.]*)")
-"""Of any text: a number, and what stands for its unit."""
+"""Splits any text, valid or not, into parts of integer digits, fraction digits and unit."""
 _MAX_DIGITS = 19
-"""More are too much in any unit, or finer than a nanosecond."""
+"""More digits than this would overflow in any unit or, in a fraction, be finer than a nanosecond."""
 
 
 def human(seconds: float) -> str:
-    """A duration in the two most telling units, as k8s.io/apimachinery `duration.HumanDuration` rounds it."""
+    """Format a duration with at most two units, like `duration.HumanDuration` in k8s.io/apimachinery."""
     whole = int(seconds)
     if whole < -1:
         return "<invalid>"
@@ -60,13 +60,13 @@ def _two(large: int, large_unit: str, small: int, small_unit: str) -> str:
 
 
 def age(timestamp: object, now: float) -> str:
-    """The age of an RFC 3339 time stamp at `now` (Unix seconds): the AGE column; `<unknown>` when absent."""
+    """Format the AGE column for an RFC 3339 timestamp at Unix time `now`; `<unknown>` if missing or invalid."""
     return _age(timestamp, now) if isinstance(timestamp, str) and timestamp else UNKNOWN
 
 
 @lru_cache(1024)
 def _age(timestamp: str, now: float) -> str:
-    """Kept, as the rows of a table have one `now`, and many objects are made in the same second."""
+    """Format an age. This is cached because a table's rows share `now` and often their creation second."""
     try:
         return human(now - parse_rfc3339(timestamp))
     except ValueError:
@@ -74,7 +74,10 @@ def _age(timestamp: str, now: float) -> str:
 
 
 def parse_go(text: str) -> float:
-    """Seconds of Go's duration text (`1h5m`, `300ms`, `-1.5s`, `0`). Raises ValueError with Go's words."""
+    """Parse a Go duration (`1h5m`, `300ms`, `-1.5s`, `0`) into seconds.
+
+    Raises ValueError, with Go's message, if it is invalid.
+    """
     rest = text[1:] if text[:1] in ("+", "-") else text
     if rest == "0":
         return 0.0

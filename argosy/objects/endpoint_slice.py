@@ -1,6 +1,6 @@
-"""Which Service an EndpointSlice belongs to, and which of its endpoints are ready.
+"""Determine which Service an EndpointSlice belongs to and which of its endpoints are ready.
 
-For everything that follows slices to send traffic or to tell addresses: all must agree on both.
+Every component that routes traffic or resolves names from EndpointSlices uses these helpers, so that they all agree.
 """
 
 from __future__ import annotations
@@ -14,35 +14,37 @@ from argosy.objects.types import JsonObject
 SERVICE_LABEL: Final = "kubernetes.io/service-name"
 MANAGED_BY_LABEL: Final = "endpointslice.kubernetes.io/managed-by"
 BUILT_IN: Final = "argosy"
-"""Manages the slices of what serves the cluster without being a pod; all are in kube-system."""
+"""The managed-by value of the slices for built-in services that do not run as pods. All are in kube-system."""
 DNS_SLICE: Final = "kube-dns-argosy"
 INGRESS_SLICE: Final = "ingress-nginx-argosy"
 INGRESS_SLICES: Final = (INGRESS_SLICE, f"{INGRESS_SLICE}-2")
 TRIGGER_ANNOTATION: Final = "endpoints.kubernetes.io/last-change-trigger-time"
-"""When what changed the slice last did so, where a controller made it."""
+"""The time of the event that made a controller last change the slice."""
 CLIENTS_ANNOTATION: Final = "argosy.dev/client-addresses"
-"""On such a slice: the addresses from which it, and nobody else, dials pods; network policies know it by them."""
+"""On a built-in slice, the source addresses that only this service uses to connect to pods. Network policies identify
+the service by them.
+"""
 
 
 def service_key(endpoint_slice: JsonObject) -> str:
-    """`namespace/name` of its Service; empty for none."""
+    """Return the `namespace/name` of the slice's Service, or "" if it has none."""
     name = meta.labels(endpoint_slice).get(SERVICE_LABEL, "")
     return f"{meta.namespace(endpoint_slice)}/{name}" if name else ""
 
 
 def by_service(endpoint_slice: JsonObject) -> tuple[str, ...]:
-    """For an informer's index."""
+    """Return the informer index keys that group EndpointSlices by Service."""
     key = service_key(endpoint_slice)
     return (key,) if key else ()
 
 
 def is_ready(endpoint: JsonObject) -> bool:
-    """Unless it says that it is not: unknown counts as ready."""
+    """Return whether an endpoint is ready. An unknown state counts as ready."""
     return (endpoint.get("conditions") or {}).get("ready") is not False
 
 
 def of_api(addresses: Sequence[str], port: int) -> tuple[JsonObject, JsonObject]:
-    """Endpoints and EndpointSlice of the Service `kubernetes`, for API servers at these addresses."""
+    """Build the Endpoints and EndpointSlice of the `kubernetes` Service for API servers at these addresses."""
     name = {"name": "kubernetes", "namespace": "default"}
     ports = [{"name": "https", "port": port, "protocol": "TCP"}]
     endpoints = {

@@ -1,7 +1,7 @@
-"""API errors, as the Status object that Kubernetes clients understand.
+"""API errors, represented as the Status object that Kubernetes clients understand.
 
-Every process raises and catches `ApiError`: the API server renders it to the wire, clients parse it back.
-Codes, reasons and message forms follow k8s.io/apimachinery `pkg/api/errors`.
+Every process raises and catches `ApiError`: the API server serializes it and clients parse it back. Codes, reasons
+and message formats follow k8s.io/apimachinery `pkg/api/errors`.
 """
 
 from __future__ import annotations
@@ -14,18 +14,20 @@ from argosy.errors import UserError
 from argosy.objects.types import JsonObject
 
 MAX_ERRORS: Final = 100
-"""Of the rules that an object fails, so many are told,"""
+"""The maximum number of validation errors reported for one object."""
 MAX_ERRORS_TEXT: Final = 64 << 10
-"""or, when they are long, as many as fit into this; upstream's answers have no bound, but its others don't wait."""
+"""The maximum total length of the validation errors reported for one object. Upstream has no limit, but there a huge
+response does not hold up other requests.
+"""
 MAX_TEXT: Final = 16 << 10
-"""What is longer is cut: a value in a message, a path."""
+"""The length at which a field path, or a value quoted in a message, is truncated."""
 MAX_MESSAGE: Final = 2 * MAX_ERRORS_TEXT
 MAX_NAME: Final = 1 << 10
 T = TypeVar("T")
 
 
 class CauseType(StrEnum):
-    """`status.details.causes[].reason` of a validation failure."""
+    """The `status.details.causes[].reason` of a validation error."""
 
     REQUIRED = "FieldValueRequired"
     INVALID = "FieldValueInvalid"
@@ -40,9 +42,10 @@ class CauseType(StrEnum):
 
 
 class FieldError:
-    """One failed rule: `field` is a path such as `spec.containers[0].name`, `message` the whole text after it.
+    """One validation error. `field` is a path such as `spec.containers[0].name`; `message` is the text after it.
 
-    An object can fail a hundred thousand rules, of which few are told: a text may come as what makes it.
+    An object can have 100,000 errors of which only a few are reported, so `message` may be a callable that builds the
+    text on demand.
     """
 
     __slots__ = ("_message", "cause", "field")
@@ -53,7 +56,7 @@ class FieldError:
         self._message = message
 
     def at(self, field: str) -> FieldError:
-        """The same of a field by another name."""
+        """Return the same error for a different field path."""
         return self if field == self.field else FieldError(self.cause, field, self._message)
 
     @property
@@ -78,12 +81,12 @@ class FieldError:
 
 
 def are_enough(errors: Sequence[FieldError]) -> bool:
-    """Whether further ones would not be told: who goes through thousands of values may stop."""
+    """Return whether further errors would go unreported, so that validation can stop early."""
     return len(errors) > MAX_ERRORS
 
 
 def until_enough(errors: Sequence[FieldError], items: Iterable[T] | None) -> Iterator[tuple[int, T]]:
-    """Items with their indices, as long as what their rules add to `errors` will be told."""
+    """Yield (index, item) pairs until `errors` holds more errors than will be reported."""
     for index, item in enumerate(items or ()):
         if are_enough(errors):
             return
@@ -91,7 +94,7 @@ def until_enough(errors: Sequence[FieldError], items: Iterable[T] | None) -> Ite
 
 
 def repeated(values: Iterable[Hashable]) -> set[int]:
-    """Where there is a value that stood earlier, too."""
+    """Return the indices of the values that duplicate an earlier value."""
     seen: set[Hashable] = set()
     found: set[int] = set()
     for index, value in enumerate(values):
@@ -106,7 +109,7 @@ def shorten(text: str, most: int = MAX_TEXT) -> str:
 
 
 def _format_value(value: object) -> str:
-    """A value as upstream prints it inside a message: strings quoted, JSON otherwise."""
+    """Format a value for an error message as upstream does: strings are quoted, and other values are JSON."""
     import json
 
     return shorten(json.dumps(value, ensure_ascii=False, separators=(",", ":"), default=str))
@@ -142,7 +145,7 @@ def field_not_found(field: str, value: object) -> FieldError:
 
 
 def internal_field(field: str, detail: str) -> FieldError:
-    """Something that could not be looked at: upstream says so beside what is wrong with it."""
+    """Return the error for a field that could not be validated. Upstream reports it with the field's other errors."""
     return FieldError(CauseType.INTERNAL, field, f"Internal error: {detail}")
 
 
@@ -160,7 +163,7 @@ def type_invalid(field: str, value: object, detail: str) -> FieldError:
 
 
 class ApiError(UserError):
-    """A failed API call; `status` is the meta/v1 Status body, `code` its HTTP code, `reason` its reason."""
+    """A failed API call. `status` is the meta/v1 Status body, from which the HTTP `code` and `reason` are read."""
 
     def __init__(self, status: JsonObject) -> None:
         super().__init__(str(status.get("message", "")))
@@ -180,12 +183,12 @@ class ApiError(UserError):
 
     @property
     def namespace_terminating(self) -> bool:
-        """Nothing can be made in that namespace any more."""
+        """True if the request was rejected because its namespace is being deleted."""
         return any(cause.get("reason") == "NamespaceTerminating" for cause in self._causes)
 
     @property
     def is_of_another(self) -> bool:
-        """The patch named an object by its uid, and another one has its name by now."""
+        """True if a patch specified a UID, but the name now belongs to an object with a different one."""
         return any(cause.get("field") == "metadata.uid" for cause in self._causes)
 
     @property
@@ -202,7 +205,7 @@ def status_error(code: int, reason: str, message: str, details: JsonObject | Non
         "message": shorten(message, MAX_MESSAGE),
         **({"reason": reason} if reason else {}),
         **({"details": details} if details else {}),
-        "code": code,  # last, as Go writes it: clients' tests compare the text
+        "code": code,  # Keep this key last, as Go does, because some clients' tests compare the raw text.
     }
     return ApiError(status)
 
@@ -239,7 +242,7 @@ def conflict(group: str, resource: str, name: str, detail: str = "") -> ApiError
 
 
 def invalid(group: str, kind: str, name: str, errors: Sequence[FieldError]) -> ApiError:
-    """Of very many errors the first are told."""
+    """Return a 422 Invalid error that lists the validation errors, or only the first ones if there are many."""
     causes: list[JsonObject] = []
     length = 0
     for error in errors[:MAX_ERRORS]:
@@ -296,7 +299,7 @@ def unavailable(message: str) -> ApiError:
 
 
 def retry_after_s(error: ApiError) -> float:
-    """When a request that was put off (429) may come again; 0 for one that was not, or without a time."""
+    """Return the seconds to wait before retrying after a 429, or 0 for other errors or if no delay is set."""
     details = error.status.get("details") or {}
     return float(details.get("retryAfterSeconds") or 0) if error.code == 429 else 0.0
 

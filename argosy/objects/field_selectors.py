@@ -1,6 +1,6 @@
-"""Field selectors (`?fieldSelector=`): `=`, `==` and `!=` on the labels that a kind offers.
+r"""Parse and match field selectors (`?fieldSelector=`): `=`, `==` and `!=` on the fields that a kind supports.
 
-Rules: k8s.io/apimachinery `pkg/fields`. Values escape `\\`, `,` and `=` by a backslash.
+In values, a backslash escapes `\`, `,` and `=`. Upstream: k8s.io/apimachinery `pkg/fields`.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ MAX_TEXT_CHARS = 64 << 10
 
 
 class FieldSelectorError(ValueError):
-    """The selector is malformed or names a field that the kind does not offer; the message is upstream's."""
+    """A field selector is malformed or names an unsupported field. The message matches upstream's."""
 
 
 @dataclass(frozen=True)
@@ -34,16 +34,17 @@ class FieldSelector:
     terms: tuple[Term, ...] = ()
 
     def exact(self, field: str) -> str | None:
-        """The value that `field` must have, when the selector pins it: what an index can serve."""
+        """Return the value that the selector requires `field` to equal, or None. Used for index lookups."""
         for term in self.terms:
             if term.field == field and not term.negated:
                 return term.value
         return None
 
     def matcher(self, getters: Mapping[str, FieldGetter]) -> Callable[[JsonObject], bool]:
-        """A test of objects of a kind that offers `getters` (metadata.name and .namespace go without saying).
+        """Return a predicate that matches objects, reading their fields with `getters`.
 
-        Raises FieldSelectorError for a field that it does not offer.
+        metadata.name and metadata.namespace are always supported. Raises FieldSelectorError for any other field that
+        has no getter.
         """
         tests: list[tuple[FieldGetter, str, bool]] = []
         for term in self.terms:
@@ -86,7 +87,7 @@ def _unescape(value: str) -> str:
 
 
 def _split(text: str) -> list[str]:
-    """The terms between unescaped commas."""
+    """Split a selector into terms at unescaped commas."""
     terms: list[str] = []
     start, index = 0, 0
     while index < len(text):
@@ -111,7 +112,7 @@ def _term(text: str) -> Term:
 
 
 def parse(text: str) -> FieldSelector:
-    """The selector of `?fieldSelector=` text; empty text selects everything. Raises FieldSelectorError."""
+    """Parse a field selector; an empty one matches everything. Raises FieldSelectorError if it is invalid."""
     if len(text) > MAX_TEXT_CHARS:
         raise FieldSelectorError("field selector is too long")
     return FieldSelector(tuple(_term(part) for part in _split(text) if part))

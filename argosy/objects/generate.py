@@ -1,4 +1,4 @@
-"""Generated names and hashes in the alphabet that spells no words (k8s.io/apimachinery `pkg/util/rand`)."""
+"""Generate names and hashes from an alphabet that cannot spell words (k8s.io/apimachinery `pkg/util/rand`)."""
 
 from __future__ import annotations
 
@@ -19,31 +19,32 @@ def suffix(rng: Rng, length: int = SUFFIX_CHARS) -> str:
 
 
 def name(base: str, rng: Rng) -> str:
-    """A name for `metadata.generateName`: at most 63 characters."""
+    """Return a random name of at most 63 characters for `metadata.generateName`."""
     return base[:MAX_BASE_CHARS] + suffix(rng)
 
 
 def name_with_hash(base: str, hash_: str) -> str:
-    """`BASE-HASH`, of which the base is cut where both together are too long for a name."""
+    """Return `BASE-HASH`, truncating the base if the result would be too long for an object name."""
     room = SUBDOMAIN_MAX - len(hash_) - 1
     return f"{base if len(base) <= room else base[:room].rstrip('-.')}-{hash_}"
 
 
 def safe_encode(text: str) -> str:
-    """`text` letter by letter in the alphabet."""
+    """Map each character of `text` into ALPHABET."""
     return "".join(ALPHABET[ord(char) % len(ALPHABET)] for char in text)
 
 
 def hash_object(value: JsonObject, collision_count: int = 0) -> str:
-    """A short stable hash of JSON; the same for equal content in any key order."""
+    """Return a short, stable hash of a JSON object that does not depend on key order."""
     text = json.dumps(value, sort_keys=True, separators=(",", ":"), ensure_ascii=False)
     digest = hashlib.blake2b(text.encode(), digest_size=4, salt=collision_count.to_bytes(8, "big")).digest()
     return safe_encode(str(int.from_bytes(digest, "big")))
 
 
 def template_hash(template: JsonObject, collision_count: int = 0) -> str:
-    """The `pod-template-hash` (or controller revision hash) of a pod template.
+    """Return the `pod-template-hash` (or controller revision hash) of a pod template.
 
-    Not upstream's number, which is a hash of Go's memory layout; only equality matters to anyone.
+    The value differs from upstream's, which hashes Go's in-memory representation. Hashes are only compared for
+    equality.
     """
     return hash_object(template, collision_count)

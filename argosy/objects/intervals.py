@@ -1,8 +1,9 @@
-"""Sets of indexes in their compressed text form, `0-2,5`: completedIndexes, failedIndexes and success policies.
+"""Sets of Job indexes in the compressed form (`0-2,5`) of completedIndexes, failedIndexes and success policies.
 
-Upstream: `pkg/controller/job/indexed_job_utils.go`, `pkg/apis/batch/validation`. Two neighbours are written `3,4`,
-more as `3-5`. A set is a tuple of (first, last), in order, neither touching nor overlapping: a Job of a million
-indexes costs as much as its gaps.
+Two consecutive indexes are written `3,4`, and three or more `3-5`. In memory a set is a sorted tuple of (first, last)
+pairs that neither touch nor overlap, so its size depends on the number of gaps and not on the number of indexes.
+
+Upstream: `pkg/controller/job/indexed_job_utils.go`, `pkg/apis/batch/validation`.
 """
 
 from __future__ import annotations
@@ -16,11 +17,11 @@ EMPTY: Intervals = ()
 
 
 class IntervalError(ValueError):
-    """The text is no set of indexes; the message is upstream's."""
+    """A string is not a valid set of indexes. The message matches upstream's."""
 
 
 def check(text: str, completions: int) -> int:
-    """How many indexes the text names. Raises IntervalError."""
+    """Validate a set of indexes and return how many it contains. Raises IntervalError if it is invalid."""
     total, last = 0, None
     for part in text.split(",") if text else ():
         first, end = _interval(part, completions)
@@ -53,8 +54,7 @@ def _index(text: str, completions: int) -> int:
 
 
 def parse(text: str, completions: int) -> Intervals:
-    """What the text says of indexes below `completions`; what cannot be read is left out: a status must not stop a
-    controller."""
+    """Parse the indexes below `completions`, skipping malformed parts so a bad status cannot block a controller."""
     found: list[tuple[int, int]] = []
     for part in text.split(",") if text else ():
         limits = part.split("-")
@@ -100,7 +100,7 @@ def has(intervals: Intervals, index: int) -> bool:
 
 
 def common(left: Intervals, right: Intervals) -> int:
-    """How many indexes are in both."""
+    """Return the number of indexes that are in both sets."""
     count, i, j = 0, 0, 0
     while i < len(left) and j < len(right):
         count += max(0, min(left[i][1], right[j][1]) - max(left[i][0], right[j][0]) + 1)
@@ -125,7 +125,7 @@ def first_overlap(left: Intervals, right: Intervals) -> int | None:
 
 
 def first_missing(intervals: Intervals, count: int, limit: int) -> list[int]:
-    """The lowest `count` indexes below `limit` that are not in the set."""
+    """Return the lowest `count` indexes below `limit` that are not in the set."""
     result: list[int] = []
     at = 0
     for first, last in (*intervals, (limit, limit)):

@@ -1,4 +1,4 @@
-"""IntOrString: a number, or a percentage of one (maxSurge, maxUnavailable) or a port's name (targetPort)."""
+"""Helpers for IntOrString: an integer, a percentage (maxSurge, maxUnavailable) or a port name (targetPort)."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ IntOrString = int | str
 
 
 def percent(value: object) -> int | None:
-    """N of `N%`; None for anything else."""
+    """Return N for the string `N%`, and None for any other value."""
     match = _PERCENT.fullmatch(value) if isinstance(value, str) else None
     return int(match[1]) if match else None
 
 
 def resolve(value: object, total: int, *, round_up: bool) -> int:
-    """`value` itself, or that percentage of `total`, rounded up or down. Raises ValueError otherwise."""
+    """Return an integer as is, or resolve a percentage of `total`. Raises ValueError for any other value."""
     if isinstance(value, int) and not isinstance(value, bool):
         return value
     share = percent(value)

@@ -1,8 +1,8 @@
-"""What the controller that gives out load balancer addresses and the proxies that answer for them agree on. Pure.
+"""The protocol between the controller that allocates load balancer addresses and the proxies that serve them.
 
-The controller names a node in the Service's annotation; that node's proxy takes the address while its lease, which
-lists the addresses it holds, is renewed. The kernel drops an address whose proxy stops renewing it before the lease
-counts as over, so that no two nodes ever answer for one address.
+The controller assigns a node in an annotation on the Service. That node's proxy holds the address for as long as it
+renews its Lease, which lists the addresses it holds. If the proxy stops renewing, the kernel drops the address before
+the Lease counts as expired, so two nodes never serve the same address. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -16,19 +16,21 @@ from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 FINALIZER: Final = "service.kubernetes.io/load-balancer-cleanup"
-"""Every cloud's controller uses this one: only `NODE_ANNOTATION` says that it is ours."""
+"""Every cloud's controller uses this finalizer, so only `NODE_ANNOTATION` shows that Argosy manages a Service."""
 EXCLUDE_LABEL: Final = "node.kubernetes.io/exclude-from-external-load-balancers"
 RANGES_ANNOTATION: Final = "service.beta.kubernetes.io/load-balancer-source-ranges"
 NODE_ANNOTATION: Final = "argosy.dev/load-balancer-node"
-"""On the Service: the node that answers; `-NODE` for one that is to let go; empty while there is none."""
+"""On a Service, the node that serves the address: `-NODE` if it must release it, and empty if none is assigned."""
 HELD_ANNOTATION: Final = "argosy.dev/load-balancer-addresses"
-"""On a lease: the addresses that its node holds, with commas."""
+"""On a Lease, the comma-separated addresses that its node holds."""
 SEEN_ANNOTATION: Final = "argosy.dev/load-balancer-seen"
-"""On a lease: the resourceVersion up to which its node knew the Services when it renewed."""
+"""On a Lease, the latest Service resourceVersion that its node had seen when it renewed."""
 LEASE_NAMESPACE: Final = "kube-node-lease"
 LEASE_SUFFIX: Final = ".load-balancer"
 FENCE_S: Final = 3
-"""A lease counts as over this long after the kernel dropped its addresses: it looks at lifetimes once a second."""
+"""The margin between the end of an address's lifetime and the Lease counting as expired. The kernel checks address
+lifetimes only once a second.
+"""
 MAX_POOL: Final = 65_536
 
 
@@ -37,35 +39,35 @@ def lease_name(node: str) -> str:
 
 
 def node_of_lease(name: str) -> str:
-    """Empty for other leases."""
+    """Return the node that owns a load balancer Lease, or "" for any other Lease name."""
     return name.removesuffix(LEASE_SUFFIX) if name.endswith(LEASE_SUFFIX) else ""
 
 
 def needs_address(service: JsonObject) -> bool:
-    """Whether a load balancer of ours is asked for: one with a class is for somebody else."""
+    """Return whether the Service needs an Argosy load balancer. One with a loadBalancerClass does not."""
     spec = meta.spec(service)
     return spec.get("type") == "LoadBalancer" and not spec.get("loadBalancerClass") and not meta.is_deleting(service)
 
 
 def is_ours(service: JsonObject) -> bool:
-    """Whether our controller has taken it on."""
+    """Return whether Argosy's load balancer controller manages the Service."""
     return NODE_ANNOTATION in meta.annotations(service)
 
 
 def annotated_ranges(service: JsonObject) -> list[str]:
-    """Who may come, in the older form that `loadBalancerSourceRanges` goes before."""
+    """Return the allowed source CIDRs from the legacy annotation, which `loadBalancerSourceRanges` overrides."""
     text = meta.annotations(service).get(RANGES_ANNOTATION, "")
     return [cidr.strip() for cidr in text.split(",")] if text.strip() else []
 
 
 def addresses(service: JsonObject) -> tuple[str, ...]:
-    """Those it was given: at most one for each IP family, where the load balancer is ours."""
+    """Return the Service's load balancer IPs. Argosy assigns at most one per IP family."""
     ingress = (meta.status(service).get("loadBalancer") or {}).get("ingress") or ()
     return tuple(str(item["ip"]) for item in ingress if item.get("ip"))
 
 
 def node(service: JsonObject) -> tuple[str, bool]:
-    """The node that holds the address or may still hold it, and whether it is to let go."""
+    """Return the node that holds or may still hold the address, and whether it must release it."""
     text = meta.annotations(service).get(NODE_ANNOTATION, "")
     return text.removeprefix("-"), text.startswith("-")
 
@@ -80,9 +82,10 @@ def addresses_of(lease: JsonObject) -> frozenset[str]:
 
 
 class Pool:
-    """Addresses of one family: `10.77.200.0/24`, `fd00::100/120` or `192.168.1.200-192.168.1.220`.
+    """A pool of addresses of one IP family: `10.77.200.0/24`, `fd00::100/120` or `192.168.1.200-192.168.1.220`.
 
-    Of a large IPv6 range it takes the first `MAX_POOL`. Raises ValueError for anything else.
+    A large IPv6 CIDR is cut to its first `MAX_POOL` addresses. Raises ValueError for any other pool that is
+    malformed, empty or larger than that.
     """
 
     def __init__(self, text: str) -> None:

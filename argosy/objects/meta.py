@@ -1,20 +1,20 @@
-"""Typed accessors for the metadata that every object has, and the few helpers everyone needs."""
+"""Typed accessors for object metadata, and a few widely used helpers for copying and keying objects."""
 
 from typing import Any
 
 from argosy.objects.types import JsonObject
 
 MIRROR = "kubernetes.io/config.mirror"
-"""The annotation of a pod that only shows a static one; its value is that one's uid."""
+"""The annotation that marks a mirror pod. Its value is the UID of the static pod."""
 CONFIG_SOURCE = "kubernetes.io/config.source"
-"""The annotation that says where a node has a static pod from."""
+"""The annotation that records where the kubelet loaded a static pod from."""
 STATIC_SOURCES = ("file", "http")
 
 
 def copy(value: Any) -> Any:
-    """A deep copy of decoded JSON; several times faster than copy.deepcopy."""
+    """Return a deep copy of decoded JSON. This is several times faster than copy.deepcopy."""
     if isinstance(value, dict):
-        # Most values are strings: they are spared a call.
+        # Most values are strings, so skip the recursive call for them.
         copied = {**value}
         for key, item in value.items():
             if type(item) is not str:
@@ -24,25 +24,28 @@ def copy(value: Any) -> Any:
 
 
 def copy_object(obj: JsonObject) -> JsonObject:
-    """A deep copy that its holder may change."""
+    """Return a deep copy of an object, which the caller may modify."""
     return {key: copy(item) for key, item in obj.items()}
 
 
 def without_managed_fields(obj: JsonObject) -> JsonObject:
-    """For informers: often half of an object, and of use to the API server only."""
+    """Strip managedFields for an informer cache.
+
+    They are often half of the object and only the API server uses them.
+    """
     kept = dict(metadata(obj))
     kept.pop("managedFields", None)
     return {**obj, "metadata": kept}
 
 
 def outline(obj: JsonObject) -> JsonObject:
-    """What is left of an object for who reads its metadata, without the bulk that nobody reads from a cache."""
+    """Reduce an object to its type and metadata, without managedFields and annotations, for metadata-only caches."""
     kept = {key: value for key, value in metadata(obj).items() if key not in ("managedFields", "annotations")}
     return {"apiVersion": obj.get("apiVersion", ""), "kind": obj.get("kind", ""), "metadata": kept}
 
 
 def metadata(obj: JsonObject) -> JsonObject:
-    """`metadata` for reading; an empty dict when absent."""
+    """Return the object's `metadata` for reading, or an empty dict if it has none."""
     value = obj.get("metadata")
     return value if isinstance(value, dict) else {}
 
@@ -84,7 +87,7 @@ def owner_references(obj: JsonObject) -> list[JsonObject]:
 
 
 def controller_of(obj: JsonObject) -> JsonObject | None:
-    """The owner reference with `controller: true`."""
+    """Return the owner reference with `controller: true`, or None."""
     for owner in owner_references(obj):
         if owner.get("controller"):
             return owner
@@ -92,7 +95,10 @@ def controller_of(obj: JsonObject) -> JsonObject | None:
 
 
 def is_controlled_by(obj: JsonObject, owner: JsonObject) -> bool:
-    """The uid alone does not say so: anybody can write it into a reference, in any namespace."""
+    """Return whether `owner` is the controller of `obj`.
+
+    Kind, name and namespace are checked as well as the UID, because any user can put any UID in an owner reference.
+    """
     reference = controller_of(obj) or {}
     named = (reference.get("kind"), reference.get("name"), reference.get("uid"))
     return named == (owner.get("kind"), name(owner), uid(owner)) and namespace(owner) in ("", namespace(obj))
@@ -107,7 +113,11 @@ def is_mirror(pod: JsonObject) -> bool:
 
 
 def is_static(pod: JsonObject) -> bool:
-    """Whether a node runs it of its own accord. No API server has stored it: annotations alone, anybody can write."""
+    """Return whether this is a static pod.
+
+    Any user can set the source annotation, so the pod must also have no resourceVersion, which shows that it did not
+    come from the API server.
+    """
     return annotations(pod).get(CONFIG_SOURCE) in STATIC_SOURCES and not resource_version(pod)
 
 
@@ -120,19 +130,19 @@ def status(obj: JsonObject) -> JsonObject:
 
 
 def key(obj: JsonObject) -> str:
-    """`namespace/name`, or `name` for cluster scope: the key of caches and work queues."""
+    """Return the cache and work queue key: `namespace/name`, or `name` for a cluster-scoped object."""
     space = namespace(obj)
     return f"{space}/{name(obj)}" if space else name(obj)
 
 
 def split_key(text: str) -> tuple[str, str]:
-    """(namespace, name) of a `key`."""
+    """Split a cache key into (namespace, name)."""
     space, _, short = text.rpartition("/")
     return space, short
 
 
 def owner_reference(owner: JsonObject, *, controller: bool = True, block: bool = True) -> JsonObject:
-    """A reference to `owner` (which must carry apiVersion and kind)."""
+    """Return an owner reference to `owner`, which must have apiVersion and kind set."""
     return {
         "apiVersion": owner["apiVersion"],
         "kind": owner["kind"],

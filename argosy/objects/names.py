@@ -1,6 +1,6 @@
-"""What names, labels and keys may look like, with upstream's complaints (k8s.io/apimachinery `pkg/util/validation`).
+"""Validate names, labels and keys, with upstream's error messages (k8s.io/apimachinery `pkg/util/validation`).
 
-Each `check_*` gives the complaints about one text; an empty list means that it is fine.
+Each `check_*` function returns a list of error messages, which is empty if the value is valid.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _CONFIG_KEY = "[-._a-zA-Z0-9]+"
 _HTTP_HEADER = "[-A-Za-z0-9]+"
 _C_IDENTIFIER = "[A-Za-z_][A-Za-z0-9_]*"
 
-# Messages quote upstream's patterns; these two match the same in a third of the time.
+# Error messages quote upstream's patterns. These two equivalent patterns match in a third of the time.
 _label = re.compile("[a-z0-9]+(?:-+[a-z0-9]+)*")
 _subdomain = re.compile(r"[a-z0-9]+(?:(?:-+|\.)[a-z0-9]+)*")
 _search_domain = re.compile(_SEARCH_DOMAIN, re.ASCII)
@@ -48,7 +48,7 @@ def _pattern(message: str, pattern: str, *examples: str) -> str:
 
 
 def _max_length(limit: int, unit: str = "characters") -> str:
-    """Upstream counts parts of keys, and values, in bytes."""
+    """Return the "too long" message. Upstream says "bytes" for the parts of label keys and for label values."""
     return f"must be no more than {limit} {unit}"
 
 
@@ -116,7 +116,7 @@ NON_NEGATIVE_MESSAGE = "must be greater than or equal to 0"
 
 
 def check_label(text: str) -> list[str]:
-    """A DNS-1123 label: names of namespaces, containers, volumes."""
+    """Validate a DNS-1123 label, as used for namespace, container and volume names."""
     complaints = []
     if len(text) > LABEL_MAX:
         complaints.append(_max_length(LABEL_MAX))
@@ -126,7 +126,7 @@ def check_label(text: str) -> list[str]:
 
 
 def check_subdomain(text: str, unit: str = "characters") -> list[str]:
-    """A DNS-1123 subdomain: names of most objects."""
+    """Validate a DNS-1123 subdomain, as used for most object names."""
     complaints = []
     if len(text) > SUBDOMAIN_MAX:
         complaints.append(_max_length(SUBDOMAIN_MAX, unit))
@@ -136,18 +136,18 @@ def check_subdomain(text: str, unit: str = "characters") -> list[str]:
 
 
 def check_search_domain(text: str) -> list[str]:
-    """What resolvers append to names; records of services have underscores (KEP-4427)."""
+    """Validate a DNS search domain. Underscores are allowed because SRV records use them (KEP-4427)."""
     complaints = [_max_length(SUBDOMAIN_MAX)] if len(text) > SUBDOMAIN_MAX else []
     return complaints if _search_domain.fullmatch(text) else [*complaints, SEARCH_DOMAIN_MESSAGE]
 
 
 def check_segments(domain: str) -> list[str]:
-    """Beyond `check_subdomain`: what is fully qualified has a dot."""
+    """Validate that a fully qualified domain has at least two segments. Use it together with `check_subdomain`."""
     return [] if "." in domain else ["should be a domain with at least two segments separated by dots"]
 
 
 def check_wildcard_subdomain(text: str) -> list[str]:
-    """`*.` and a DNS-1123 subdomain: host names of ingress rules."""
+    """Validate `*.` followed by a DNS-1123 subdomain, as used for the hosts of Ingress rules."""
     if _wildcard.fullmatch(text):
         return [] if len(text) <= SUBDOMAIN_MAX else [_max_length(SUBDOMAIN_MAX)]
     return [
@@ -162,7 +162,7 @@ def check_wildcard_subdomain(text: str) -> list[str]:
 
 
 def check_label_1035(text: str) -> list[str]:
-    """A DNS-1035 label: names of services."""
+    """Validate a DNS-1035 label, as used for Service names."""
     complaints = []
     if len(text) > LABEL_MAX:
         complaints.append(_max_length(LABEL_MAX))
@@ -172,7 +172,7 @@ def check_label_1035(text: str) -> list[str]:
 
 
 def check_qualified_name(text: str) -> list[str]:
-    """`[prefix/]name`: keys of labels, annotations, taints, extended resources."""
+    """Validate `[prefix/]name`, as used for label, annotation and taint keys and for extended resources."""
     parts = text.split("/")
     complaints: list[str] = []
     name = parts[-1]
@@ -204,7 +204,7 @@ def check_label_value(text: str) -> list[str]:
 
 
 def check_config_key(text: str) -> list[str]:
-    """A key of a ConfigMap's or Secret's data: it must also be a file name."""
+    """Validate a ConfigMap or Secret data key, which must also be usable as a file name."""
     complaints = []
     if len(text) > SUBDOMAIN_MAX:
         complaints.append(_max_length(SUBDOMAIN_MAX))
@@ -224,7 +224,7 @@ def _dots(text: str) -> list[str]:
 
 
 def check_env_name(text: str) -> list[str]:
-    """A name of an environment variable: any printable ASCII but '=' (1.34 and later)."""
+    """Validate an environment variable name: any printable ASCII except '=' (since Kubernetes 1.34)."""
     if not text:
         return ["environment variable name must be non-empty"]
     if not _env.fullmatch(text):
@@ -233,19 +233,19 @@ def check_env_name(text: str) -> list[str]:
 
 
 def check_c_identifier(text: str) -> list[str]:
-    """Names of devices' attributes."""
+    """Validate a C identifier, as used for device attribute names."""
     return [] if _c_identifier.fullmatch(text) else [C_IDENTIFIER_MESSAGE]
 
 
 def check_path_segment(text: str) -> list[str]:
-    """A name that stands in a URL path (RBAC roles)."""
+    """Validate a name that only has to be a safe URL path segment, such as an RBAC role name."""
     if text in (".", ".."):
         return [f"may not be '{text}'"]
     return [f"may not contain '{part}'" for part in ("/", "%") if part in text]
 
 
 def check_port_name(text: str) -> list[str]:
-    """An IANA service name: names of container ports."""
+    """Validate an IANA service name, as used for container port names."""
     complaints = []
     if len(text) > 15:
         complaints.append(_max_length(15))
@@ -269,12 +269,12 @@ def check_http_header(text: str) -> list[str]:
 
 
 def _without_zeros(text: str) -> str:
-    """Dotted numbers as some read them who take `010` for 10."""
+    """Strip the leading zeros from a dotted address, reading `010` as decimal 10."""
     return _leading_zeros.sub("", text)
 
 
 def check_ip(text: object) -> list[str]:
-    """An address that nobody can read in two ways (strict since 1.36)."""
+    """Validate an IP address, rejecting ambiguous forms (strict validation, since Kubernetes 1.36)."""
     given = text if isinstance(text, str) and "%" not in text else ""
     if _ipv4.fullmatch(given):
         return []
@@ -288,7 +288,7 @@ def check_ip(text: object) -> list[str]:
 
 
 def check_cidr(text: object) -> list[str]:
-    """A network, named by its first address."""
+    """Validate a CIDR, which must have no host bits set."""
     invalid = ["must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"]
     given, _, length = str(text).partition("/")
     if not isinstance(text, str) or not (length.isascii() and length.isdigit()) or "%" in given:
@@ -308,7 +308,7 @@ def check_cidr(text: object) -> list[str]:
 
 
 def check_interface_address(text: str) -> list[str]:
-    """An address with the length of its network's prefix, in the one form that it has."""
+    """Validate an address with a prefix length, such as `10.9.8.7/24`, which must be in canonical form."""
     given, _, length = text.partition("/")
     try:
         found = ipaddress.ip_interface(f"{_without_zeros(given)}/{int(length)}")

@@ -1,6 +1,7 @@
-"""How much a pod needs at its peak, in whatever numbers the caller counts.
+"""Compute a pod's effective (peak) resource requests or limits, in the numeric type that the caller chooses.
 
-Rules: k8s.io/component-helpers `resource` (helpers.go), sidecars by KEP-753, pod-level resources by KEP-2837.
+Upstream: k8s.io/component-helpers `resource` (helpers.go), with sidecars (KEP-753) and pod-level resources
+(KEP-2837).
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from argosy.objects.types import JsonObject
 
 
 class Amount(Protocol):
-    """int or Quantity."""
+    """A number that can be added and compared: an int or a Quantity."""
 
     def __add__(self, other: Any, /) -> Any: ...
 
@@ -28,10 +29,13 @@ def pod_peak(
     read: Callable[[Mapping[str, object]], dict[str, N]],
     of_container: Callable[[JsonObject], dict[str, N]] | None = None,
 ) -> dict[str, N]:
-    """The `requests` or `limits` (`side`) of a pod: its containers together, or an init container with its sidecars.
+    """Return a pod's effective `requests` or `limits`, as selected by `side`.
 
-    What the pod says for itself stands instead; overhead comes on top, of limits only where there is one.
-    `read` turns a list of resources into numbers; `of_container`, if given, says what a container counts for.
+    For each resource this is the sum over containers and sidecars or, if greater, the largest init container plus the
+    sidecars started before it. Pod-level resources override that. Overhead is added last, but only to limits that are
+    set.
+
+    `read` converts a resource list to numbers. `of_container`, if given, returns the amounts to use for a container.
     """
     spec = pod.get("spec") or {}
 
@@ -42,7 +46,7 @@ def pod_peak(
     total: dict[str, N] = {}
     for container in spec.get("containers") or ():
         _add(total, of(container))
-    # Init containers run one after the other, each beside the sidecars that were started before it.
+    # Init containers run one at a time, each alongside the sidecars that started before it.
     sidecars: dict[str, N] = {}
     peak: dict[str, N] = {}
     for container in spec.get("initContainers") or ():
@@ -64,13 +68,13 @@ def pod_peak(
 
 
 def says_for_itself(pod: JsonObject, *sides: str) -> bool:
-    """Whether a pod has resources of its own, beside its containers', among its `requests` or `limits`."""
+    """Return whether the pod sets pod-level resources in any of `sides` (`requests`, `limits`)."""
     own = (pod.get("spec") or {}).get("resources") or {}
     return any(own.get(side) for side in sides)
 
 
 def raise_to(total: dict[str, N], other: Mapping[str, N]) -> None:
-    """The greater of both, name by name."""
+    """Update `total` in place to the per-resource maximum of `total` and `other`."""
     for name, value in other.items():
         if name not in total or total[name] < value:
             total[name] = value

@@ -1,4 +1,4 @@
-"""The quality-of-service class of a pod (pkg/apis/core/helper/qos). Used on create and by the node agent."""
+"""Compute a pod's QoS class, for pod creation and for the kubelet. Upstream: pkg/apis/core/helper/qos."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ BEST_EFFORT = "BestEffort"
 
 
 def _amounts(container: JsonObject, side: str) -> dict[str, int]:
-    """Positive cpu and memory amounts, in nano units."""
+    """Return the positive CPU and memory amounts in `requests` or `limits`, in nano units."""
     listed = (container.get("resources") or {}).get(side) or {}
     result = {}
     for name in COMPUTE:
@@ -27,7 +27,7 @@ def _amounts(container: JsonObject, side: str) -> dict[str, int]:
 
 
 def qos_class(pod: JsonObject) -> str:
-    """By what the pod says for itself, or else by all of its containers; ephemeral ones have no part in it."""
+    """Return the QoS class from the pod-level resources if set, or else from all non-ephemeral containers."""
     spec = pod.get("spec") or {}
     requests: dict[str, int] = {}
     limits: dict[str, int] = {}

@@ -1,8 +1,8 @@
-"""Resource quantities: exact numbers with SI or binary suffixes, as k8s.io/apimachinery `pkg/api/resource` has them.
+"""Resource quantities: exact numbers with SI or binary suffixes, as in k8s.io/apimachinery `pkg/api/resource`.
 
-A quantity is held as an integer count of nano units (upstream rounds finer values up to nano) and the family of
-suffixes that it was written in, which the canonical text keeps. Everyone who reads requests, limits, capacities
-or metrics calls `milli` or `value`; the API server stores `canonical` text.
+A quantity is stored as an integer number of nano units (upstream also rounds finer values up to nano), together with
+its suffix format, which the canonical string preserves. Code that reads requests, limits, capacities or metrics calls
+`milli` or `value`. The API server stores the `canonical` string.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ SUFFIX_COMPLAINT = "unable to parse quantity's suffix"
 NANO = 10**9
 MAX_VALUE = (1 << 63) - 1
 MAX_TEXT_CHARS = 128
-"""Longer texts are refused: no number that fits needs them."""
+"""Longer strings are rejected; no representable value needs more characters."""
 
 _SHAPE = re.compile(r"([+-]?)([0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)", re.ASCII)
 _NUMBER = re.compile(r"[0-9]+(\.[0-9]*)?|\.[0-9]+", re.ASCII)
@@ -32,7 +32,7 @@ _BINARY_SUFFIX = {0: "", **{exponent // 10: suffix for suffix, exponent in _BINA
 
 
 class QuantityError(ValueError):
-    """The text is no quantity; the message is upstream's."""
+    """A value is not a valid quantity. The message matches upstream's."""
 
 
 class Format(Enum):
@@ -53,16 +53,16 @@ class Quantity:
 
     @property
     def milli(self) -> int:
-        """In thousandths, rounded up."""
+        """The value in thousandths, rounded up."""
         return _ceil_div(self.nano, 10**6)
 
     @property
     def value(self) -> int:
-        """In whole units, rounded up."""
+        """The value in whole units, rounded up."""
         return _ceil_div(self.nano, NANO)
 
     def __add__(self, other: Quantity) -> Quantity:
-        """The sum; it keeps the suffixes of the first operand that is not zero."""
+        """Return the sum, in the format of the first non-zero operand."""
         return Quantity(self.nano + other.nano, self.format if self.nano else other.format)
 
     def __sub__(self, other: Quantity) -> Quantity:
@@ -78,7 +78,7 @@ class Quantity:
         return self.nano <= other.nano
 
     def __str__(self) -> str:
-        """The canonical text: no precision lost, no fraction, the largest suffix that allows both."""
+        """Return the canonical string, which uses the largest suffix that keeps the number an exact integer."""
         if self.nano == 0:
             return "0"
         sign, size = ("-", -self.nano) if self.nano < 0 else ("", self.nano)
@@ -130,7 +130,7 @@ def _parse(text: str) -> Quantity:
 
 
 def parse(text: object) -> Quantity:
-    """The quantity of a JSON string or number. Raises QuantityError with upstream's complaint."""
+    """Parse a JSON string or number. Raises QuantityError if it is not a valid quantity."""
     if isinstance(text, str):
         return _parse(text.strip())
     if isinstance(text, bool) or not isinstance(text, int | float):
@@ -141,36 +141,36 @@ def parse(text: object) -> Quantity:
 
 
 def milli(text: object) -> int:
-    """Thousandths, rounded up: CPU. Raises QuantityError."""
+    """Parse a quantity into thousandths, rounded up, as for CPU. Raises QuantityError if it is invalid."""
     return parse(text).milli
 
 
 def value(text: object) -> int:
-    """Whole units, rounded up: bytes, counts. Raises QuantityError."""
+    """Parse a quantity into whole units, rounded up, as for bytes. Raises QuantityError if it is invalid."""
     return parse(text).value
 
 
 def canonical(text: object) -> str:
-    """The text that is stored and shown. Raises QuantityError."""
+    """Return the canonical string of a quantity. Raises QuantityError if it is invalid."""
     return str(parse(text))
 
 
 def add(left: object, right: object) -> str:
-    """The sum of two quantities, as canonical text. Raises QuantityError."""
+    """Return the sum of two quantities as a canonical string. Raises QuantityError if either is invalid."""
     return str(parse(left) + parse(right))
 
 
 def compare(left: object, right: object) -> int:
-    """-1, 0 or 1. Raises QuantityError."""
+    """Compare two quantities and return -1, 0 or 1. Raises QuantityError if either is invalid."""
     difference = parse(left).nano - parse(right).nano
     return (difference > 0) - (difference < 0)
 
 
 def of_milli(number: int) -> str:
-    """Canonical text of a count of thousandths."""
+    """Format a number of thousandths as a canonical quantity."""
     return str(Quantity(number * 10**6))
 
 
 def of_bytes(number: int) -> str:
-    """Canonical text, with binary suffixes, of a count of bytes."""
+    """Format a number of bytes as a canonical quantity with a binary suffix."""
     return str(Quantity(number * NANO, Format.BINARY_SI))

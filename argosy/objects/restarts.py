@@ -1,6 +1,7 @@
-"""Whether a container that has ended starts again: by its rules for exit codes, its own policy, or its pod's; pure.
+"""Decide whether an exited container restarts, from its exit code rules, its own restart policy or the pod's.
 
-KEP-5307 and KEP-5532. The node agent acts by it, and the API server takes no status that says otherwise.
+The kubelet acts on this decision, and the API server rejects status updates that contradict it. See KEP-5307 and
+KEP-5532.
 """
 
 from __future__ import annotations
@@ -11,12 +12,12 @@ RESTART, RESTART_ALL = "Restart", "RestartAllContainers"
 
 
 def restart_policy(spec: JsonObject, container: JsonObject) -> str:
-    """Always, OnFailure or Never, within a pod's `spec`."""
+    """Return the container's effective restart policy (Always, OnFailure or Never), given the pod's `spec`."""
     return str(container.get("restartPolicy") or spec.get("restartPolicy") or "Always")
 
 
 def rule_action(container: JsonObject, exit_code: int) -> str:
-    """Of the container's first rule for the code; empty when it has none."""
+    """Return the action of the container's first restart rule that matches the exit code, or "" if none does."""
     for rule in container.get("restartPolicyRules") or []:
         codes = rule.get("exitCodes") or {}
         inside = exit_code in (codes.get("values") or [])
@@ -34,7 +35,7 @@ def restarts_after(spec: JsonObject, container: JsonObject, exit_code: int) -> b
 
 
 def may_begin_anew(spec: JsonObject) -> bool:
-    """Whether one container's exit can start all of the pod's again."""
+    """Return whether any container has a rule that restarts all of the pod's containers."""
     return any(
         rule.get("action") == RESTART_ALL
         for group in ("initContainers", "containers")

@@ -1,6 +1,6 @@
-"""Label selectors: their text form (`?labelSelector=`), the LabelSelector object, and matching.
+"""Parse and match label selectors, in string form (`?labelSelector=`) and as LabelSelector objects.
 
-The API server, the caches and every controller use it. Rules: k8s.io/apimachinery `pkg/labels` and
+The API server, the caches and the controllers all use this module. Upstream: k8s.io/apimachinery `pkg/labels` and
 `pkg/apis/meta/v1/helpers.go`.
 """
 
@@ -18,7 +18,7 @@ MAX_TEXT_CHARS = 64 << 10
 
 
 class SelectorError(ValueError):
-    """The selector cannot be understood; the message says where."""
+    """A label selector is invalid. The message says which part is wrong."""
 
 
 class Operator(Enum):
@@ -74,7 +74,7 @@ class Requirement:
 
 @dataclass(frozen=True)
 class Selector:
-    """All requirements hold. Without any it matches everything, unless `nothing`."""
+    """Requirements that must all match. With none it matches everything, unless `nothing` is set."""
 
     requirements: tuple[Requirement, ...] = ()
     nothing: bool = False
@@ -99,7 +99,7 @@ class Selector:
 
     @property
     def exact(self) -> tuple[tuple[str, str], ...] | None:
-        """The labels asked for, when the selector is equalities only: what an index can serve."""
+        """The required (key, value) pairs if the selector has only equalities, else None. Used for index lookups."""
         return None if self.nothing else self._exact
 
     def __str__(self) -> str:
@@ -239,7 +239,7 @@ def _check_integer(value: str) -> str:
 
 
 def parse(text: str) -> Selector:
-    """The selector of `?labelSelector=` text; empty text selects everything. Raises SelectorError."""
+    """Parse a label selector string; an empty one matches everything. Raises SelectorError if it is invalid."""
     if len(text) > MAX_TEXT_CHARS:
         raise SelectorError("label selector is too long")
     if not text.strip():
@@ -256,13 +256,16 @@ _OPERATORS = {
 
 
 def from_labels(labels: Mapping[str, str] | None) -> Selector:
-    """A plain map, as in a Service's selector: every pair must be there; an empty one matches everything."""
+    """Build a selector that requires every pair in a map, such as a Service's. An empty map matches everything."""
     pairs = sorted((labels or {}).items())
     return Selector(tuple(Requirement(key, Operator.EQUALS, frozenset({value})) for key, value in pairs))
 
 
 def from_object(selector: JsonObject | None) -> Selector:
-    """A LabelSelector: None matches nothing, an empty one everything. Raises SelectorError on a bad operator."""
+    """Build a selector from a LabelSelector. None matches nothing, and an empty one matches everything.
+
+    Raises SelectorError if an operator is unknown or its values do not suit it.
+    """
     if selector is None:
         return NOTHING
     requirements = list(from_labels(selector.get("matchLabels")).requirements)

@@ -1,7 +1,7 @@
-"""What everyone asks of volume snapshots, and of claims that begin as a copy. Pure.
+"""Shared constants and accessors for volume snapshots, and for PVCs that are cloned or restored from one.
 
-Names are those of kubernetes-csi/external-snapshotter (`pkg/utils`); those under `argosy.io` are the class
-local-path's.
+The names come from kubernetes-csi/external-snapshotter (`pkg/utils`), except those under `argosy.io`, which belong to
+the local-path StorageClass. A "content" is a VolumeSnapshotContent.
 """
 
 from __future__ import annotations
@@ -19,27 +19,29 @@ CLASSES: Final = "volumesnapshotclasses"
 _PREFIX: Final = "snapshot.storage.kubernetes.io/"
 DEFAULT_CLASS: Final = _PREFIX + "is-default-class"
 BEING_DELETED: Final = _PREFIX + "volumesnapshot-being-deleted"
-"""On a content: its snapshot has let go of it."""
+"""An annotation on a content whose VolumeSnapshot has released it."""
 MANAGED_BY: Final = _PREFIX + "managed-by"
-"""A content's label: the node that has its data."""
+"""A label on a content that names the node holding its data."""
 CONTENT_PROTECTION: Final = _PREFIX + "volumesnapshotcontent-bound-protection"
 BOUND_PROTECTION: Final = _PREFIX + "volumesnapshot-bound-protection"
 SOURCE_PROTECTION: Final = _PREFIX + "volumesnapshot-as-source-protection"
 CLAIM_PROTECTION: Final = _PREFIX + "pvc-as-source-protection"
 
 ORIGIN: Final = "argosy.io/copy-of"
-"""On a claim: the PersistentVolume or VolumeSnapshotContent that its data source stands for."""
+"""On a PVC, the PersistentVolume or VolumeSnapshotContent that its data source resolves to."""
 CLONING_PROTECTION: Final = "argosy.io/cloning-protection"
-"""On a claim that is being cloned. Not external-provisioner's own, which other drivers' would take away."""
+"""The finalizer on a PVC that is being cloned. It differs from external-provisioner's, which the provisioners of
+other drivers would remove.
+"""
 HAS_SNAPSHOTS: Final = "argosy.io/has-snapshots"
-"""On a Node: contents are labelled with it. Only then does its agent watch them."""
+"""Marks a Node that some content is labelled with. Only the kubelets of such nodes watch contents."""
 
 FROM_CLAIM: Final = ("", "PersistentVolumeClaim")
 FROM_SNAPSHOT: Final = (GROUP, "VolumeSnapshot")
 
 
 def data_source(claim: JsonObject) -> tuple[tuple[str, str], str] | None:
-    """((group, kind), `namespace/name`) of what a claim is to be filled from."""
+    """Return the PVC's data source as ((group, kind), `namespace/name`), or None if it has none."""
     given = meta.spec(claim).get("dataSourceRef") or meta.spec(claim).get("dataSource")
     if not given:
         return None
@@ -47,28 +49,28 @@ def data_source(claim: JsonObject) -> tuple[tuple[str, str], str] | None:
 
 
 def source_keys(claim: JsonObject, kind: tuple[str, str]) -> list[str]:
-    """The object of that kind which a claim without a volume waits for; at most one."""
+    """Return the key of an unbound PVC's data source if it is of the given kind, as a list of at most one."""
     found = data_source(claim)
     return [found[1]] if found is not None and found[0] == kind and not meta.spec(claim).get("volumeName") else []
 
 
 def source(obj: JsonObject, field: str) -> str:
-    """Of `spec.source` of a snapshot or a content."""
+    """Return a field of `spec.source` of a snapshot or content, or "" if it is unset."""
     return str((meta.spec(obj).get("source") or {}).get(field) or "")
 
 
 def is_ready(obj: JsonObject) -> bool:
-    """Of a snapshot or a content."""
+    """Return whether a snapshot or content is ready to use."""
     return meta.status(obj).get("readyToUse") is True
 
 
 def error_message(obj: JsonObject) -> str:
-    """Of a snapshot or a content."""
+    """Return the error message in the status of a snapshot or content, or ""."""
     return str((meta.status(obj).get("error") or {}).get("message") or "")
 
 
 def content_name(snapshot: JsonObject) -> str:
-    """The content that a snapshot has, asks for, or is to get."""
+    """Return the name of the content that a snapshot is bound to, requests, or will be given."""
     bound = meta.status(snapshot).get("boundVolumeSnapshotContentName")
     return str(bound or source(snapshot, "volumeSnapshotContentName") or f"snapcontent-{meta.uid(snapshot)}")
 
@@ -86,29 +88,29 @@ def is_bound_to(content: JsonObject, snapshot: JsonObject) -> bool:
 
 
 def is_released(content: JsonObject) -> bool:
-    """Whether it is being deleted and no snapshot holds it: its driver may remove the data."""
+    """Return whether a content is being deleted and no snapshot holds it, so its driver may remove the data."""
     return meta.is_deleting(content) and (
         BEING_DELETED in meta.annotations(content) or not reference(content).get("uid")
     )
 
 
 def is_local(content: JsonObject) -> bool:
-    """Of a content or a class."""
+    """Return whether a content or VolumeSnapshotClass belongs to the local-path driver."""
     return bool((meta.spec(content) or content).get("driver") == storage.LOCAL_PATH_PROVISIONER)
 
 
 def local_node(content: JsonObject) -> str:
-    """The node that has a content's data; empty for other drivers'."""
+    """Return the node that holds a local-path content's data, or "" for other drivers."""
     return meta.labels(content).get(MANAGED_BY, "") if is_local(content) else ""
 
 
 def handle(content: JsonObject) -> str:
-    """What its driver calls it; for local-path `NODE/FOLDER`."""
+    """Return the driver's handle for a content. For local-path this is `NODE/DIRECTORY`."""
     return source(content, "snapshotHandle") or str(meta.status(content).get("snapshotHandle") or "")
 
 
 def driver_of(volume: JsonObject) -> tuple[str, str]:
-    """The driver of a PersistentVolume, and what that calls it; empty where none takes snapshots."""
+    """Return a PV's driver and volume handle, or empty strings if it is neither local-path nor CSI."""
     if storage.local_node(volume):
         return storage.LOCAL_PATH_PROVISIONER, meta.name(volume)
     csi = meta.spec(volume).get("csi") or {}

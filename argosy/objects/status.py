@@ -1,3 +1,3 @@
-"""`argosy.objects.errors` by its former name, for programs that catch `ApiError` from here."""
+"""The former name of `argosy.objects.errors`, kept for programs that import `ApiError` from here."""
 
 from argosy.objects.errors import *  # noqa: F403

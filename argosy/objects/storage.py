@@ -1,7 +1,7 @@
-"""What everyone asks of volumes, claims and storage classes: their class, access modes, sizes, and the annotations.
+"""Shared constants and accessors for PVs, PVCs and StorageClasses: classes, access modes, sizes and annotations.
 
-Names are upstream's (k8s.io/component-helpers `storage/volume`); pure, for API server, controllers, scheduler and
-node agent alike.
+The API server, controllers, scheduler and kubelet all use this module. The names are upstream's
+(k8s.io/component-helpers `storage/volume`).
 """
 
 from __future__ import annotations
@@ -17,9 +17,9 @@ BETA_CLASS: Final = "volume.beta.kubernetes.io/storage-class"
 DEFAULT_CLASS: Final = "storageclass.kubernetes.io/is-default-class"
 BETA_DEFAULT_CLASS: Final = "storageclass.beta.kubernetes.io/is-default-class"
 BIND_COMPLETED: Final = "pv.kubernetes.io/bind-completed"
-"""On a claim: the binder has finished; from now on it only checks."""
+"""An annotation on a PVC whose binding is complete. From then on the binder only verifies it."""
 BOUND_BY_CONTROLLER: Final = "pv.kubernetes.io/bound-by-controller"
-"""On a claim or volume: the binder chose the other side, no user did."""
+"""An annotation on a PVC or PV whose counterpart was chosen by the binder, not by a user."""
 PROVISIONED_BY: Final = "pv.kubernetes.io/provisioned-by"
 MIGRATED_TO: Final = "pv.kubernetes.io/migrated-to"
 STORAGE_PROVISIONER: Final = "volume.kubernetes.io/storage-provisioner"
@@ -29,14 +29,14 @@ PVC_PROTECTION: Final = "kubernetes.io/pvc-protection"
 PV_PROTECTION: Final = "kubernetes.io/pv-protection"
 VAC_PROTECTION: Final = "kubernetes.io/vac-protection"
 PRE_RESIZE_CAPACITY: Final = "volume.alpha.kubernetes.io/pre-resize-capacity"
-"""On a volume that has grown: the size that its file system still has."""
+"""On an expanded PV, the size that its file system still has."""
 CONTROLLER_ATTACHES: Final = "volumes.kubernetes.io/controller-managed-attach-detach"
-"""On a node: its volumes are attached and detached by the controller manager."""
+"""An annotation on a Node whose volumes the controller manager attaches and detaches."""
 CSI_PLUGIN: Final = "kubernetes.io/csi"
 
 NO_PROVISIONER: Final = "kubernetes.io/no-provisioner"
 LOCAL_PATH: Final = "local-path"
-"""The class that every cluster starts with, and its provisioner, which the node agents are."""
+"""The StorageClass that every cluster starts with. The kubelets act as its provisioner."""
 LOCAL_PATH_PROVISIONER: Final = "argosy.io/local-path"
 
 IMMEDIATE: Final = "Immediate"
@@ -48,7 +48,7 @@ ACCESS_MODES: Final = {
     "ReadWriteMany": "RWX",
     "ReadWriteOncePod": "RWOP",
 }
-"""In the order and form in which kubectl shows them."""
+"""The access modes and their abbreviations, in the order in which kubectl shows them."""
 VOLUME_MODES: Final = ("Block", "Filesystem")
 RECLAIM_POLICIES: Final = ("Delete", "Recycle", "Retain")
 
@@ -65,11 +65,11 @@ NOT_SOURCES: Final = frozenset(
         "volumeMode",
     }
 )
-"""Fields of a PersistentVolume's spec that say something other than where the data are."""
+"""The fields of a PV's spec that are not volume sources."""
 
 
 def source_names(spec: JsonObject) -> list[str]:
-    """The volume sources that a PersistentVolume's spec gives; one, in a valid one."""
+    """Return the names of the volume sources set in a PV's spec. A valid spec has exactly one."""
     return [name for name, value in spec.items() if name not in NOT_SOURCES and isinstance(value, dict)]
 
 
@@ -79,18 +79,18 @@ def short_modes(modes: Iterable[str] | None) -> str:
 
 
 def volume_class(volume: JsonObject) -> str:
-    """The class of a PersistentVolume; empty for none."""
+    """Return a PV's StorageClass name, or "" if it has none."""
     old = meta.annotations(volume).get(BETA_CLASS)
     return str(meta.spec(volume).get("storageClassName") or "") if old is None else old
 
 
 def claim_class(claim: JsonObject) -> str:
-    """The class of a claim; empty for none, whether it asked for none or said nothing."""
+    """Return a PVC's StorageClass name, or "" if it is unset or explicitly empty."""
     return claim_class_or_none(claim) or ""
 
 
 def claim_class_or_none(claim: JsonObject) -> str | None:
-    """The same, with None for a claim that says nothing: the default class may yet be given to it."""
+    """Return a PVC's StorageClass name, or None if it is unset and the default class may still be assigned."""
     old = meta.annotations(claim).get(BETA_CLASS)
     if old is not None:
         return old
@@ -104,7 +104,7 @@ def is_default_class(storage_class: JsonObject) -> bool:
 
 
 def default_class(classes: Iterable[JsonObject]) -> JsonObject | None:
-    """The newest of the default classes, and by name among equals."""
+    """Return the newest default StorageClass, breaking ties by name, or None."""
     marked = sorted((item for item in classes if is_default_class(item)), key=meta.name)
     marked.sort(key=lambda item: str(meta.metadata(item).get("creationTimestamp", "")), reverse=True)
     return marked[0] if marked else None
@@ -115,7 +115,7 @@ def waits_for_consumer(storage_class: JsonObject) -> bool:
 
 
 def volume_mode(obj: JsonObject) -> str:
-    """Of a claim or volume."""
+    """Return the volume mode of a PVC or PV."""
     return str(meta.spec(obj).get("volumeMode") or "Filesystem")
 
 
@@ -127,24 +127,24 @@ def _bytes(text: object) -> int:
 
 
 def claim_bytes(claim: JsonObject) -> int:
-    """How much a claim asks for."""
+    """Return the storage that a PVC requests, in bytes."""
     return _bytes(((meta.spec(claim).get("resources") or {}).get("requests") or {}).get("storage", 0))
 
 
 def volume_bytes(volume: JsonObject) -> int:
-    """How much a volume has."""
+    """Return a PV's capacity in bytes."""
     return _bytes((meta.spec(volume).get("capacity") or {}).get("storage", 0))
 
 
 def is_growing(claim: JsonObject) -> bool:
-    """Whether a bound claim asks for more than it has."""
+    """Return whether a bound PVC requests more than its current capacity."""
     status = meta.status(claim)
     has = _bytes((status.get("capacity") or {}).get("storage", 0))
     return status.get("phase") == "Bound" and claim_bytes(claim) > has
 
 
 def attributes_classes(claim: JsonObject) -> set[str]:
-    """The VolumeAttributesClasses that a claim asks for, has, or is changed to; the one of a volume."""
+    """Return the requested, current and target VolumeAttributesClasses of a PVC, or the single class of a PV."""
     status = meta.status(claim)
     classes = (
         meta.spec(claim).get("volumeAttributesClassName"),
@@ -155,12 +155,12 @@ def attributes_classes(claim: JsonObject) -> set[str]:
 
 
 def is_bound(claim: JsonObject) -> bool:
-    """Whether the binder has finished with a claim (its phase may follow a moment later)."""
+    """Return whether the binder has finished binding a PVC. Its phase may be updated a moment later."""
     return bool(meta.spec(claim).get("volumeName")) and BIND_COMPLETED in meta.annotations(claim)
 
 
 def claim_volume(claim: JsonObject) -> str:
-    """The name of the volume that a claim has or asks for; empty for none."""
+    """Return the name of the PV that a PVC is bound to or requests, or ""."""
     return str(meta.spec(claim).get("volumeName") or "")
 
 
@@ -169,34 +169,34 @@ def reference_key(reference: JsonObject) -> str:
 
 
 def volume_claim(volume: JsonObject) -> str:
-    """`namespace/name` of the claim that a volume is bound to or kept for; empty for none."""
+    """Return the `namespace/name` of the PVC that a PV is bound to or reserved for, or ""."""
     reference = meta.spec(volume).get("claimRef")
     return reference_key(reference) if reference else ""
 
 
 def csi_source(volume: JsonObject) -> JsonObject | None:
-    """Driver, handle and the rest; None for a PersistentVolume of another source."""
+    """Return a PV's `spec.csi`, or None if it is not a CSI volume."""
     found = meta.spec(volume).get("csi")
     return found if isinstance(found, dict) else None
 
 
 def is_shared(volume: JsonObject) -> bool:
-    """Whether it may be attached to several nodes at once."""
+    """Return whether a PV may be attached to several nodes at once."""
     return any(mode in ("ReadWriteMany", "ReadOnlyMany") for mode in meta.spec(volume).get("accessModes") or ())
 
 
 def unique_volume_name(driver: str, handle: str) -> str:
-    """As a node's volumesAttached and volumesInUse list it."""
+    """Return a CSI volume's name as listed in a Node's volumesAttached and volumesInUse."""
     return f"{CSI_PLUGIN}/{driver}^{handle}"
 
 
 def attachment_name(driver: str, handle: str, node: str) -> str:
-    """Of the VolumeAttachment."""
+    """Return the name of the VolumeAttachment for a volume on a node."""
     return "csi-" + hashlib.sha256(f"{handle}{driver}{node}".encode()).hexdigest()
 
 
 def needs_attachment(driver: JsonObject | None) -> bool:
-    """By a CSIDriver; volumes of a driver that has none are attached."""
+    """Return whether a CSIDriver's volumes must be attached. They must if there is no CSIDriver object."""
     return driver is None or meta.spec(driver).get("attachRequired") is not False
 
 
@@ -205,17 +205,20 @@ def ephemeral_claim_name(pod: JsonObject, volume: JsonObject) -> str:
 
 
 def growth_state(claim: JsonObject) -> str:
-    """Such as NodeResizePending; empty while it does not grow, or its resizer does not tell."""
+    """Return a PVC's resize status, such as NodeResizePending, or "" if none is in progress or reported."""
     return str((meta.status(claim).get("allocatedResourceStatuses") or {}).get("storage") or "")
 
 
 def allocated_size(claim: JsonObject) -> str:
-    """To which the resizer grows its volume; empty if that does not tell."""
+    """Return the size that the resizer is expanding a PVC's volume to, or "" if it does not report one."""
     return str((meta.status(claim).get("allocatedResources") or {}).get("storage") or "")
 
 
 def used_volumes(pod: JsonObject) -> list[JsonObject]:
-    """Those that a container mounts or maps. A node leaves the others alone, so what they name need not exist."""
+    """Return the pod's volumes that a container mounts or uses as a device.
+
+    The kubelet ignores the others, so the objects that they refer to need not exist.
+    """
     spec = meta.spec(pod)
     names = {
         entry.get("name")
@@ -228,7 +231,7 @@ def used_volumes(pod: JsonObject) -> list[JsonObject]:
 
 
 def pod_claim_name(pod: JsonObject, volume: JsonObject) -> str | None:
-    """The claim that one of a pod's volumes stands for; None for every other source."""
+    """Return the name of the PVC behind a PVC or ephemeral pod volume, or None for other sources."""
     named = volume.get("persistentVolumeClaim")
     if isinstance(named, dict):
         return str(named.get("claimName", ""))
@@ -236,18 +239,18 @@ def pod_claim_name(pod: JsonObject, volume: JsonObject) -> str | None:
 
 
 def pod_claim_names(pod: JsonObject) -> list[str]:
-    """Of every volume that stands for one, in order."""
+    """Return the names of all the PVCs that a pod uses, in volume order."""
     found = (pod_claim_name(pod, volume) for volume in meta.spec(pod).get("volumes") or ())
     return [name for name in found if name]
 
 
 def pod_claim_keys(pod: JsonObject) -> list[str]:
-    """The same as `namespace/name`."""
+    """Return the `namespace/name` keys of all the PVCs that a pod uses."""
     return [f"{meta.namespace(pod)}/{name}" for name in pod_claim_names(pod)]
 
 
 def is_owned_by(claim: JsonObject, pod: JsonObject) -> bool:
-    """Whether an ephemeral volume's claim was made for this pod, and for no other of the same name."""
+    """Return whether an ephemeral volume's PVC was created for this pod and not for another of the same name."""
     return any(
         owner.get("controller") and owner.get("uid") == meta.uid(pod) for owner in meta.owner_references(claim)
     )
@@ -255,7 +258,7 @@ def is_owned_by(claim: JsonObject, pod: JsonObject) -> bool:
 
 SELECTED_NODE_FIELD: Final = "argosy.io/selected-node"
 NODE_FIELD: Final = "argosy.io/node"
-"""Field selector labels (of claims, of volumes) by which a node's provisioner sees what is its own alone."""
+"""Field selectors, for PVCs and PVs respectively, that let a node's provisioner watch only its own objects."""
 HOSTNAME: Final = "kubernetes.io/hostname"
 
 
@@ -264,13 +267,13 @@ def selected_node(claim: JsonObject) -> str:
 
 
 def local_affinity(node: str) -> JsonObject:
-    """The node affinity of a volume that is on one node's disk."""
+    """Return the node affinity of a volume on the given node's disk."""
     expression = {"key": HOSTNAME, "operator": "In", "values": [node]}
     return {"required": {"nodeSelectorTerms": [{"matchExpressions": [expression]}]}}
 
 
 def local_node(volume: JsonObject) -> str:
-    """The node that made a volume on its disk; empty for volumes of any other kind."""
+    """Return the node that provisioned a local-path PV on its disk, or "" for any other PV."""
     if meta.annotations(volume).get(PROVISIONED_BY) != LOCAL_PATH_PROVISIONER:
         return ""
     try:

@@ -1,4 +1,4 @@
-"""Points in time as the API writes them, RFC 3339 in UTC, from and to Unix seconds."""
+"""Convert between Unix seconds and the API's timestamps (RFC 3339 in UTC)."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ _RFC3339 = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)"
 
 
 def rfc3339(seconds: float) -> str:
-    """Unix seconds as a metav1.Time: `2026-01-02T03:04:05Z`."""
+    """Format Unix seconds as a metav1.Time, such as `2026-01-02T03:04:05Z`."""
     return _rfc3339(int(seconds))
 
 
@@ -20,25 +20,25 @@ def _rfc3339(seconds: int) -> str:
 
 
 def rfc3339_micro(seconds: float) -> str:
-    """Unix seconds as a metav1.MicroTime: six decimals."""
+    """Format Unix seconds as a metav1.MicroTime, which has six decimal places."""
     whole = int(seconds // 1)
     more, micros = divmod(round((seconds - whole) * 1e6), 1_000_000)
     return f"{_rfc3339(whole + more)[:-1]}.{micros:06}Z"
 
 
 def utc_text(moment: datetime, *, micro: bool = False) -> str:
-    """A moment in UTC as a metav1.Time, or as a metav1.MicroTime."""
+    """Format a UTC datetime as a metav1.Time or, with `micro`, as a metav1.MicroTime."""
     return moment.replace(tzinfo=None).isoformat(timespec="microseconds" if micro else "seconds") + "Z"
 
 
 def go_text(seconds: float) -> str:
-    """Unix seconds as Go prints a time: some of upstream's annotations hold that."""
+    """Format Unix seconds in Go's default time format, which some upstream annotations use."""
     text = datetime.fromtimestamp(seconds, UTC).replace(tzinfo=None).isoformat(" ", "microseconds")
     return f"{text}000 +0000 UTC"
 
 
 def parse_rfc3339(text: str) -> float:
-    """Unix seconds of a metav1.Time or MicroTime. Raises ValueError."""
+    """Parse a metav1.Time or MicroTime into Unix seconds. Raises ValueError if it is invalid."""
     if _RFC3339.fullmatch(text) is None:
         raise ValueError(f"no time of RFC 3339: {text!r}")
     return datetime.fromisoformat(text).timestamp()

@@ -1,7 +1,7 @@
-"""The one name for "a Kubernetes object as decoded JSON".
+"""The type alias for a Kubernetes object as decoded JSON.
 
-Objects are plain dicts and are never mutated once shared (put into a cache, handed to a handler). Code that
-changes one copies it first (`argosy.objects.meta.copy`).
+Objects are plain dicts and must not be modified once shared (stored in a cache or passed to a handler). To change
+one, copy it first with `argosy.objects.meta.copy`.
 """
 
 from __future__ import annotations
@@ -9,4 +9,4 @@ from __future__ import annotations
 from typing import Any
 
 JsonObject = dict[str, Any]
-"""A decoded JSON object. `Any` is honest here: the schema is checked at the API server's edge, not by mypy."""
+"""A decoded JSON object. Values are `Any` because the API server checks the schema, not mypy."""

@@ -1,1 +1,1 @@
-"""What changes the size of things by itself: pods (HPA), requests (VPA), nodes."""
+"""The autoscalers: horizontal (HPA), vertical (VPA), event-driven (KEDA) and node (Cluster Autoscaler)."""

@@ -1,4 +1,4 @@
-"""The autoscalers' process: `python -m control_plane.autoscaler --api-servers …`."""
+"""The entry point of the autoscaler process: `python -m control_plane.autoscaler --api-servers …`."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def main() -> int:
 
 
 async def _try_provider(options: Config, host: Host) -> None:
-    """A wrong flag or file is told at the start, not when this replica comes to lead."""
+    """Open the node provider once, so that a bad flag or file fails at startup and not on becoming leader."""
     provider = open_provider(options, host)
     await provider.close()
     if "price" in options.expander and not isinstance(provider, Prices):
@@ -56,7 +56,11 @@ async def _run(options: Config, host: Host) -> None:
 
 
 async def _lead_and_serve(manager: AutoscalerManager, options: Config, host: Host) -> None:
-    """Every replica serves: the autoscaler that asks has its own election."""
+    """Run the autoscalers and the externalgrpc provider service.
+
+    Every replica serves, whether or not it is the leader, because the calling autoscaler runs its own leader
+    election.
+    """
     from argosy.control_plane.autoscaler.nodes.externalgrpc.service import serve
 
     tls = Tls.load(options.externalgrpc_ca, options.externalgrpc_certificate, options.externalgrpc_key)

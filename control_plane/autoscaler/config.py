@@ -1,4 +1,4 @@
-"""The autoscalers' flags. Those that upstream has carry its names and defaults; times are seconds."""
+"""The autoscalers' command-line flags. Names and defaults follow upstream where it has them; times are seconds."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from argosy.daemon.flags import option
 
 @dataclass(frozen=True)
 class Config(Settings):
-    """Those of the node autoscaler are in `Settings`."""
+    """All flags of the autoscaler process. The node autoscaler's flags are inherited from `Settings`."""
 
     api_servers: tuple[str, ...] = option(help="API servers' gRPC addresses, host:port,…")
     ca: str = option("", "PEM file of the cluster's certificate authority")
@@ -66,7 +66,7 @@ class Config(Settings):
     )
 
     def validate(self) -> None:
-        """Raises ValueError naming the flag."""
+        """Validate the flags. Raises ValueError naming the first invalid one."""
         super().validate()
         if self.horizontal_pod_autoscaler_sync_period <= 0:
             raise ValueError("--horizontal-pod-autoscaler-sync-period must be positive")

@@ -1,4 +1,4 @@
-"""What the definitions of the autoscalers' own kinds have in common. Pure."""
+"""Helpers that build the CRDs which the autoscalers install."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from argosy.objects.types import JsonObject
 
 
 def column(name: str, path: str, kind: str = "string", priority: int = 0) -> JsonObject:
-    """What `kubectl get` shows; with a priority only `-o wide`."""
+    """Build a printer column for `kubectl get`. One with a non-zero priority is shown only with `-o wide`."""
     found: JsonObject = {"name": name, "jsonPath": path, "type": kind}
     return {**found, "priority": priority} if priority else found
 
@@ -24,7 +24,7 @@ def definition(
     scope: str = "Namespaced",
     metadata: JsonObject | None = None,
 ) -> JsonObject:
-    """A CustomResourceDefinition with one version and a status. `metadata` is added to its name."""
+    """Build a CRD with one version and a status subresource. `metadata` is merged into the CRD's metadata."""
     plural = f"{kind.lower()}s"
     return {
         "apiVersion": "apiextensions.k8s.io/v1",

@@ -1,1 +1,1 @@
-"""Node groups of AWS, Google Cloud and Azure for the node autoscaler, each through its own library."""
+"""Node group providers for AWS, Google Cloud and Azure, each built on that cloud's SDK."""

@@ -1,4 +1,4 @@
-"""EC2 Auto Scaling groups, through boto3. Upstream: cluster-autoscaler/cloudprovider/aws."""
+"""Scale EC2 Auto Scaling groups through boto3. Upstream: cluster-autoscaler/cloudprovider/aws."""
 
 from __future__ import annotations
 
@@ -24,18 +24,19 @@ _STATES: Final = {
     "Terminating": InstanceState.DELETING,
     "Terminated": InstanceState.DELETING,
 }
-"""By lifecycle state, up to its colon. Any other state counts as running: an instance that seemed to be missing would
-let the group shrink without a drain."""
+"""Maps a lifecycle state (the part before any colon) to an instance state. Other states count as running, because an
+instance that appeared to be missing would let the group shrink without a drain.
+"""
 _OUTSIDE: Final = ("EnteringStandby", "Standby", "Detaching", "Detached", "Warmed")
 """Lifecycle states of instances that are not part of the desired capacity."""
 _FAILED: Final = ("Failed", "Cancelled")
 _NO_LAUNCH: Final = ("Terminating", "Detaching", "Moving")
-"""An activity has no type, so these first words of its description tell that it is not a launch."""
+"""Activities have no type field, so those that are not launches are recognized by these description prefixes."""
 _BUSY: Final = ("Throttling", "RequestLimitExceeded", "ScalingActivityInProgress", "ResourceContention")
 
 
 def open_provider(config: Config, host: Host) -> CloudProvider:
-    """Raises ValueError."""
+    """Create the AWS provider. Raises ValueError if the flags or the cloud config are invalid."""
     values = settings.load(config, "aws", ("region",))
     if not values["region"]:
         raise ValueError("--cloud-provider aws needs a --cloud-config with a line such as `region: eu-west-1`")
@@ -47,19 +48,19 @@ def open_provider(config: Config, host: Host) -> CloudProvider:
 
 
 class AutoScalingGroups:
-    """A `Cloud`."""
+    """The `Cloud` implementation for EC2 Auto Scaling groups."""
 
     gpu_label = "k8s.amazonaws.com/accelerator"
 
     def __init__(self, region: str, endpoint: str, named: Sequence[NamedGroup], tags: Mapping[str, str]) -> None:
-        """A group is discovered by having all `tags`; an empty value stands for any."""
+        """Manage the `named` groups and those that have all `tags`. An empty tag value matches any value."""
         self._region = region
         self._endpoint = endpoint
         self._named = {group.name: group for group in named}
         self._tags = tags
         self._hardware: dict[str, Hardware] = {}
         self._old_launch: dict[str, str] = {}
-        """By group, the id of the last launch before the latest scale-up. Its failure says nothing about now."""
+        """For each group, the ID of the last launch before the latest scale-up. A failure of that launch is stale."""
 
     @functools.cached_property
     def _scaling(self) -> Any:
@@ -75,7 +76,7 @@ class AutoScalingGroups:
 
         session = boto3.Session(region_name=self._region)
         if session.get_credentials() is None:
-            # A client that is made without them would never look again.
+            # A client created without credentials would never look for them again.
             raise ProviderError("no credentials for AWS: give this machine a role, or keys in --cloud-config")
         limits = botocore.config.Config(connect_timeout=5, read_timeout=TIMEOUT_S, retries={"mode": "standard"})
         return session.client(service, endpoint_url=self._endpoint or None, config=limits)
@@ -127,7 +128,7 @@ class AutoScalingGroups:
             return None
         if last["ActivityId"] == self._old_launch.get(group.name):
             return None
-        # An activity has words only, no code.
+        # Activities have only a message and no error code.
         message = last.get("StatusMessage") or last.get("Description", "")
         if re.search(r"(?i)limit ?exceeded|CountExceeded|count exceeded|vCPU limit|quota", message):
             return Failure(ErrorClass.QUOTA_EXCEEDED, "QuotaExceeded", message)

@@ -1,6 +1,6 @@
-"""Azure's virtual machine scale sets of one resource group, through azure-mgmt-compute.
+"""Scale the Azure virtual machine scale sets of one resource group through azure-mgmt-compute.
 
-Azure ignores the letter case of names; here they are in lower case. Upstream: cluster-autoscaler/cloudprovider/azure.
+Azure names are case-insensitive, so this module lowercases them. Upstream: cluster-autoscaler/cloudprovider/azure.
 """
 
 from __future__ import annotations
@@ -23,13 +23,15 @@ from argosy.instance_metadata import azure_placement, azure_provider_id
 from argosy.objects.types import JsonObject
 
 _LIMITS: Final = {"connection_timeout": 5, "read_timeout": TIMEOUT_S, "retry_total": 0}
-"""The library would sleep for as long as a throttled answer says, which can be many minutes; the next scan asks."""
+"""SDK retries are off because they obey a throttled response's delay, which can be many minutes. The next scan
+retries instead.
+"""
 _STATES: Final = {"creating": InstanceState.CREATING, "deleting": InstanceState.DELETING}
 _EXAMPLE: Final = "label:KEY=VALUE,min=0,max=10"
 
 
 def open_provider(config: Config, host: Host) -> CloudProvider:
-    """Raises ValueError."""
+    """Create the Azure provider. Raises ValueError if the flags or the cloud config are invalid."""
     values = settings.load(config, "azure", ("subscriptionId", "resourceGroup"))
     if not values["subscriptionId"] or not values["resourceGroup"]:
         raise ValueError("--cloud-provider azure needs a --cloud-config with subscriptionId and resourceGroup")
@@ -45,7 +47,7 @@ def open_provider(config: Config, host: Host) -> CloudProvider:
 
 
 class ScaleSets:
-    """A `Cloud`."""
+    """The `Cloud` implementation for Azure virtual machine scale sets."""
 
     gpu_label = "kubernetes.azure.com/accelerator"
 
@@ -56,7 +58,7 @@ class ScaleSets:
         tags: Mapping[str, str],
         sizes: Mapping[str, str],
     ) -> None:
-        """A set is discovered by having all `tags`; `sizes` are `min` and `max` of one that has no such tags."""
+        """Manage the `named` scale sets and those with all `tags`. `sizes` has defaults for the min and max tags."""
         self._subscription = values["subscriptionId"]
         self._resource_group = values["resourceGroup"]
         self._endpoint = values["endpoint"].rstrip("/")
@@ -65,7 +67,7 @@ class ScaleSets:
         self._sizes = sizes
         self._hardware = functools.cache(self._list_hardware)
         self._growing: dict[str, Any] = {}
-        """By set, what follows its last growth, which takes until the machines are there."""
+        """For each scale set, the poller of its last scale-up, which finishes when the machines exist."""
 
     @functools.cached_property
     def _client(self) -> Any:
@@ -73,7 +75,8 @@ class ScaleSets:
         from azure.mgmt.compute import ComputeManagementClient
 
         logging.getLogger("azure").setLevel(logging.WARNING)
-        # Another cloud than the public one has its own audience, and the public one does not vouch for its authority.
+        # A non-public Azure cloud has its own token audience, and public instance discovery does not know its
+        # authority.
         other = {"base_url": self._endpoint, "credential_scopes": [f"{self._endpoint}/.default"]}
         credential = DefaultAzureCredential(disable_instance_discovery=bool(self._endpoint), **_LIMITS)
         return ComputeManagementClient(credential, self._subscription, **(other if self._endpoint else {}), **_LIMITS)
@@ -123,7 +126,7 @@ class ScaleSets:
         if hardware is None:
             raise ValueError(f"its size {size} is not offered in {raw['location']}")
         disk = raw["properties"].get("virtualMachineProfile", {}).get("storageProfile", {}).get("osDisk", {})
-        # A tag's name cannot have a slash.
+        # Azure tag names cannot contain a slash, so `_` stands for `/` and `~2` for `_`.
         tags = {key.replace("_", "/").replace("~2", "_"): value for key, value in (raw.get("tags") or {}).items()}
         return template.build(
             azure_placement(size, raw["location"], min(raw.get("zones") or [""])),
@@ -196,7 +199,7 @@ def _instance(raw: JsonObject, is_spot: bool) -> Instance:
     statuses = {item.get("code", ""): item for item in own.get("instanceView", {}).get("statuses", ())}
     provisioning = own.get("provisioningState", "").lower()
     state = _STATES.get(provisioning, InstanceState.RUNNING)
-    # An update that fails leaves this state, too, on a machine that works.
+    # A failed update also leaves this state on a working machine, so check the power state too.
     if provisioning == "failed" and "PowerState/running" not in statuses:
         code = next((code for code in statuses if code.startswith("ProvisioningState/failed/")), "ProvisioningFailed")
         message = statuses.get(code, {}).get("message", "Azure failed to provision the machine")

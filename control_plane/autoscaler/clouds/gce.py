@@ -1,6 +1,6 @@
-"""Compute Engine's managed instance groups, through google-cloud-compute.
+"""Scale Compute Engine managed instance groups through google-cloud-compute.
 
-A group is called `ZONE/NAME`. Upstream: cluster-autoscaler/cloudprovider/gce.
+Groups are named `ZONE/NAME`. Upstream: cluster-autoscaler/cloudprovider/gce.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from argosy.instance_metadata import gce_placement, gce_provider_id
 from argosy.objects.types import JsonObject
 
 _LIMITS: Final = {"retry": None, "timeout": TIMEOUT_S}
-"""The library would try again for ten minutes; the next scan does."""
+"""SDK retries are off because they would go on for ten minutes. The next scan retries instead."""
 _STATES: Final = {
     **dict.fromkeys(("CREATING", "RECREATING", "CREATING_WITHOUT_RETRIES"), InstanceState.CREATING),
     **dict.fromkeys(("DELETING", "ABANDONING"), InstanceState.DELETING),
@@ -43,7 +43,7 @@ class Discovery:
 
 
 def open_provider(config: Config, host: Host) -> CloudProvider:
-    """Raises ValueError."""
+    """Create the GCE provider. Raises ValueError if the flags or the cloud config are invalid."""
     values = settings.load(config, "gcp", ("project",))
     project = values["project"]
     if not project:
@@ -74,7 +74,7 @@ def _discovery(spec: str) -> Discovery:
 
 
 class ManagedInstanceGroups:
-    """A `Cloud`."""
+    """The `Cloud` implementation for Compute Engine managed instance groups."""
 
     gpu_label = "cloud.google.com/gke-accelerator"
 
@@ -125,7 +125,7 @@ class ManagedInstanceGroups:
         return found
 
     def failure(self, group: Found, missing: int) -> Failure | None:
-        """Every launch has its instance in the list."""
+        """Return None, because GCE lists an instance for every launch, even a failed one."""
         return None
 
     def template(self, group: Found) -> Template:
@@ -160,7 +160,7 @@ class ManagedInstanceGroups:
         self._wait(group, self._client("InstanceGroupManagers").delete_instances_unary(request, **_LIMITS))
 
     def _wait(self, group: Found, operation: Any) -> None:
-        """Until the group has its new target; the machines follow later."""
+        """Wait for the operation that sets the group's target size. The machines are created or deleted later."""
         if operation.status.name != "DONE":
             request = {"project": self._project, "zone": self._address(group)["zone"], "operation": operation.name}
             operation = self._client("ZoneOperations").wait(request, **_LIMITS)
@@ -190,7 +190,7 @@ class ManagedInstanceGroups:
 
 
 def _plain(message: Any) -> JsonObject:
-    """As the REST reference has it."""
+    """Convert an SDK message to the JSON form that the REST reference documents."""
     found: JsonObject = json.loads(type(message).to_json(message))
     return found
 
@@ -217,7 +217,7 @@ def _failure(code: str, message: str) -> Failure:
 
 
 def _hints(kube_env: str) -> Hints:
-    """Of the template's metadata `kube-env`. Raises ValueError."""
+    """Read node hints from an instance template's `kube-env` metadata. Raises ValueError if it is malformed."""
     try:
         variables = yaml_io.load(kube_env, as_written=True) or {}
         own = _pairs(variables.get("AUTOSCALER_ENV_VARS") or "", ";")

@@ -1,7 +1,7 @@
-"""A `NodeProvider` over a cloud's blocking library: what is the same in all clouds.
+"""The cloud-independent part of a `NodeProvider` built on a blocking cloud SDK.
 
-Calls run in a thread, one at a time. Clouds throttle, so a look is kept for several scans while nothing comes or
-goes; a change is never based on what is kept.
+SDK calls run in a thread, one at a time. Clouds rate-limit their APIs, so the group state is cached for several scans
+while no instances are being created or deleted. Changes are always based on fresh state.
 """
 
 from __future__ import annotations
@@ -27,25 +27,25 @@ from argosy.objects.types import JsonObject
 
 T = TypeVar("T")
 KEPT_SCANS: Final = 6
-"""Upstream's minute, with its scan interval."""
+"""How many scans the cache lasts. At the default scan interval this is one minute, as upstream."""
 TIMEOUT_S: Final = 20.0
-"""Of one request to a cloud."""
+"""The timeout of one cloud API request."""
 PLACEHOLDER: Final = "placeholder:"
-"""Begins the name of an instance that stands for a launch that failed without leaving one."""
+"""The name prefix of a placeholder instance, which represents a failed launch that left no real instance."""
 
 
 @dataclass(frozen=True)
 class Found:
-    """A group as its cloud lists it."""
+    """A node group as listed by the cloud API."""
 
     name: str
     min_size: int
     max_size: int
     target_size: int
     raw: JsonObject
-    """The cloud's own description."""
+    """The cloud API's raw description of the group."""
     problem: str = ""
-    """Why it cannot be scaled."""
+    """The reason why the group cannot be scaled, or empty if it can."""
 
     @staticmethod
     def missing(name: str, where: str) -> Found:
@@ -54,7 +54,7 @@ class Found:
 
 @dataclass(frozen=True)
 class Failure:
-    """Why a machine could not be made."""
+    """The reason why a machine could not be created."""
 
     error_class: ErrorClass
     code: str
@@ -65,28 +65,28 @@ class Failure:
 
 
 class Cloud(Protocol):
-    """Every method blocks, and raises what its library raises."""
+    """The operations that each cloud implements. All methods block and let the SDK's exceptions propagate."""
 
     gpu_label: str
 
     def find(self) -> list[Found]:
-        """The groups that are named or discovered."""
+        """Return the node groups that are configured by name or auto-discovered."""
 
     def instances(self, group: Found) -> list[Instance]: ...
 
     def failure(self, group: Found, missing: int) -> Failure | None:
-        """Of a launch that left no instance to tell of it. `missing`: by how much the target is above them."""
+        """Return the failure of a launch that left no instance, if any. `missing` is target size minus instances."""
 
     def template(self, group: Found) -> Template:
-        """Raises ValueError for what the group's owner must mend."""
+        """Return the template for the group's new nodes. Raises ValueError if the group is misconfigured."""
 
     def resize(self, group: Found, size: int) -> None: ...
 
     def delete(self, group: Found, instances: Sequence[Instance]) -> None:
-        """Lowers the target, too."""
+        """Delete the instances and lower the group's target size accordingly."""
 
     def is_gone(self, provider_id: str) -> bool:
-        """False also for what is not of this cloud, or not of the part of it that can be seen."""
+        """Return whether the machine no longer exists. False if the ID is outside the configured cloud scope."""
 
     def explain(self, error: Exception) -> ProviderError: ...
 
@@ -103,7 +103,7 @@ class _Seen:
 
 
 class CloudProvider:
-    """Every method raises ProviderError."""
+    """A `NodeProvider` backed by a `Cloud`. All failures are raised as ProviderError."""
 
     def __init__(self, cloud: Cloud, clock: Clock, scan_interval_s: float) -> None:
         self._cloud = cloud
@@ -113,9 +113,9 @@ class CloudProvider:
         self._seen: dict[str, _Seen] = {}
         self._good_until_s = float("-inf")
         self._is_changed = True
-        """Since the last look, by this provider."""
+        """True if this provider has changed a group since the cache was last refreshed."""
         self._templates: dict[str, tuple[float, Template]] = {}
-        """With until when each is kept."""
+        """The cached template of each group, with its expiry time."""
 
     async def refresh(self) -> None:
         if self._is_changed or self._clock.monotonic() >= self._good_until_s:
@@ -143,7 +143,7 @@ class CloudProvider:
         return await self._call(lambda: self._cloud.is_gone(provider_id))
 
     async def close(self) -> None:
-        """The libraries' connections end with their clients."""
+        """Do nothing: the SDKs' connections close when their clients are discarded."""
 
     async def _current(self) -> dict[str, _Seen]:
         if self._is_changed:
@@ -154,7 +154,7 @@ class CloudProvider:
         async with self._turn:
             try:
                 return await asyncio.to_thread(work)
-            except Exception as error:  # each library has its own, and those of the libraries below it
+            except Exception as error:  # Each SDK, and each library beneath it, has its own exception types.
                 raise self._explain(error) from None
 
     def _explain(self, error: Exception) -> ProviderError:
@@ -170,7 +170,11 @@ class CloudProvider:
         self._seen, self._is_changed = seen, False
 
     def _describe(self, found: Found) -> _Seen:
-        """What is wrong with one group does not hold up the others; throttling does."""
+        """Fetch a group's instances and template.
+
+        An error is recorded as the group's problem so that other groups keep working. Throttling and other transient
+        errors are raised instead.
+        """
         instances: list[Instance] = []
         template, problem = None, found.problem
         if not problem:
@@ -201,7 +205,7 @@ class CloudProvider:
         return kept[1]
 
     def _to_change(self, name: str, count: int) -> Found:
-        """As it is now: somebody else may have changed its size."""
+        """Fetch a group's current state before changing it, since another client may have resized it."""
         if count <= 0:
             raise ProviderError(f"node group {name} cannot be changed by {count} nodes")
         self._is_changed = True
@@ -217,7 +221,7 @@ class CloudProvider:
         self._cloud.resize(found, size)
 
     def _decrease(self, found: Found, count: int) -> None:
-        """The cloud would pick machines to end if the target fell below their number."""
+        """Lower the target size, but never below the instance count, or the cloud would pick machines to delete."""
         if count > _missing(found, self._cloud.instances(found)):
             raise ProviderError(f"the target of {found.name} cannot fall by {count}: its machines have come")
         self._cloud.resize(found, found.target_size - count)

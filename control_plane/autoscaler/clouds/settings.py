@@ -1,7 +1,7 @@
-"""What all clouds are told: the file of `--cloud-config`, and the pairs of `--node-group-auto-discovery`.
+"""Parse the settings common to all clouds: the `--cloud-config` file and `--node-group-auto-discovery`.
 
-Credentials are left to each library's own rules. A cluster's processes do not inherit the shell's variables, and
-would lose them at a reboot, so the file has those under `environment`.
+Each SDK finds credentials in its usual way. Cluster processes do not inherit the shell's environment variables, and
+would lose them on reboot, so the file can set them under `environment`.
 """
 
 from __future__ import annotations
@@ -18,7 +18,10 @@ from argosy.wire.http import parse_url
 
 
 def load(config: Config, extra_name: str, keys: Sequence[str]) -> dict[str, str]:
-    """The file's `keys` and its `endpoint`, empty where absent. Sets its `environment`. Raises ValueError."""
+    """Read `keys` and `endpoint` from the cloud config ("" if absent), and export its `environment`.
+
+    Raises ValueError if the flags or the file are invalid.
+    """
     extra.check_cloud(extra_name)
     if not config.nodes and not config.node_group_auto_discovery:
         raise ValueError(f"--cloud-provider {config.cloud_provider} needs --nodes or --node-group-auto-discovery")
@@ -44,12 +47,12 @@ def load(config: Config, extra_name: str, keys: Sequence[str]) -> dict[str, str]
 
 def _read(path: str, where: str) -> dict[str, Any]:
     try:
-        # Every value stays text as it is written: `true` and `0123` are what a variable is to hold.
+        # Keep every value as written, so that `true` and `0123` reach environment variables unchanged.
         found = yaml_io.load(Path(path).read_bytes(), as_written=True)
     except OSError as error:
         raise ValueError(f"{where}: {error.strerror}") from None
     except yaml_io.YamlError as error:
-        # Without the line's text, which may be a secret.
+        # Do not quote the line, which may contain a secret.
         raise ValueError(
             f"{where}: {f'line {error.line}' if error.line else 'it'} is neither YAML nor JSON"
         ) from None
@@ -67,7 +70,7 @@ def _without_nulls(values: dict[str, Any]) -> dict[str, Any]:
 
 
 def pairs(spec: str, prefix: str, example: str) -> dict[str, str]:
-    """Of `PREFIX` and `KEY=VALUE,KEY,…`. Raises ValueError."""
+    """Parse an auto-discovery spec: `prefix`, then `KEY=VALUE,KEY,…`. Raises ValueError if it is malformed."""
     items = [item.partition("=") for item in spec.strip().removeprefix(prefix).split(",") if item.strip()]
     found = {key.strip(): value.strip() for key, _, value in items}
     if not spec.strip().startswith(prefix) or not found or "" in found:
@@ -76,7 +79,7 @@ def pairs(spec: str, prefix: str, example: str) -> dict[str, str]:
 
 
 def size(text: str, what: str) -> int:
-    """Raises ValueError."""
+    """Parse a node group size. Raises ValueError, naming `what`, unless it is an integer from 0 to MAX_SIZE."""
     if not text.strip().isdecimal() or int(text) > MAX_SIZE:
         raise ValueError(f"{what} must be a number of machines, not {text!r}")
     return int(text)

@@ -1,7 +1,7 @@
-"""What a new node of a group will be like, known before the group has one: from its kind of machine, and from the
-labels, taints, resources and options that its owner wrote on the group. Pure.
+"""Build a template of a group's future nodes, so that the group can be scaled up from zero.
 
-The names are upstream's (cluster-autoscaler/cloudprovider/*/README.md).
+The template comes from the machine type and from the labels, taints, resources and options that are set on the group.
+The tag names are upstream's (cluster-autoscaler/cloudprovider/*/README.md).
 """
 
 from __future__ import annotations
@@ -26,18 +26,18 @@ class Hardware:
     memory_bytes: int
     is_arm: bool = False
     gpus: int = 0
-    """NVIDIA's."""
+    """The number of NVIDIA GPUs."""
     disk_bytes: int = 0
-    """0: not known."""
+    """The boot disk size, or 0 if unknown."""
 
 
 @dataclass(frozen=True)
 class Hints:
-    """As they were written."""
+    """The labels, taints, resources and options that are set on a group, as unparsed strings."""
 
     labels: dict[str, str] = field(default_factory=dict)
     taints: dict[str, str] = field(default_factory=dict)
-    """`VALUE:EFFECT` by key."""
+    """Maps each taint key to `VALUE:EFFECT`."""
     resources: dict[str, str] = field(default_factory=dict)
     options: dict[str, str] = field(default_factory=dict)
 
@@ -49,7 +49,7 @@ class Template:
 
 
 def hints_of_tags(tags: Mapping[str, str]) -> Hints:
-    """Raises ValueError."""
+    """Collect the hints from a group's node-template tags. Raises ValueError if such a tag is malformed."""
     hints = Hints()
     kinds = {
         "label": hints.labels,
@@ -67,7 +67,7 @@ def hints_of_tags(tags: Mapping[str, str]) -> Hints:
 
 
 def build(placement: Placement, hardware: Hardware, hints: Hints) -> Template:
-    """Raises ValueError for a hint that cannot be."""
+    """Build the template Node and the group's options. Raises ValueError if a hint is invalid."""
     arch = "arm64" if hardware.is_arm else "amd64"
     labels = {
         **{f"{domain}/os": "linux" for domain in ("kubernetes.io", "beta.kubernetes.io")},
@@ -136,7 +136,7 @@ _OPTIONS: Final[dict[str, Callable[[str], Any]]] = {
 
 
 def _options(given: Mapping[str, str]) -> GroupOptions:
-    """An option is called as its flag is, without the dashes."""
+    """Parse per-group options. Each is named like its command-line flag, without the dashes."""
     fields = {name.replace("_", ""): name for name in _OPTIONS}
     found = {}
     for key, text in given.items():

@@ -1,1 +1,1 @@
-"""The event-driven scaler: replicas and Jobs by queues, queries and schedules, from and to zero (as KEDA does)."""
+"""Event-driven autoscaling, like KEDA: scale workloads and Jobs, down to zero, on queues, queries and schedules."""

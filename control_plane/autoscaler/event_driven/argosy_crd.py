@@ -1,7 +1,7 @@
-"""The event-driven scaler's kind: the CustomResourceDefinition of ScaledObject. Pure.
+"""The CRD of Argosy's own ScaledObject kind (scaling.argosy.io).
 
-Its fields are those of KEDA's ScaledObject as far as they are served; what is not is refused by the schema's enums
-and by `triggers.parse`, never ignored.
+Its fields are a subset of KEDA's ScaledObject. Unsupported settings are rejected by the schema's enums or by
+`triggers.parse`, never ignored.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ _CONDITION: Final[JsonObject] = {
 
 
 def _holder(name: str, schema: JsonObject) -> JsonObject:
-    """An object with one field, made where it is left out so that the field's default counts."""
+    """Return the schema of an object with one field. It defaults to {} so that the field's own default applies."""
     return {"type": "object", "properties": {name: schema}, "default": {}}
 
 

@@ -1,8 +1,8 @@
-"""KEDA's kinds: CustomResourceDefinitions of keda.sh/v1alpha1. Pure.
+"""The CRDs of KEDA's API group, keda.sh/v1alpha1.
 
-Fields and columns are KEDA's own (kedacore/keda `config/crd/bases`), so that its manifests apply, and so that its own
-definitions can take the place of these: nothing is defaulted here that is not defaulted there. What is not served is
-taken by the schema and refused by name in the object's condition Ready.
+Fields and printer columns follow kedacore/keda `config/crd/bases`, so that KEDA manifests apply unchanged and KEDA's
+own CRDs can replace these. For that reason nothing has a default here that has none there. The schema accepts
+unsupported settings; the controllers then reject them in the object's Ready condition, naming the field.
 """
 
 from __future__ import annotations
@@ -179,7 +179,8 @@ OTHER_SOURCES: Final = (
     "awsSecretManager", "azureKeyVault", "boundServiceAccountToken", "gcpSecretManager",
     "hashiCorpVault", "oauth2", "podIdentity",
 )  # fmt: skip
-"""Of a TriggerAuthentication: they are taken, and refused by the objects that use them."""
+"""Unsupported credential sources of a TriggerAuthentication. The schema accepts them, but objects that use one fail.
+"""
 _AUTHENTICATION: Final = _object(
     {
         "spec": _object(
@@ -218,8 +219,8 @@ _AUTHENTICATION_COLUMNS: Final = (
 
 
 _RELEASE: Final[JsonObject] = {
-    # Helm takes over only what says so. With these KEDA's chart, installed as its guide has it, puts its own
-    # definitions in the place of these instead of failing.
+    # Helm only adopts objects that carry this metadata. With it, KEDA's chart (installed as its guide describes)
+    # replaces these CRDs instead of failing.
     "labels": {"app.kubernetes.io/managed-by": "Helm"},
     "annotations": {"meta.helm.sh/release-name": "keda", "meta.helm.sh/release-namespace": "keda"},
 }

@@ -1,6 +1,7 @@
-"""What KEDA's two controllers share: its resources, and giving way to its own operator.
+"""Resource names shared by the two KEDA controllers, and detection of a real KEDA operator.
 
-The real KEDA may run beside: while its operator holds its lease, everything of its group is left to it.
+The real KEDA may be installed in the same cluster. While its operator holds its Lease, Argosy leaves all keda.sh
+objects to it.
 """
 
 from __future__ import annotations
@@ -21,15 +22,15 @@ AUTHENTICATIONS: Final = ResourceName(GROUP, VERSION, "triggerauthentications")
 CLUSTER_AUTHENTICATIONS: Final = ResourceName(GROUP, VERSION, "clustertriggerauthentications")
 OPERATOR: Final = "operator.keda.sh"
 OPERATORS: Final = ResourceName(*LEASES[:3], fields=f"metadata.name={OPERATOR}")
-"""The lease of KEDA's operator, in whatever namespace."""
+"""Selects the KEDA operator's leader election Lease in any namespace."""
 AWAY_AFTER_S: Final = 60.0
-"""An operator that has not renewed its lease for so long is gone; its own leases last 15 s."""
+"""The operator counts as gone if it has not renewed its Lease for this long. Its leases last 15 s."""
 BRIEFLY_S: Final = 0.5
-"""Until the cache shows what was written."""
+"""The requeue delay while waiting for the informer cache to show a write."""
 
 
 def is_there(operators: Informer, clock: Clock) -> bool:
-    """Whether the real KEDA is at work."""
+    """Return whether a real KEDA operator is running."""
     for lease in operators.list():
         spec = meta.spec(lease)
         try:

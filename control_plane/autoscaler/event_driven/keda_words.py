@@ -1,4 +1,4 @@
-"""What ScaledObjects and ScaledJobs have in common: KEDA's annotations, and parts of their status. Pure.
+"""KEDA annotations and status helpers shared by ScaledObjects and ScaledJobs.
 
 Reasons and messages are KEDA's (kedacore/keda `apis/keda/v1alpha1/condition_types.go`, `pkg/scaling/executor`).
 """
@@ -13,7 +13,7 @@ from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
 
 Said = tuple[str, bool | str, tuple[str, str]]
-"""A condition: its type, its status, and its reason with the message."""
+"""A condition to set, as (type, status, (reason, message))."""
 
 PAUSED: Final = "autoscaling.keda.sh/paused"
 TRIGGER_ERROR: Final = "TriggerError"
@@ -24,12 +24,12 @@ _NAMED_BY: Final = {"redis": "listName", "rabbitmq": "queueName", "kafka": "topi
 
 
 def is_set(annotations: Mapping[str, str], name: str) -> bool:
-    """What is no boolean counts as true, as there."""
+    """Return whether a boolean annotation is on. As in KEDA, a non-boolean value counts as true."""
     return name in annotations and annotations[name] not in FALSE
 
 
 def metric_names(triggers: Sequence[JsonObject]) -> list[str]:
-    """One of each trigger, after KEDA's pattern."""
+    """Return a metric name for each trigger, following KEDA's naming pattern."""
     result = []
     for index, trigger in enumerate(triggers):
         name = (trigger.get("metadata") or {}).get(_NAMED_BY.get(trigger["type"], ""), "")
@@ -39,7 +39,7 @@ def metric_names(triggers: Sequence[JsonObject]) -> list[str]:
 
 
 def described(triggers: Sequence[JsonObject]) -> JsonObject:
-    """What the columns show."""
+    """Return the status fields that list trigger types and authentications for the printer columns."""
     references = [trigger["authenticationRef"] for trigger in triggers if trigger.get("authenticationRef")]
     return {
         "triggersTypes": ",".join(dict.fromkeys(str(trigger["type"]) for trigger in triggers)),
@@ -55,7 +55,7 @@ def paused(item: JsonObject, kind: str, *, is_paused: bool) -> Said:
 
 
 def with_conditions(item: JsonObject, is_keda: bool, now: str, *new: Said) -> list[JsonObject]:
-    """The object's conditions with new ones. KEDA's have no time."""
+    """Return the object's conditions updated with `new`. KEDA's conditions have no lastTransitionTime."""
     current: list[JsonObject] = list(meta.status(item).get("conditions") or ())
     for type_, value, (reason, message) in new:
         made = conditions.make(type_, value, now, reason, message)
@@ -66,7 +66,7 @@ def with_conditions(item: JsonObject, is_keda: bool, now: str, *new: Said) -> li
 
 
 def refused_status(item: JsonObject, kind: str, is_keda: bool, why: tuple[str, str], now: str) -> JsonObject:
-    """It cannot do its work."""
+    """Return the status of an object that cannot be processed. `why` is the (reason, message) for Ready."""
     said: list[Said] = [("Ready", False, why)]
     if is_keda:
         said.append(("Active", "Unknown", ("UnknownState", f"{kind} check failed")))

@@ -1,1 +1,1 @@
-"""KEDA's ScaledJobs: a Job for each portion of work."""
+"""KEDA's ScaledJobs, which create a Job for each batch of pending work."""

@@ -1,4 +1,4 @@
-"""ScaledJob: asks its triggers, period by period, makes Jobs for the work they tell of, and clears old ones away."""
+"""The ScaledJob controller: poll the triggers, create Jobs for the work they report, and delete old Jobs."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ class ScaledJobController(Controller[Config]):
         return self.config.concurrent_scaled_object_syncs
 
     def _changed(self, old: JsonObject, new: JsonObject) -> None:
-        # Each look may make Jobs: its own writes of status must not bring the next.
+        # Each poll may create Jobs, so the controller's own status writes must not cause another one.
         if any(part(old) != part(new) for part in (meta.spec, meta.annotations)):
             self.enqueue(new)
 
@@ -83,7 +83,7 @@ class ScaledJobController(Controller[Config]):
             scaled = scaled_job_of(item)
         except TriggerError as error:
             await self._refuse(item, str(error))
-            return None  # Only a change of the object can help.
+            return None  # Do not requeue: only a change to the object can fix this.
         try:
             return await self._look(item, scaled)
         except TriggerError as error:
@@ -91,7 +91,10 @@ class ScaledJobController(Controller[Config]):
             return scaled.polling_s
 
     async def _look(self, item: JsonObject, scaled: ScaledJob) -> float | None:
-        """Gives seconds until the next. Raises TriggerError, ApiError."""
+        """Poll the triggers, create and clean up Jobs, and return the seconds until the next poll (None if paused).
+
+        Raises TriggerError if a trigger is invalid, and ApiError if a write fails.
+        """
         if scaled.is_paused:
             await self._write(item, {}, ("Ready", True, READY), words.paused(item, KIND, is_paused=True))
             return None
@@ -121,7 +124,10 @@ class ScaledJobController(Controller[Config]):
         return scaled.polling_s
 
     async def _rolled_out(self, item: JsonObject, scaled: ScaledJob) -> list[JsonObject]:
-        """Its Jobs, less those of an earlier spec that are deleted now. Raises ApiError."""
+        """Return the ScaledJob's Jobs, first deleting those of an older spec unless the rollout is gradual.
+
+        Raises ApiError if a deletion fails.
+        """
         jobs = [job for job in controlled_by(self._jobs, item) if not meta.is_deleting(job)]
         if scaled.is_gradual:
             return jobs
@@ -139,7 +145,7 @@ class ScaledJobController(Controller[Config]):
         return any(meta.status(pod).get("phase") in ("Running", "Succeeded") for pod in pods)
 
     async def _create(self, item: JsonObject, count: int) -> str:
-        """Up to the first that is refused; gives why it is."""
+        """Create `count` Jobs, stopping at the first failure. Return its message, or "" if all were created."""
         job, made, refusal = job_of(item), 0, ""
         try:
             while made < count:
@@ -153,7 +159,7 @@ class ScaledJobController(Controller[Config]):
         return refusal
 
     async def _delete(self, jobs: Sequence[JsonObject], propagation: str) -> None:
-        """Raises ApiError."""
+        """Delete the Jobs, ignoring those already gone or replaced. Raises ApiError on any other failure."""
         for job in jobs:
             try:
                 await self.writer(JOBS).delete(
@@ -198,7 +204,7 @@ class ScaledJobController(Controller[Config]):
 
 
 def _end_of(job: JsonObject) -> str:
-    """The condition that ended it; empty while it runs."""
+    """Return the condition that finished the Job (Complete or Failed), or "" if it has not finished."""
     return next((end for end in ENDS if conditions.is_true(job, end)), "")
 
 

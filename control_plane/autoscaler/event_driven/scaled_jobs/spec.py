@@ -1,7 +1,7 @@
-"""What a ScaledJob asks for, and the Job that is made of it. Pure.
+"""Parse a ScaledJob's spec and build the Jobs that it creates.
 
-Defaults, labels and annotations are KEDA's (`apis/keda/v1alpha1/scaledjob_types.go`, `pkg/scaling/executor`), so
-that its operator can take over.
+Defaults, labels and annotations are KEDA's (`apis/keda/v1alpha1/scaledjob_types.go`, `pkg/scaling/executor`), so that
+the real KEDA operator can take over.
 """
 
 from __future__ import annotations
@@ -30,18 +30,19 @@ class ScaledJob:
     polling_s: float
     strategy: Strategy
     pending_conditions: frozenset[str]
-    """What a pod must have for its Job to be under way; none: it must run."""
+    """The conditions that a pod needs for its Job to stop counting as pending. If empty, the pod must have started.
+    """
     history: dict[str, int]
-    """How many Jobs are kept, by the condition that ended them."""
+    """The number of finished Jobs to keep, by condition (Complete or Failed)."""
     is_gradual: bool
-    """Jobs of an earlier spec run to their end."""
+    """True if Jobs of an older spec run to completion instead of being deleted."""
     propagation: str
-    """With which they are deleted otherwise."""
+    """The propagation policy for deleting Jobs of an older spec."""
     is_paused: bool
 
 
 def scaled_job_of(item: JsonObject) -> ScaledJob:
-    """Raises TriggerError naming what cannot be."""
+    """Parse a ScaledJob. Raises TriggerError naming the field that is invalid or unsupported."""
     spec = meta.spec(item)
     _check_triggers(spec["triggers"])
     scaling, rollout = spec.get("scalingStrategy") or {}, spec.get("rollout") or {}
@@ -61,7 +62,7 @@ def scaled_job_of(item: JsonObject) -> ScaledJob:
 
 
 def _choice(name: str, given: object, *choices: str) -> str:
-    """The first is the default."""
+    """Validate an enum field and return its value, which defaults to the first choice."""
     if given and given not in choices:
         raise TriggerError(f"spec.{name}: {given!r} is not supported, only {', '.join(choices)}")
     return str(given or choices[0])

@@ -1,6 +1,6 @@
-"""How many Jobs one look at a ScaledJob makes. Pure.
+"""Compute how many Jobs a ScaledJob creates in one poll.
 
-The arithmetic is KEDA's (`pkg/scaling/scaledjob/metrics.go`, `pkg/scaling/executor/scale_jobs.go`).
+The formulas are KEDA's (`pkg/scaling/scaledjob/metrics.go`, `pkg/scaling/executor/scale_jobs.go`).
 """
 
 from __future__ import annotations
@@ -19,24 +19,24 @@ CALCULATIONS: Final = ("max", "min", "avg", "sum")
 class Work(NamedTuple):
     items: float
     jobs: float
-    """That so many items are for."""
+    """The number of Jobs that `items` calls for."""
 
 
 @dataclass(frozen=True)
 class Strategy:
     name: str = "default"
     calculation: str = "max"
-    """How several triggers come to one."""
+    """How the values of several triggers are combined."""
     least: int = 0
-    """Jobs that always run, waiting for work."""
+    """The number of Jobs that always run, waiting for work."""
     room: int = 100
-    """For Jobs beyond those."""
+    """The maximum number of Jobs in addition to `least`."""
     deduction: int = 0
     running_share: float = 0.0
-    """Both of `custom`."""
+    """The fraction of running Jobs to deduct. Like `deduction`, it applies only to the `custom` strategy."""
 
     def new_jobs(self, readings: Sequence[Reading], running: int, pending: int) -> int:
-        """`running` are all that have not ended, the `pending` ones too."""
+        """Return how many Jobs to create. `running` counts all unfinished Jobs, including the `pending` ones."""
         if running < self.least:
             return self.least - running
         work, busy = self._work(readings), running - self.least
@@ -45,7 +45,7 @@ class Strategy:
             case "eager":
                 return max(0, min(self.room - busy - pending, wanted))
             case "accurate":
-                # The queue no longer counts what running Jobs have taken.
+                # This strategy assumes that the queue length excludes items that running Jobs have taken.
                 count = min(wanted - pending, self.room - busy)
             case "custom":
                 count = min(wanted - self.deduction - int(busy * self.running_share), self.room)
@@ -54,7 +54,7 @@ class Strategy:
         return max(0, min(count, items))
 
     def _work(self, readings: Sequence[Reading]) -> Work:
-        """Of the active ones."""
+        """Combine the readings of the active triggers."""
         works = [Work(each.value, min(each.value / each.goal.amount, self.room)) for each in readings if each.active]
         if not works:
             return Work(0, 0)

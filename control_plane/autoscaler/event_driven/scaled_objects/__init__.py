@@ -1,1 +1,1 @@
-"""ScaledObjects, of Argosy's group and of KEDA's: the replicas of a workload."""
+"""ScaledObjects, which scale a workload's replicas, in both Argosy's API group and KEDA's."""

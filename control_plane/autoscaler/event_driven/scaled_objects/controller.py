@@ -1,6 +1,6 @@
-"""ScaledObject: asks its triggers, period by period, and sets the target's replicas.
+"""The ScaledObject controller: poll the triggers periodically and set the target's replica count.
 
-One implementation for both groups: `ScaledObjectController` serves Argosy's own, `keda.KedaController` KEDA's.
+`ScaledObjectController` handles Argosy's own API group. Its subclass `keda.KedaController` handles KEDA's.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ SCALED_OBJECTS: Final = ResourceName(GROUP, VERSION, "scaledobjects")
 
 @dataclass(frozen=True)
 class Target:
-    """What is scaled, as one look found it."""
+    """The workload being scaled, with its scale subresource as read in this reconcile."""
 
     resource: Resource
     scale: JsonObject
@@ -78,7 +78,7 @@ class ScaledObjectController(Controller[Config]):
     metrics_source: ClassVar[type[ApiMetrics]] = ApiMetrics
     is_keda: ClassVar[bool] = False
     reasons: ClassVar[str] = ""
-    """What the events' reasons begin with."""
+    """The prefix of event reasons."""
     failed_reason: ClassVar[str] = TRIGGER_ERROR
 
     def __init__(self, context: Context[Config]) -> None:
@@ -107,14 +107,14 @@ class ScaledObjectController(Controller[Config]):
         return self.config.concurrent_scaled_object_syncs
 
     def read(self, item: JsonObject) -> ScaledObject:
-        """What the object asks for. Raises TriggerError."""
+        """Parse the object's spec. Raises TriggerError if it is invalid."""
         return of_argosy(item)
 
     def credentials(self) -> Credentials:
         return Credentials(self._client)
 
     def _changed(self, old: JsonObject, new: JsonObject) -> None:
-        # Its own writes of status are no reason to ask the triggers again.
+        # The controller's own status writes must not cause another poll.
         if any(part(old) != part(new) for part in (meta.spec, meta.annotations, meta.is_deleting)):
             self.enqueue(new)
 
@@ -130,7 +130,7 @@ class ScaledObjectController(Controller[Config]):
             scaled = self.read(item)
         except TriggerError as error:
             await self.refuse(item, str(error))
-            return None  # Only a change of the object can help.
+            return None  # Do not requeue: only a change to the object can fix this.
         try:
             return await self.look(key, item, scaled, await self.target(item, scaled))
         except (TriggerError, UnknownKind) as error:
@@ -138,12 +138,15 @@ class ScaledObjectController(Controller[Config]):
             return scaled.polling_s
 
     async def look(self, key: str, item: JsonObject, scaled: ScaledObject, target: Target) -> float:
-        """One look at its triggers; gives seconds until the next. Raises TriggerError, ApiError."""
+        """Poll the triggers, scale the target, update the status, and return the seconds until the next poll.
+
+        Raises TriggerError if a trigger is invalid, and ApiError if a write fails.
+        """
         look = await self._ask(item, scaled, target)
         decision = self._decide(key, item, scaled, target, look)
         if decision.replicas != target.replicas and not await self.scale(item, scaled, target, decision.replicas):
             return scaled.polling_s
-        # The fallback of Argosy's own is no work: no cool-down follows it.
+        # In Argosy's own group a fallback does not count as activity, so no cooldown follows it.
         active = decision.active if self.is_keda else any(each.demand and each.demand.active for each in look.answers)
         last = rfc3339(self.host.clock.now()) if active else str(meta.status(item).get("lastActiveTime") or "")
         if look.problems():
@@ -160,7 +163,7 @@ class ScaledObjectController(Controller[Config]):
         return scaled.polling_s
 
     async def target(self, item: JsonObject, scaled: ScaledObject) -> Target:
-        """Raises UnknownKind."""
+        """Fetch the target's scale subresource. Raises UnknownKind if the kind is unknown or the request fails."""
         resource, name = await resource_of(self._client, scaled.target), str(scaled.target["name"])
         try:
             return Target(resource, await resource.get(name, namespace=meta.namespace(item), subresource="scale"))
@@ -168,7 +171,7 @@ class ScaledObjectController(Controller[Config]):
             raise UnknownKind(error.message) from None
 
     async def _ask(self, item: JsonObject, scaled: ScaledObject, target: Target) -> Look:
-        """Raises TriggerError."""
+        """Poll the triggers and convert their readings to replica demands. Raises TriggerError if one is invalid."""
         space, notes = meta.namespace(item), list[str]()
 
         async def template() -> JsonObject:
@@ -190,7 +193,7 @@ class ScaledObjectController(Controller[Config]):
                         self._metrics, space, target.selector, running, self._readiness, self.host.clock.now()
                     )
                     return TriggerAnswer(size, sizes_only=True)
-                # A schedule's number holds to the replica: there is no tolerance around it.
+                # A cron trigger's replica count is exact, so no tolerance applies to it.
                 by = NONE_RUNNING if has_formula or isinstance(trigger, CronTrigger) else running
                 replicas = max(reading.demand(by).replicas for reading in each.readings)
                 return TriggerAnswer(Demand(replicas, each.active), value=float(each.readings[0].value))
@@ -201,7 +204,7 @@ class ScaledObjectController(Controller[Config]):
         return weigh(scaled, answers, failures_of(item, scaled), notes, running, target.replicas)
 
     def _running(self, namespace: str, scaled: ScaledObject, target: Target) -> Running:
-        """Argosy's own go by the queue alone; KEDA's as a HorizontalPodAutoscaler does."""
+        """Return the running pods, which KEDA's objects consider as an HPA does. Argosy's use only the metric."""
         if not scaled.is_keda:
             return NONE_RUNNING
         try:
@@ -235,7 +238,10 @@ class ScaledObjectController(Controller[Config]):
         return replace(decision, replicas=target.replicas) if way in scaled.keeps else decision
 
     async def scale(self, item: JsonObject, scaled: ScaledObject, target: Target, replicas: int) -> bool:
-        """Whether it was scaled. Raises ApiError when the target has changed: it is looked at again at once."""
+        """Set the target's replica count and return whether that succeeded.
+
+        Raises ApiError on a conflict, so that the object is reconciled again right away.
+        """
         new = {**target.scale, "spec": {**meta.spec(target.scale), "replicas": replicas}}
         try:
             await target.resource.update(new, subresource="scale")
@@ -258,7 +264,7 @@ class ScaledObjectController(Controller[Config]):
         return f"{self.reasons}ScaleTargetDeactivated" if new <= rest else "ScaleTargetScaled"
 
     async def refuse(self, item: JsonObject, message: str, reason: str = CHECK_FAILED) -> None:
-        """It cannot do its work, and says why."""
+        """Report in an event and in the Ready condition why the object cannot be processed."""
         self.poller.forget(meta.key(item))
         self.events.event(item, "Warning", reason, message)
         now = rfc3339(self.host.clock.now())

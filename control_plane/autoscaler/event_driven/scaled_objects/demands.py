@@ -1,4 +1,4 @@
-"""From what a ScaledObject's triggers answer to the demands that count: with its fallback, and its formula. Pure."""
+"""Turn a ScaledObject's trigger results into replica demands, applying its fallback and its formula."""
 
 from __future__ import annotations
 
@@ -14,27 +14,27 @@ from argosy.control_plane.autoscaler.horizontal.replica_calculator import Calcul
 
 @dataclass(frozen=True)
 class TriggerAnswer:
-    """Of one trigger: what it demands, or why it cannot be told."""
+    """The result of one trigger: its replica demand, or the reason why it failed."""
 
     demand: Demand | None
     problem: str = ""
     sizes_only: bool = False
-    """It has a say in the size, not in whether there is work."""
+    """True for cpu and memory triggers, which affect the replica count but never activate the workload."""
     value: float = 0.0
-    """What a formula gets of it."""
+    """The metric value that is passed to a formula."""
 
 
 @dataclass(frozen=True)
 class Look:
-    """What one look at a ScaledObject found."""
+    """The result of one poll of a ScaledObject."""
 
     answers: Sequence[TriggerAnswer]
     failures: Sequence[int]
-    """In a row, of each trigger, this look included."""
+    """The number of consecutive failures of each trigger, including this poll."""
     notes: Sequence[str]
-    """What of the object has no effect."""
+    """Warnings about settings that have no effect."""
     demands: Sequence[Demand | None] = field(default=())
-    """None for what cannot be told."""
+    """The demands to decide on, with None for each that could not be determined."""
     falls_back: bool = False
     formula_problem: str = ""
 
@@ -82,7 +82,10 @@ def weigh(
 def _of_formula(
     modifiers: Modifiers, values: dict[str, float | None], running: Running, instead: Demand | None
 ) -> Demand:
-    """Raises TriggerFailure, CalculationError."""
+    """Return the demand from the formula, or the fallback `instead` if the formula evaluates to nil.
+
+    Raises TriggerFailure or CalculationError if no demand can be computed.
+    """
     reading = modifiers.reading(values)
     if reading is not None:
         return reading.demand(running)

@@ -1,7 +1,7 @@
-"""The formulas of `scalingModifiers`: numbers, conditions and arrays of expr-lang, the language that KEDA has.
+"""Evaluate `scalingModifiers` formulas: the numbers, booleans and arrays of expr-lang, the language KEDA uses.
 
-Lark parses them, and the tree is walked here; nothing of a formula is ever Python. All numbers are floats, which
-divide by zero and overflow as Go's do.
+Lark parses a formula and this module walks the tree, so no part of it ever runs as Python code. All numbers are
+floats, and division by zero and overflow behave as in Go.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 MAX_CHARS: Final = 4096
 MAX_STEPS: Final = 20_000
-"""Predicates in predicates multiply."""
+"""The step limit of one evaluation. It is needed because nested predicates multiply the work."""
 
 _GRAMMAR: Final = r"""
 ?start: expression
@@ -53,7 +53,7 @@ _ELEMENT: Final = "#"
 
 
 class FormulaError(ValueError):
-    """A formula that cannot be read, or gives no number for the values it has."""
+    """A formula cannot be parsed, or does not evaluate to a number."""
 
 
 def _number(value: object) -> float:
@@ -79,7 +79,7 @@ def _kind(value: object) -> str:
 
 
 def _single(value: object) -> object:
-    """Arrays hold no arrays: `let` could double their size with each line."""
+    """Reject an array as an array element. With nested arrays, each `let` could double a value's size."""
     if isinstance(value, list):
         raise FormulaError("arrays of arrays are not supported")
     return value
@@ -129,13 +129,14 @@ _OF_ARRAY: Final[dict[str, Callable[[list[Any], list[Any]], Any]]] = {
     "none": lambda _, results: not any(map(_truth, results)),
     "one": lambda _, results: sum(map(_truth, results)) == 1,
 }
-"""Each takes the items, and what the predicate gives for them; without one, the items again."""
+"""The array functions. Each takes the items and the predicate's results (the items again if there is no predicate).
+"""
 FUNCTIONS: Final = tuple(sorted((*_OF_NUMBER, *_OF_NUMBERS, *_OF_ARRAY)))
 
 
 class Formula:
     def __init__(self, text: str, names: Collection[str]) -> None:
-        """Raises FormulaError, also for a variable that is not among `names`."""
+        """Parse a formula. Raises FormulaError if it is invalid or uses a variable that is not in `names`."""
         self._tree = _parse(text)
         known = {*names, *_CONSTANTS, *(str(node.children[0]) for node in self._tree.find_data("let"))}
         for node in self._tree.iter_subtrees():
@@ -147,7 +148,7 @@ class Formula:
                 raise FormulaError(f"the function {node.children[0]} is not supported, only {', '.join(FUNCTIONS)}")
 
     def value(self, variables: Mapping[str, float | None]) -> float | None:
-        """None stands for nil. Raises FormulaError."""
+        """Evaluate the formula, with None representing nil. Raises FormulaError if it fails."""
         try:
             result = _Walk().value(self._tree, {**variables, **_CONSTANTS})
         except RecursionError:
@@ -177,7 +178,7 @@ def _parse(text: str) -> Tree[Any]:
 
 
 class _Walk:
-    """One evaluation."""
+    """One evaluation of a formula, which counts its steps."""
 
     def __init__(self) -> None:
         self._steps = 0
@@ -226,7 +227,7 @@ class _Walk:
     def _variable(self, name: str, scope: Mapping[str, Any]) -> Any:
         if name not in scope:
             raise FormulaError(f"unknown name {name}")
-        # Whatever is done with an array takes as long as it is.
+        # Charge for an array's length, because any operation on it takes linear time.
         self._spend(len(scope[name]) if isinstance(scope[name], list) else 0)
         return scope[name]
 

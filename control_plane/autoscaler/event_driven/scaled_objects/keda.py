@@ -1,4 +1,8 @@
-"""KEDA's ScaledObjects, and what is only theirs: pausing, a restored size, no second master of a workload."""
+"""The controller for KEDA's ScaledObjects.
+
+It adds KEDA-only features to the base controller: pausing, restoring the original replica count, and rejecting a
+workload that another autoscaler already manages.
+"""
 
 from __future__ import annotations
 
@@ -86,7 +90,7 @@ class KedaController(ScaledObjectController):
         return (self._keep_kinds, self.poller.keep_listening)
 
     async def _keep_kinds(self) -> None:
-        """KEDA's chart takes its definitions along when it goes."""
+        """Periodically recreate the CRDs, because uninstalling KEDA's chart deletes them."""
         while True:
             await asyncio.sleep(RESTORE_S)
             await restore_kinds(self._client, keda_crds.ALL)
@@ -118,13 +122,16 @@ class KedaController(ScaledObjectController):
         return scaled.polling_s
 
     def pause_s_of(self, scaled: ScaledObject, replicas: int) -> float:
-        """What runs is sized as often as a HorizontalPodAutoscaler would, unless a trigger wants to be spared."""
+        """Return the delay until the next poll.
+
+        A running workload is polled at least as often as an HPA syncs, unless a trigger sets `useCachedMetrics`.
+        """
         if not replicas or any(trigger.get("useCachedMetrics") for trigger in scaled.triggers):
             return scaled.polling_s
         return min(scaled.polling_s, self.config.horizontal_pod_autoscaler_sync_period)
 
     def _check_rivals(self, item: JsonObject, scaled: ScaledObject) -> None:
-        """Two that scale one workload would fight. Raises TriggerError."""
+        """Raise TriggerError if an HPA or an older ScaledObject has the same target, since the two would fight."""
         target = scaled.target
         place = f"{meta.namespace(item)}/{target['kind']}/{target['name']}"
         workload = f"the workload '{target['name']}' of type '{target['apiVersion']}.{target['kind']}'"
@@ -137,9 +144,9 @@ class KedaController(ScaledObjectController):
             raise TriggerError(f"{workload} is already managed by the ScaledObject '{meta.name(first)}'")
 
     async def _remember(self, item: JsonObject, target: Target) -> bool:
-        """That the target's first size is to be restored, and which it is, before anything is changed.
+        """Add the finalizer and record the target's original replica count, before the target is first scaled.
 
-        Whether something was written, which the cache does not show yet. Raises ApiError.
+        Return whether anything was written, in which case the cache is stale. Raises ApiError if a write fails.
         """
         resource, marked = self.writer(self.objects), FINALIZER in meta.finalizers(item)
         if not marked:
@@ -151,7 +158,7 @@ class KedaController(ScaledObjectController):
         return True
 
     async def _finish(self, item: JsonObject) -> None:
-        """Gives the target its first size back, where that was asked for, and lets the object go. Raises ApiError."""
+        """Restore the original replica count if requested, and remove the finalizer. Raises ApiError on failure."""
         if FINALIZER not in meta.finalizers(item):
             return
         original = meta.status(item).get(ORIGINAL)

@@ -1,6 +1,6 @@
-"""`advanced.scalingModifiers`: one metric, made by a formula of the named triggers' values, in the place of theirs.
+"""Implement `advanced.scalingModifiers`, which replaces the triggers' metrics with one computed by a formula.
 
-Source: kedacore/keda `pkg/scaling/modifiers`.
+Upstream: kedacore/keda `pkg/scaling/modifiers`.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ class Modifiers:
     goal: Goal
 
     def reading(self, values: Mapping[str, float | None]) -> Reading | None:
-        """By the triggers' names; None stands for nil. Raises TriggerFailure."""
+        """Evaluate the formula on values by trigger name (None is nil). Raises TriggerFailure if it fails."""
         try:
             value = self.formula.value(values)
             return None if value is None else self.goal.reading(value)
@@ -38,7 +38,7 @@ class Modifiers:
 
 
 def modifiers_of(given: JsonObject, triggers: Sequence[JsonObject]) -> Modifiers | None:
-    """Raises TriggerError."""
+    """Parse `scalingModifiers`, or return None if it is empty. Raises TriggerError if it is invalid."""
     if not any(given.values()):
         return None
     target, activation = decimal_of(given.get("target") or ""), decimal_of(given.get("activationTarget") or "0")

@@ -1,9 +1,10 @@
-"""How many replicas the triggers' demands come to. Pure.
+"""Decide a ScaledObject's replica count from its triggers' demands.
 
-While something is active: the greatest demand, at least one. When nothing is: down to the least number, or to zero,
-once the cool-down is over; it follows a trigger, so that what never had work goes down at once. A trigger that cannot
-be asked stops the way down; after some failures the fallback stands for it. While there is work, the number falls
-only to the greatest of a window's demands, as a HorizontalPodAutoscaler's does.
+- While any trigger is active, the count is the highest demand and at least one. As with an HPA, it falls only to the
+  highest demand within the stabilization window.
+- When none is active, it falls to the minimum or to zero after the cooldown. The cooldown starts at the last
+  activity, so a workload that was never active scales down at once.
+- A failing trigger blocks scale-down. After enough failures the fallback replaces its demand.
 """
 
 from __future__ import annotations
@@ -20,15 +21,15 @@ from argosy.objects.types import JsonObject
 
 DEFAULTS: Final = Defaults()
 IN_FORMULA: Final = "scalingModifiers"
-"""The fallback by which a formula gets nil for a trigger that fails."""
+"""The fallback behavior that passes nil to the formula for a failing trigger."""
 
 
 @dataclass(frozen=True)
 class Fallback:
-    """What stands for a trigger that cannot be asked."""
+    """The demand to use in place of a trigger that keeps failing."""
 
     after: int
-    """Failures in a row."""
+    """The number of consecutive failures after which the fallback applies."""
     replicas: int
     behavior: str = "static"
 
@@ -49,22 +50,22 @@ class Limits:
     most: int
     cooldown_s: float
     initial_cooldown_s: float = 0.0
-    """The same for what never had work, from its creation."""
+    """The cooldown of an object that was never active, measured from its creation."""
     window_s: float = 0.0
-    """How long a demand holds against lesser ones."""
+    """The scale-down stabilization window."""
     idle: int | None = None
-    """Replicas while there is no work, fewer than `least`."""
+    """The replica count while there is no work (idleReplicaCount). It is below `least`."""
     fallback: Fallback | None = None
     holds: bool = True
-    """The number stays until the cool-down is over; else it follows the demands, down to one."""
+    """If true, the count is held until the cooldown ends. Otherwise it follows the demands down to one."""
 
     @property
     def rest(self) -> int:
-        """Replicas when there is no work for long."""
+        """The replica count once there is no work and the cooldown has ended."""
         return self.least if self.idle is None else self.idle
 
     def within(self, replicas: int) -> int:
-        """Replicas while there is work."""
+        """Clamp a replica count to the range allowed while there is work."""
         return min(max(replicas, self.least, 1), self.most)
 
 
@@ -73,7 +74,7 @@ class Decision:
     replicas: int
     active: bool
     cooling: bool = False
-    """There was work a while ago."""
+    """True if no trigger is active but the cooldown has not ended."""
     fallback: bool = False
 
 
@@ -85,9 +86,10 @@ def decide(
     idle_s: float,
     is_partial: bool = False,
 ) -> Decision:
-    """`demands` are None for triggers that failed; `idle_s` is the time since something was last active (`idle`).
+    """Decide the replica count, before stabilization.
 
-    `is_partial`: something that has a say in the size only, not in whether there is work, could not be had.
+    `demands` has None for each failed trigger, and `idle_s` is the time since a trigger was last active. `is_partial`
+    means that a cpu or memory metric is unavailable, which also keeps an active workload from shrinking.
     """
     answers = [demand for demand in demands if demand is not None]
     failed = len(answers) < len(demands)
@@ -108,7 +110,10 @@ def decide(
 
 
 def idle_s(now_s: float, active_s: float | None, created_s: float, limits: Limits) -> float:
-    """Since something was last active. What never was has no cool-down, but a first one where that is asked for."""
+    """Return the seconds since a trigger was last active.
+
+    If none ever was, return -1 during the initial cooldown and infinity after it.
+    """
     if active_s is not None:
         return now_s - active_s
     return -1.0 if now_s - created_s < limits.initial_cooldown_s else math.inf
@@ -123,7 +128,7 @@ def stabilise_decision(
     behavior: JsonObject | None = None,
     defaults: Defaults = DEFAULTS,
 ) -> Decision:
-    """The decision after its window, which it is noted in, and within what `behavior` allows at once."""
+    """Apply the stabilization window and the rate limits of `behavior` to a decision, and record it in `history`."""
     if not limits.holds:
         return _as_autoscaler(decision, current, limits, history, now_s, behavior, defaults)
     if not decision.active or decision.fallback:
@@ -142,18 +147,19 @@ def _as_autoscaler(
     behavior: JsonObject | None,
     defaults: Defaults,
 ) -> Decision:
-    """What a HorizontalPodAutoscaler with this behavior would do; the ways from and to rest are not its own."""
+    """Stabilize a decision as an HPA with this behavior would. Scaling to and from idle bypasses the HPA rules."""
     least = max(limits.least, 1)
     if current < least:
-        # From rest with a limited pace: the least number first, from where the pace counts.
+        # With a scale-up policy, go from idle to the minimum first; the rate limit applies from there.
         paced = decision.active and behavior is not None and behavior.get(UP)
         return replace(decision, replicas=least) if paced else decision
     if decision.replicas < least:
         return decision
     if not history.recommendations:
-        # What it had before it was looked at counts as asked for.
+        # Count the replica count from before the first poll as a recommendation.
         history.recommendations.append((now_s, current))
-    # Without a behavior only the windows count: the pace of an autoscaler that looks more often would be too slow.
+    # Without a behavior, apply only the windows. The default rate limits suit an HPA, which syncs more often, and
+    # would be too slow here.
     verdict = normalise(
         current,
         decision.replicas,
@@ -169,13 +175,13 @@ def _as_autoscaler(
 
 
 def _free(most: int) -> JsonObject:
-    """Rules that allow any change at once."""
+    """Return a behavior whose policies allow any change at once."""
     policies = [{"type": "Pods", "value": most, "periodSeconds": 1}]
     return {UP: {"policies": policies}, DOWN: {"policies": policies}}
 
 
 def _complete(behavior: JsonObject) -> JsonObject:
-    """With what a HorizontalPodAutoscaler has where nothing is said."""
+    """Return the behavior with the HPA defaults filled in."""
     made: JsonObject = {"spec": {"behavior": dict(behavior)}}
     horizontal_pod_autoscaler.default(made)
     completed: JsonObject = made["spec"]["behavior"]

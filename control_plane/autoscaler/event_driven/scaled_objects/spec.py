@@ -1,8 +1,8 @@
-"""What a ScaledObject asks for, read from either of its two groups: Argosy's own and KEDA's. Pure.
+"""Parse a ScaledObject from either API group: Argosy's own or KEDA's.
 
-Both have the same fields. KEDA's has more of them, and sizes a workload as the HorizontalPodAutoscaler does that KEDA
-makes of it; Argosy's holds its size until the cool-down is over. Numbers that are not given are KEDA's
-(kedacore/keda `apis/keda/v1alpha1/scaledobject_types.go`).
+KEDA's fields are a superset of Argosy's. A KEDA object scales its workload like the HPA that KEDA would create for
+it, whereas an Argosy object holds the replica count until the cooldown ends. Defaults are KEDA's (kedacore/keda
+`apis/keda/v1alpha1/scaledobject_types.go`).
 """
 
 from __future__ import annotations
@@ -40,16 +40,16 @@ class ScaledObject:
     polling_s: float
     limits: Limits
     behavior: JsonObject | None = None
-    """A HorizontalPodAutoscaler's."""
+    """The scaling behavior, in the format of an HPA's `spec.behavior`."""
     is_keda: bool = False
     is_paused: bool = False
     paused_replicas: int | None = None
     keeps: frozenset[str] = field(default_factory=frozenset)
-    """`up`, `down`: where it does not scale to."""
+    """The directions (`up`, `down`) in which scaling is paused."""
     is_forced: bool = False
-    """Active whatever the triggers say."""
+    """True if the object is active regardless of its triggers."""
     restores: bool = False
-    """The target gets its first number of replicas back when the object goes."""
+    """True if the target's original replica count is restored when the object is deleted."""
     modifiers: Modifiers | None = None
 
     @property
@@ -58,7 +58,7 @@ class ScaledObject:
 
 
 def of_argosy(item: JsonObject) -> ScaledObject:
-    """Of scaling.argosy.io, whose schema has set what is not given."""
+    """Parse a scaling.argosy.io ScaledObject, whose schema has already applied the defaults."""
     spec = meta.spec(item)
     fallback = spec.get("fallback")
     down = spec["advanced"]["horizontalPodAutoscalerConfig"]["behavior"]["scaleDown"]
@@ -73,7 +73,7 @@ def of_argosy(item: JsonObject) -> ScaledObject:
 
 
 def of_keda(item: JsonObject) -> ScaledObject:
-    """Of keda.sh. Raises TriggerError naming what cannot be, or is not served."""
+    """Parse a keda.sh ScaledObject. Raises TriggerError naming the field that is invalid or unsupported."""
     spec, notes = meta.spec(item), meta.annotations(item)
     advanced = spec.get("advanced") or {}
     check_together(spec["triggers"])
@@ -129,7 +129,7 @@ def _fallback(spec: JsonObject) -> Fallback | None:
         raise TriggerError(f"spec.fallback.behavior: {behavior!r} is not supported")
     if all(trigger["type"] in OF_RESOURCES for trigger in spec["triggers"]):
         raise TriggerError("spec.fallback needs at least one trigger that is not cpu or memory")
-    # KEDA falls back once there were more failures than its threshold.
+    # KEDA falls back only once the number of failures exceeds the threshold.
     return Fallback(int(given["failureThreshold"]) + 1, int(given["replicas"]), behavior)
 
 

@@ -1,4 +1,4 @@
-"""What a ScaledObject's status says of a look at it, in the words of its group. Pure.
+"""Build a ScaledObject's status from the result of a poll, in the format of its API group.
 
 Reasons and messages are KEDA's (kedacore/keda `apis/keda/v1alpha1/condition_types.go`, `pkg/scaling/executor`).
 """
@@ -19,7 +19,7 @@ from argosy.objects.types import JsonObject
 
 KIND: Final = "ScaledObject"
 ORIGINAL: Final = "originalReplicaCount"
-"""The target's number of replicas before it was scaled here."""
+"""The status field that holds the target's replica count from before it was first scaled."""
 READY: Final = ("ScaledObjectReady", "ScaledObject is defined correctly and is ready for scaling")
 CHECK_FAILED: Final = "ScaledObjectCheckFailed"
 _FORCED: Final = (
@@ -31,7 +31,7 @@ _NO_FALLBACK: Final = ("NoFallbackFound", "No fallbacks are active on this scale
 
 
 def failures_of(item: JsonObject, scaled: ScaledObject) -> list[int]:
-    """How often in a row each trigger had failed at the last look."""
+    """Return each trigger's number of consecutive failures, as recorded in the status by the last poll."""
     status = meta.status(item)
     if not scaled.is_keda:
         return [int(status.get("failures") or 0)] * len(scaled.triggers)
@@ -42,7 +42,7 @@ def failures_of(item: JsonObject, scaled: ScaledObject) -> list[int]:
 def status_of(
     item: JsonObject, scaled: ScaledObject, look: Look, decision: Decision, before: int, now: str, last_active: str
 ) -> JsonObject:
-    """The whole new status; `before` is how many replicas the look found."""
+    """Return the complete new status. `before` is the target's replica count at the start of the poll."""
     ready: Said = ("Ready", True, (READY[0], "; ".join((READY[1], *look.notes))))
     if look.problems():
         ready = ("Ready", False, (words.TRIGGER_ERROR, look.problems()))
@@ -90,13 +90,13 @@ def paused_status(item: JsonObject, scaled: ScaledObject, now: str) -> JsonObjec
 
 
 def _described(scaled: ScaledObject) -> JsonObject:
-    """What the columns show."""
+    """Return the status fields that the printer columns show."""
     kind = f"{scaled.target['apiVersion']}.{scaled.target['kind']}"
     return {"scaleTargetKind": kind, **words.described(scaled.triggers)}
 
 
 def _health(scaled: ScaledObject, look: Look) -> JsonObject:
-    """Kept only where a fallback goes by it."""
+    """Return the `health` status field, which is recorded only if a fallback depends on it."""
     if scaled.limits.fallback is None:
         return {}
     return {

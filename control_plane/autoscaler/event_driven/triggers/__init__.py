@@ -1,1 +1,1 @@
-"""What workloads are scaled by: one trigger a file, each with its parameters and the way to ask it."""
+"""The triggers (KEDA's "scalers"). Each has a module that parses its parameters and reads its metric."""

@@ -1,6 +1,6 @@
-"""Every type of trigger, and how a list of them is read.
+"""The registry of trigger types, and the parser for a list of triggers.
 
-Names of the metadata, and what is refused of it, are those of KEDA's scalers (kedacore/keda `pkg/scalers`).
+Metadata names and validation follow KEDA's scalers (kedacore/keda `pkg/scalers`).
 """
 
 from __future__ import annotations
@@ -51,9 +51,10 @@ def parse(
     feed_formula: bool = False,
     notes: list[str] | None = None,
 ) -> list[Trigger | None]:
-    """`found` are each one's parameters from elsewhere; of those that could not be had, None, there is no trigger.
+    """Parse a list of triggers. Raises TriggerError if one is invalid or unsupported.
 
-    What has no effect is added to `notes`. Raises TriggerError.
+    `found` holds each trigger's parameters from Secrets and the environment. Where it has None, because they could
+    not be read, the result has None too. Warnings about settings that have no effect are appended to `notes`.
     """
     served, notes = OF_KEDA if is_keda else OF_ARGOSY, [] if notes is None else notes
     result: list[Trigger | None] = []
@@ -68,7 +69,7 @@ def parse(
 
 
 def check_together(triggers: Sequence[JsonObject]) -> None:
-    """What KEDA asks of the list, whatever the metadata. Raises TriggerError."""
+    """Check KEDA's rules for trigger names and `useCachedMetrics`. Raises TriggerError if one is broken."""
     names: set[str] = set()
     for trigger in triggers:
         type_, name = trigger["type"], trigger.get("name")

@@ -1,8 +1,7 @@
-"""What a trigger is told elsewhere than in its metadata: by a Secret, a TriggerAuthentication, its workload's
-environment, a file.
+"""Resolve trigger parameters from Secrets, TriggerAuthentications, the workload's environment and files.
 
-Nothing may read all Secrets: who uses one lets the autoscaler get it by a Role, and the API's refusal says which.
-Source: kedacore/keda `pkg/scaling/resolver`.
+The autoscaler is not allowed to read all Secrets. Users grant it access to each one with a Role, and the API's
+Forbidden error names the one that is missing. Upstream: kedacore/keda `pkg/scaling/resolver`.
 """
 
 from __future__ import annotations
@@ -25,7 +24,7 @@ from argosy.objects.types import JsonObject
 from argosy.resource_names import CONFIG_MAPS, SECRETS
 
 CLUSTER_NAMESPACE: Final = "keda"
-"""Where the Secrets of ClusterTriggerAuthentications are: in the namespace that KEDA's guide names."""
+"""The namespace of the Secrets that ClusterTriggerAuthentications use. It is the one in KEDA's install guide."""
 _REFERENCE: Final = re.compile(r"\$\(([-._a-zA-Z][-._a-zA-Z0-9]*)\)")
 MAX_FILE_BYTES: Final = 1 << 20
 
@@ -34,12 +33,12 @@ Lookup = Callable[[str], JsonObject | None]
 
 @dataclass(frozen=True)
 class Workload:
-    """Whose variables a trigger may name."""
+    """The workload whose environment variables a trigger may refer to."""
 
     template: Callable[[], Awaitable[JsonObject]]
-    """Gives that of its pods. Raises ApiError."""
+    """Fetches the workload's pod template. Raises ApiError if that fails."""
     container: str = ""
-    """Empty: the first."""
+    """The container to read variables from, or empty for the first one."""
 
 
 class Credentials:
@@ -50,7 +49,7 @@ class Credentials:
         authentication: Lookup = lambda _key: None,
         cluster_authentication: Lookup = lambda _key: None,
     ) -> None:
-        """`folder` has the files that a ClusterTriggerAuthentication may name."""
+        """Create a resolver. `folder` is the directory of the files that ClusterTriggerAuthentications may use."""
         self._secrets = client.resource(*SECRETS[:3])
         self._config_maps = client.resource(*CONFIG_MAPS[:3])
         self._folder = folder
@@ -58,7 +57,10 @@ class Credentials:
         self._cluster_authentication = cluster_authentication
 
     async def find(self, namespace: str, workload: Workload, trigger: JsonObject) -> Found:
-        """Raises TriggerError for what is not served, TriggerFailure and ApiError for what cannot be had."""
+        """Resolve the trigger's parameters that are stored outside its metadata.
+
+        Raises TriggerError for an unsupported source, and TriggerFailure or ApiError if a value cannot be read.
+        """
         if secret := trigger.get("passwordSecret"):
             return Found(auth={"password": await self.secret(namespace, str(secret["name"]), str(secret["key"]))})
         names = {
@@ -93,7 +95,7 @@ class Credentials:
         return result
 
     async def secret(self, namespace: str, name: str, key: str) -> str:
-        """Raises TriggerFailure, ApiError."""
+        """Return one key of a Secret as text. Raises TriggerFailure or ApiError if it cannot be read."""
         text = ((await self._secrets.get(name, namespace=namespace)).get("data") or {}).get(key)
         if text is None:
             raise TriggerFailure(f"the Secret {name} has no key {key}")
@@ -103,7 +105,7 @@ class Credentials:
             raise TriggerFailure(f"the key {key} of the Secret {name} is no text") from None
 
     async def config(self, namespace: str, name: str, key: str) -> str:
-        """The same of a ConfigMap."""
+        """Return one key of a ConfigMap. Raises TriggerFailure or ApiError if it cannot be read."""
         text = ((await self._config_maps.get(name, namespace=namespace)).get("data") or {}).get(key)
         if text is None:
             raise TriggerFailure(f"the ConfigMap {name} has no key {key}")
@@ -111,7 +113,10 @@ class Credentials:
 
 
 def _of_file(folder: str, path: str, owner: str) -> dict[str, str]:
-    """The parameters in a JSON object. Raises TriggerError, TriggerFailure."""
+    """Read parameters from a file that holds a JSON object of strings.
+
+    Raises TriggerError if the path is not allowed, and TriggerFailure if the file is unreadable or malformed.
+    """
     if not folder:
         raise TriggerError(f"{owner}: spec.filePath needs the autoscaler's flag --filepath-auth-root-path")
     if os.path.isabs(path) or ".." in path or "\0" in path:
@@ -129,7 +134,7 @@ def _of_file(folder: str, path: str, owner: str) -> dict[str, str]:
 
 
 class _Environment:
-    """The variables of a target's containers, of which only those are read that are asked for."""
+    """The environment variables of a target's containers. Only the requested ones are resolved."""
 
     def __init__(self, sources: Credentials, namespace: str, workload: Workload) -> None:
         self._sources = sources
@@ -138,7 +143,7 @@ class _Environment:
         self._containers: list[JsonObject] | None = None
 
     async def value(self, name: str, container: str = "") -> str:
-        """Raises TriggerFailure, ApiError."""
+        """Return a container's environment variable. Raises TriggerFailure or ApiError if it cannot be resolved."""
         if self._containers is None:
             self._containers = list(meta.spec(await self._workload.template()).get("containers") or ())
         wanted = container or self._workload.container
@@ -165,7 +170,7 @@ class _Environment:
         raise TriggerFailure(f"the container {container.get('name')} has no variable {name}")
 
     async def _expand(self, container: JsonObject, item: JsonObject, depth: int) -> str:
-        """Its value, with the variables that it names."""
+        """Return the value of an `env` entry, following `valueFrom` and expanding `$(NAME)` one level deep."""
         source = item.get("valueFrom") or {}
         if "secretKeyRef" in source:
             reference = source["secretKeyRef"]

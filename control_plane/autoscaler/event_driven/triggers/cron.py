@@ -1,4 +1,4 @@
-"""The trigger `cron`: a number of replicas at certain times of day. Pure."""
+"""The `cron` trigger, which requests a fixed number of replicas during scheduled periods."""
 
 from __future__ import annotations
 
@@ -24,9 +24,9 @@ class CronTrigger:
     replicas: int
 
     def demand(self, now_s: float) -> Demand:
-        """Active from each `start` to the next `end`."""
+        """Return the demand at `now_s`. The trigger is active from each `start` until the next `end`."""
         ends, starts = self.end.next(now_s), self.start.next(now_s)
-        # Within the time when it ends sooner than it starts again.
+        # The period is in progress if its next end comes before its next start.
         within = ends is not None and (starts is None or ends < starts)
         return Demand(self.replicas, True) if within else IDLE
 

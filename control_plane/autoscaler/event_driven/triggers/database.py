@@ -1,4 +1,4 @@
-"""What the triggers `postgresql` and `mysql` share: a query that gives one number."""
+"""The base of the `postgresql` and `mysql` triggers, which scale on a query that returns one number."""
 
 from __future__ import annotations
 
@@ -19,12 +19,15 @@ class DatabaseTrigger:
     database: str
     tls: Tls | None
     needs_tls: bool
-    """Else it is used where the server has it."""
+    """True if TLS is required. Otherwise `tls`, if set, is used only when the server supports it."""
     query: str
     goal: Goal
 
     def readings(self, row: Sequence[object] | None) -> list[Reading]:
-        """Of the query's first row. Raises TriggerFailure, which never shows what a database holds."""
+        """Convert the query's first row to a reading.
+
+        Raises TriggerFailure unless the row is a single number. The message never includes database contents.
+        """
         if row is None:
             raise TriggerFailure("the query gives no row")
         if len(row) != 1:

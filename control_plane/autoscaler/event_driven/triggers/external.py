@@ -1,6 +1,6 @@
-"""The triggers `external` and `external-push`: a scaler of the user's own, asked by gRPC.
+"""The `external` and `external-push` triggers, which query a user-provided scaler over gRPC.
 
-The wire is `proto/keda/external_scaler.proto`. All of the metadata is the scaler's, so none of it is unknown.
+The protocol is `proto/keda/external_scaler.proto`. All metadata is passed to the scaler, so no key counts as unknown.
 """
 
 from __future__ import annotations
@@ -59,7 +59,10 @@ class ExternalTrigger:
         return readings
 
     async def listen(self, reach: Reach, heard: Callable[[bool], None]) -> None:
-        """Tells what the scaler pushes, until it ends the stream. Raises RpcError, DecodeError, and as `read`."""
+        """Call `heard` with each activity state that the scaler pushes, until it ends the stream.
+
+        Raises RpcError or DecodeError if the stream fails, and otherwise the same errors as `read`.
+        """
         async with self._channel(reach) as channel:
             async for message in channel.stream(
                 f"{SERVICE}/StreamIsActive", self._reference(reach).SerializeToString()
@@ -82,7 +85,7 @@ class ExternalTrigger:
         tls = self.tls
         if tls is None:
             return None
-        context_of(tls, self.host)  # Says what is wrong with the texts.
+        context_of(tls, self.host)  # Called only to report invalid PEM data clearly.
         ca = tls.ca.encode() or _machine_authorities()
         return rpc.Tls(ca, tls.certificate.encode(), tls.key.encode(), self.host)
 
@@ -105,7 +108,7 @@ def parse(given: Parameters) -> ExternalTrigger:
     encrypted = given.flag("enableTLS") or tls.is_given
     if encrypted and tls.unsafe:
         raise given.wrong("unsafeSsl", "is not supported: give the scaler's authority as caCert")
-    # A variable's value keeps the name with FromEnv, as scalers expect it.
+    # A resolved variable keeps its `FromEnv` key, which is what scalers expect.
     metadata = {
         name: given.found.env.get(name.removesuffix(FROM_ENV), "") if name.endswith(FROM_ENV) else value
         for name, value in given.metadata.items()

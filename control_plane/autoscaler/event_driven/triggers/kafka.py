@@ -1,4 +1,4 @@
-"""The trigger `kafka`: how far a consumer group lags behind its topics."""
+"""The `kafka` trigger, which scales on a consumer group's lag."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _NAMES: Final = (
     *("bootstrapServers", "consumerGroup", "topic", "partitionLimitation", "lagThreshold", "activationLagThreshold"),
     *("offsetResetPolicy", "scaleToZeroOnInvalidOffset", "excludePersistentLag", IDLE, LAGGING, EVEN),
     *("tls", "unsafeSsl", "sasl"),
-    # These are met whatever they say: versions are agreed with each broker, and only needed metadata is asked for.
+    # Any value is fine for these: versions are negotiated with each broker, and only needed metadata is fetched.
     *("version", "fullMetadata"),
 )
 _REFUSED: Final = (
@@ -46,9 +46,9 @@ class KafkaTrigger:
     access: Access
     group: str
     topic: str
-    """Empty: all that the group reads."""
+    """The topic, or empty for all topics that the group consumes."""
     limitation: Sequence[range]
-    """The partitions that count; none: all."""
+    """The partitions to include, or empty for all of them."""
     rules: LagRules
 
     def counts(self, partition: int) -> bool:

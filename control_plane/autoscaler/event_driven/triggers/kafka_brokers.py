@@ -1,7 +1,7 @@
-"""Asks Kafka's brokers where partitions end, and how far a group has read them.
+"""Fetch partition end offsets and a consumer group's committed offsets from Kafka brokers.
 
-With aiokafka's connections and messages, not its clients: brokers name each other by the cluster's names, which only
-`ServiceLookup` can resolve here.
+This uses aiokafka's connections and protocol messages but not its clients, because brokers advertise cluster DNS
+names, which this process can resolve only through `ServiceLookup`.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from argosy.wire.http import reason
 
 Address = tuple[str, int]
 _LATEST: Final = -1
-"""As a timestamp of ListOffsets."""
+"""The ListOffsets timestamp that requests the latest offset."""
 
 
 @dataclass(frozen=True)
@@ -28,19 +28,19 @@ class Access:
     bootstrap: Sequence[Address]
     tls: Tls | None = None
     mechanism: str = ""
-    """Of SASL."""
+    """The SASL mechanism, or empty for no SASL."""
     user: str = ""
     password: str = field(default="", repr=False)
 
 
 class Brokers:
-    """The connections of one question. Methods raise TriggerFailure, NoEndpoint, and what aiokafka does."""
+    """The broker connections of one poll. Methods raise TriggerFailure, NoEndpoint or aiokafka's errors."""
 
     def __init__(self, access: Access, services: ServiceLookup) -> None:
         self._access = access
         self._services = services
         self._connections: dict[Address, Any] = {}
-        # What it logs is raised too, and stands in the object's status.
+        # Silence the library: the errors it logs are also raised and end up in the object's status.
         logging.getLogger("aiokafka").setLevel(logging.CRITICAL)
 
     def close(self) -> None:
@@ -48,7 +48,7 @@ class Brokers:
             connection.close()
 
     async def partitions(self, group: str, topic: str, counts: Callable[[int], bool]) -> list[Partition]:
-        """Those of the topic whose numbers count; without a topic, of all that the group has offsets in."""
+        """Return the partitions that `counts` accepts, in `topic` or else in all topics the group has offsets in."""
         from aiokafka.protocol.commit import OffsetFetchRequest
         from aiokafka.protocol.coordination import FindCoordinatorRequest
 
@@ -73,7 +73,7 @@ class Brokers:
         return result
 
     async def _ends(self, first: Any, topics: list[str], counts: Callable[[int], bool]) -> dict[str, dict[int, int]]:
-        """By topic and partition; each one's leader knows it."""
+        """Return the end offsets by topic and partition, fetched from each partition's leader."""
         from aiokafka.protocol.metadata import MetadataRequest
         from aiokafka.protocol.offset import OffsetRequest
 
@@ -99,7 +99,7 @@ class Brokers:
         return ends
 
     async def _bootstrap(self) -> Any:
-        """The first that answers, each within its share of the time."""
+        """Connect to the first bootstrap server that responds, allowing each a share of the timeout."""
         *others, last = self._access.bootstrap
         for address in others:
             try:

@@ -1,4 +1,4 @@
-"""What a consumer group's offsets come to: the lag that Kafka's trigger scales by. Pure.
+"""Compute the lag that the `kafka` trigger scales on from a consumer group's offsets.
 
 The rules are KEDA's (`pkg/scalers/kafka_scaler.go`).
 """
@@ -16,7 +16,7 @@ class Partition:
     topic: str
     number: int
     committed: int
-    """Negative where the group has committed nothing."""
+    """The group's committed offset, which is negative if it has committed nothing."""
     end: int
 
     @property
@@ -28,18 +28,18 @@ class Partition:
 class LagRules:
     goal: Goal
     from_earliest: bool = False
-    """Where a consumer begins that has no offset."""
+    """True if a consumer with no committed offset starts at the earliest message, not the latest."""
     idles_without_offset: bool = False
     allows_idle_consumers: bool = False
-    """More replicas than partitions."""
+    """True to allow more replicas than partitions."""
     excludes_persistent: bool = False
-    """A partition whose offset stands still is stuck, and more consumers would not help it."""
+    """True to ignore partitions whose offset has not moved. They are stuck, and more consumers would not help."""
     limits_to_lagging: bool = False
     is_even: bool = False
-    """Only numbers of replicas that the partitions divide by."""
+    """True to allow only replica counts that divide the number of partitions evenly."""
 
     def reading(self, partitions: Sequence[Partition], before: dict[str, int]) -> Reading:
-        """`before` has the offsets of the last look, and is given those of this one."""
+        """Compute the reading. `before` holds the previous poll's committed offsets and is updated in place."""
         lags = [self._lag(each) for each in partitions]
         moving = [
             0 if self.excludes_persistent and each.committed >= 0 and before.get(each.key) == each.committed else lag
@@ -60,5 +60,5 @@ class LagRules:
             return max(0, partition.end - partition.committed)
         if self.idles_without_offset:
             return 0
-        # One consumer must run for there ever to be an offset.
+        # Report some lag, because a consumer must run before any offset can be committed.
         return partition.end if self.from_earliest else 1

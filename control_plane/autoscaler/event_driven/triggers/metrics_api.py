@@ -1,4 +1,4 @@
-"""The trigger `metrics-api`: a number in what a URL answers, or in what each endpoint of its Service does."""
+"""The `metrics-api` trigger, which reads a number from a URL or aggregates it over a Service's endpoints."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ AGGREGATIONS: Final[dict[str, Callable[[Sequence[float]], float]]] = {
     "average": statistics.fmean, "sum": sum, "max": max, "min": min,
 }  # fmt: skip
 AT_ONCE: Final = 5
-"""Endpoints that are asked at a time."""
+"""The maximum number of endpoints queried concurrently."""
 _NAMES: Final = (
     *("url", "format", "valueLocation", "targetValue", "activationTargetValue", "unsafeSsl", "timeout"),
     *("aggregateFromKubeServiceEndpoints", "aggregationType"),
@@ -29,11 +29,11 @@ _NAMES: Final = (
 class MetricsApiTrigger:
     server: web.WebServer
     target: str = field(repr=False)
-    """The path, with its query."""
+    """The request path, including the query string."""
     find: value_location.Finder
     goal: Goal
     aggregation: str = ""
-    """Of AGGREGATIONS, where all endpoints are asked."""
+    """A key of AGGREGATIONS if all endpoints are queried, or empty to send a single request."""
 
     async def read(self, reach: Reach) -> list[Reading]:
         if not self.aggregation:
@@ -48,7 +48,7 @@ class MetricsApiTrigger:
                 return str(error)
 
         found = await asyncio.gather(*map(value, reach.services.endpoints(self.server.host, self.server.port)))
-        # Pods come and go: those that answer count.
+        # Pods come and go, so use the endpoints that responded and ignore the rest.
         values = [each for each in found if not isinstance(each, str)]
         if not values:
             raise TriggerFailure(f"none of {len(found)} endpoints gives the metric: {found[0]}")

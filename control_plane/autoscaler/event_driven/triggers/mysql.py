@@ -1,7 +1,7 @@
-"""The trigger `mysql`: the number that a query gives, of MySQL or MariaDB.
+"""The `mysql` trigger, which scales on the result of a MySQL or MariaDB query.
 
-Connection strings are those of Go's driver, which KEDA has. Beyond it, the authentication may give `ca`, `cert` and
-`key`.
+Connection strings use the format of the Go driver that KEDA uses. As an extension, the authentication may supply
+`ca`, `cert` and `key`.
 """
 
 from __future__ import annotations
@@ -31,9 +31,9 @@ _NAMES: Final = (
 )
 _DSN: Final = re.compile(r"(?:([^:]*)(?::(.*))?@)?tcp\(([^)]*)\)/([^?]*)(?:\?(.*))?")
 _OF_DRIVER: Final = ("charset", "parseTime", "loc", "interpolateParams", "timeout", "readTimeout", "writeTimeout")
-"""Options that have no bearing on one number, asked within a time of our own."""
+"""Driver options that are accepted and ignored: they do not affect reading one number under Argosy's own timeout."""
 _THREADS: Final = ThreadPoolExecutor(32, "mysql")
-"""PyMySQL blocks. Servers that hang must not take the threads that the whole process shares."""
+"""A dedicated pool, because PyMySQL blocks and hung servers must not exhaust the process's shared threads."""
 
 
 @dataclass(frozen=True)
@@ -54,7 +54,7 @@ class MysqlTrigger(DatabaseTrigger):
                 user=self.user,
                 password=self.password.encode(),
                 database=self.database or None,
-                # With neither of these it takes TLS where the server has it.
+                # With neither option set, PyMySQL uses TLS if the server supports it.
                 ssl=context_of(self.tls, self.host) if self.tls and self.needs_tls else None,
                 ssl_disabled=self.tls is None,
                 autocommit=True,
@@ -94,7 +94,7 @@ def parse(given: Parameters) -> MysqlTrigger:
 
 
 def _tls(given: Parameters, options: dict[str, str]) -> tuple[Tls | None, bool]:
-    """By a connection string's options; and whether the server must have it."""
+    """Return the TLS settings from a connection string's options, and whether TLS is required."""
     tls = given.tls()
     mode = options.pop("tls", "true" if tls.is_given else "false")
     for name in options:

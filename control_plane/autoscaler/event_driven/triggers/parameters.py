@@ -1,7 +1,6 @@
-"""A trigger's parameters, wherever they stand: in its metadata, in its workload's environment, in what it
-authenticates with. Pure.
+"""Read and validate a trigger's parameters from its metadata, its workload's environment and its authentication.
 
-Where they may stand, and in what order they count, is KEDA's (`pkg/scalers/scalersconfig/typed_config.go`).
+The allowed sources and their precedence are KEDA's (`pkg/scalers/scalersconfig/typed_config.go`).
 """
 
 from __future__ import annotations
@@ -24,15 +23,17 @@ OF_TLS: Final = ("ca", "cert", "key", "keyPassword")
 TRUE: Final = ("1", "t", "T", "true", "TRUE", "True")
 FALSE: Final = ("0", "f", "F", "false", "FALSE", "False")
 _PROTECTS: Final = re.compile(r"tls|ssl|sasl|cert|^ca$", re.IGNORECASE)
-"""Names that are never passed over: their owner believes the connection to be protected."""
+"""Matches unknown parameters that must be rejected, not ignored, because the user expects them to secure the
+connection.
+"""
 
 
 @dataclass(frozen=True)
 class Found:
-    """Parameters that do not stand in the metadata."""
+    """The parameters that were resolved from outside the trigger's metadata."""
 
     env: Mapping[str, str] = field(default_factory=dict, repr=False)
-    """By parameter, of those whose metadata name a variable (`passwordFromEnv`)."""
+    """The values of the environment variables that the metadata names (`passwordFromEnv`), by parameter."""
     auth: Mapping[str, str] = field(default_factory=dict, repr=False)
 
 
@@ -42,22 +43,26 @@ NOTHING_FOUND: Final = Found()
 @dataclass(frozen=True)
 class Parameters:
     where: str
-    """The trigger's field, for messages."""
+    """The trigger's field path, for error messages."""
     trigger: JsonObject
     found: Found
     notes: list[str]
-    """Takes what has no effect."""
+    """Collects warnings about settings that have no effect."""
     is_strict: bool = False
-    """Names that nobody knows are refused too, not only noted."""
+    """True to reject unknown parameters instead of warning about them."""
     feeds_formula: bool = False
-    """Only its value counts, so it needs no target."""
+    """True if only the trigger's value is used, by a formula, so that it needs no target."""
 
     @property
     def metadata(self) -> Mapping[str, str]:
         return self.trigger.get("metadata") or {}
 
     def check(self, names: Sequence[str], more: Sequence[str] = (), refused: Sequence[str] = ()) -> None:
-        """`more` are KEDA's only. A name that KEDA does not know has no effect, as there. Raises TriggerError."""
+        """Check the metadata keys against `names` and, for KEDA objects, `more`.
+
+        As in KEDA, an unknown key has no effect and only adds a warning. Raises TriggerError instead in strict mode,
+        or if the key is in `refused` or looks security-related.
+        """
         known = {*names, *(() if self.is_strict else more)}
         for name in sorted(self.metadata):
             if name in known or (not self.is_strict and name.removesuffix(FROM_ENV) in known):
@@ -65,7 +70,7 @@ class Parameters:
             self._unknown(f"metadata.{name}", name.removesuffix(FROM_ENV), refused)
 
     def check_with_secrets(self, names: Sequence[str], secrets: Sequence[str], refused: Sequence[str] = ()) -> None:
-        """`check`, of the authentication too; only that may have `secrets`."""
+        """Run `check`, and also check the authentication's parameters, which alone may include `secrets`."""
         self.check(names, refused=refused)
         for name in sorted(self.found.auth.keys() - {*names, *secrets}):
             self._unknown(f"authenticationRef: the parameter {name}", name, refused)
@@ -76,11 +81,11 @@ class Parameters:
         self.notes.append(f"{self.where}.{place} is unknown and has no effect")
 
     def exact(self, name: str) -> str:
-        """As it is given, such as a password; empty when it is not."""
+        """Return a parameter without stripping whitespace, as a password requires, or "" if it is unset."""
         return self.metadata.get(name) or self.found.env.get(name) or self.found.auth.get(name) or ""
 
     def text(self, *names: str) -> str:
-        """The first that is given, without the line end that a Secret made by `echo` has."""
+        """Return the first of `names` that is set, stripped because Secrets made with `echo` end in a newline."""
         return next(filter(None, (self.exact(name).strip() for name in names)), "")
 
     def require(self, *names: str) -> str:
@@ -90,14 +95,17 @@ class Parameters:
         return text
 
     def secret(self, *names: str) -> str:
-        """Of the authentication only: what is in the metadata could be read by anybody."""
+        """Return a required parameter from the authentication only, since metadata is not confidential."""
         for name in names:
             if text := self.found.auth.get(name, "").strip():
                 return text
         raise TriggerError(f"{self.where}.authenticationRef: the parameter {names[0]} is required")
 
     def choice(self, name: str, *choices: str) -> str:
-        """The first is the default. Two places that disagree are refused, as the weaker might be taken."""
+        """Return an enum parameter, which defaults to the first choice.
+
+        A conflict with the authentication's value is an error, because the less secure one might otherwise win.
+        """
         text = self.text(name) or choices[0]
         if text not in choices:
             raise self.wrong(name, f"{text!r} is not supported, only {', '.join(choices)}")
@@ -131,11 +139,11 @@ class Parameters:
         return text in TRUE
 
     def items(self, *names: str) -> list[str]:
-        """`a,b`."""
+        """Parse a comma-separated list, such as `a,b`."""
         return list(filter(None, (part.strip() for part in self.text(*names).split(","))))
 
     def pairs(self, name: str) -> dict[str, str]:
-        """`a=b,c=d`."""
+        """Parse comma-separated pairs, such as `a=b,c=d`."""
         result = {}
         for item in self.items(name):
             key, equals, value = item.partition("=")
@@ -145,7 +153,7 @@ class Parameters:
         return result
 
     def address(self, name: str, text: str, default_port: int = 0) -> tuple[str, int]:
-        """The host and port of `text`, which the parameter `name` has. Never a socket of this machine."""
+        """Parse `text`, the value of parameter `name`, into host and port. Unix socket paths are rejected."""
         found = re.fullmatch(r"(?:\[([\da-fA-F:.]+)\]|([\w.-]+))(?::(\d{1,5}))?", text, re.ASCII)
         port = int(found[3] or default_port) if found else 0
         if found is None or not 0 < port < 65_536:
@@ -153,7 +161,7 @@ class Parameters:
         return (found[1] or found[2]).lower(), port
 
     def timeout_s(self, default: float) -> float:
-        """Go's text, or a number of milliseconds."""
+        """Parse the `timeout` parameter, a Go duration or a number of milliseconds, into seconds."""
         text = self.text("timeout")
         if not text:
             return default
@@ -173,14 +181,14 @@ class Parameters:
         return bool(kind == VALUE)
 
     def goal(self, target: str, activation: str, default: float | None = None) -> Goal:
-        """By the parameters of these names."""
+        """Build the Goal from the parameters that `target` and `activation` name."""
         amount = self.decimal(target, 0.0 if default is None and self.feeds_formula else default)
         if amount <= 0 and not self.feeds_formula:
             raise self.wrong(target, "must be more than 0")
         return Goal(amount, self.decimal(activation, 0.0), self.is_total)
 
     def tls(self, ca: str = "ca", certificate: str = "cert", key: str = "key") -> Tls:
-        """By the authentication's parameters of these names."""
+        """Build the TLS settings from the authentication parameters with these names."""
         auth = self.found.auth
         shown = auth.get(certificate) or auth.get("Cert") or ""
         if bool(shown) != bool(auth.get(key)):
@@ -195,7 +203,7 @@ class Parameters:
 
 
 def decimal_of(text: str) -> float | None:
-    """None for what is no number that a metric can hold."""
+    """Parse a number, or return None if it is malformed, not finite, or too large for a metric."""
     try:
         value = float(text)
     except ValueError:

@@ -1,4 +1,4 @@
-"""Asks an object's triggers, all at once, and gives what they read. Each question has its time."""
+"""Poll all of an object's triggers concurrently, each under its own timeout, and collect their readings."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from argosy.wire.rpc import Network
 
 @dataclass(frozen=True)
 class Polled:
-    """Of one trigger: what it reads, or why that cannot be told. Those of cpu and memory are not asked here."""
+    """One trigger's readings, or the reason why it failed. The cpu and memory triggers are not read here."""
 
     trigger: Trigger | None
     readings: Sequence[Reading] = ()
@@ -37,7 +37,7 @@ class Polled:
 
 @dataclass
 class _Kept:
-    """Of one object between its looks, by the triggers' places."""
+    """The state kept for one object between polls, by trigger index."""
 
     version: tuple[str, int]
     memories: dict[int, dict[str, int]] = field(default_factory=dict)
@@ -54,7 +54,7 @@ class TriggerPoller:
         clock: Clock,
         wake: Callable[[str, float], None] | None = None,
     ) -> None:
-        """`wake` asks for a look at a key within so many seconds; without it nobody listens to what is pushed."""
+        """Create a poller. `wake(key, seconds)` schedules a poll; without it, push streams are not opened."""
         self._credentials = credentials
         self._reach = Reach(http, network, services, clock, "", "")
         self._wake = wake
@@ -63,7 +63,10 @@ class TriggerPoller:
     async def ask(
         self, item: JsonObject, workload: Workload, notes: list[str], *, is_keda: bool, feed_formula: bool = False
     ) -> list[Polled]:
-        """One for each of the object's triggers. What has no effect is added to `notes`. Raises TriggerError."""
+        """Poll the object's triggers and return one result for each. Raises TriggerError if one is invalid.
+
+        Warnings about settings that have no effect are appended to `notes`.
+        """
         key, version, given = meta.key(item), (meta.uid(item), meta.generation(item)), meta.spec(item)["triggers"]
         if key in self._kept and self._kept[key].version != version:
             self.forget(key)
@@ -89,13 +92,13 @@ class TriggerPoller:
         return await asyncio.gather(*(poll(*pair) for pair in enumerate(triggers)))
 
     def forget(self, key: str) -> None:
-        """The object's triggers are not asked for now."""
+        """Drop the state of an object that is no longer polled, and close its push streams."""
         if kept := self._kept.pop(key, None):
             for listener in kept.listeners.values():
                 listener.stop()
 
     async def keep_listening(self) -> None:
-        """Until cancelled, which ends all streams."""
+        """Wait until cancelled, and then close all push streams."""
         try:
             await asyncio.Event().wait()
         finally:
@@ -104,7 +107,10 @@ class TriggerPoller:
             await asyncio.gather(*ending, return_exceptions=True)
 
     async def _found(self, namespace: str, workload: Workload, trigger: JsonObject) -> Found | str:
-        """A trigger's further parameters, or why they cannot be had. Raises TriggerError."""
+        """Return a trigger's resolved parameters, or an error message if they cannot be read.
+
+        Raises TriggerError if their source is unsupported.
+        """
         try:
             return await self._credentials.find(namespace, workload, trigger)
         except TriggerFailure as error:
@@ -113,9 +119,11 @@ class TriggerPoller:
             return error.message
 
     def _was_pushed(self, key: str, kept: _Kept, index: int, trigger: ExternalTrigger, reach: Reach) -> bool:
-        """Also sees to it that the trigger, as it is now, is listened to."""
+        """Return whether the trigger pushed activity since the last poll, starting or replacing its listener if
+        needed.
+        """
         wake = self._wake
-        # The object may have gone while its Secrets were read.
+        # The object may have been deleted while its Secrets were being read.
         if not trigger.pushes or wake is None or self._kept.get(key) is not kept:
             return False
         listener = kept.listeners.get(index)

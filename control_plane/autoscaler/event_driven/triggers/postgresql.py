@@ -1,7 +1,7 @@
-"""The trigger `postgresql`: the number that a query gives.
+"""The `postgresql` trigger, which scales on the result of a query.
 
-Connection strings are libpq's, in both forms. They are read here, as whoever writes one must not reach this machine's
-files and sockets: certificates come from the authentication's `ca`, `cert` and `key`.
+Both libpq connection string formats are supported. They are parsed here, not by the driver, so that their author
+cannot reach this machine's files and sockets. Certificates come from the authentication's `ca`, `cert` and `key`.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _NAMES: Final = (
     *("connection", "host", "port", "userName", "password", "dbName", "sslmode"),
 )
 _SETTINGS: Final = ("application_name", "options", "search_path", "statement_timeout", "timezone", "TimeZone")
-"""Of a connection string: the server gets them as they are."""
+"""The connection string keywords that are passed to the server unchanged."""
 _KEYWORDS: Final = ("host", "port", "user", "password", "dbname", "sslmode", "connect_timeout", *_SETTINGS)
 _URL: Final = re.compile(
     r"postgres(?:ql)?://(?:([^:@/]*)(?::([^/]*))?@)?(\[[^\]]*\]|[^:/?]*)(?::([^/?]*))?(?:/([^?]*))?(?:\?(.*))?"
@@ -52,7 +52,7 @@ class PostgresTrigger(DatabaseTrigger):
         arguments = {
             "host": host, "port": port, "user": self.user, "password": self.password, "database": self.database,
             "server_settings": dict(self.settings),
-            # Named statements do not work through PgBouncer.
+            # Named prepared statements do not work through PgBouncer.
             "statement_cache_size": 0,
         }  # fmt: skip
         if self.tls is not None:
@@ -90,7 +90,7 @@ def parse(given: Parameters) -> PostgresTrigger:
 
 
 def _tls(given: Parameters, mode: str) -> Tls | None:
-    """As with libpq, an authority that is given is checked in the lesser modes too."""
+    """Return the TLS settings for an sslmode. As in libpq, a supplied CA is verified in the weaker modes too."""
     tls = given.tls()
     if mode == "disable":
         if tls.is_given:
@@ -105,7 +105,10 @@ def _of_parameters(given: Parameters) -> dict[str, str]:
 
 
 def _of_connection(given: Parameters) -> dict[str, str]:
-    """By libpq's keywords. Raises TriggerError, with nothing of the string but a keyword."""
+    """Parse the connection string into libpq keywords.
+
+    Raises TriggerError if it is invalid. The message may quote a keyword but never a value.
+    """
     text = given.text("connection")
     if url := _URL.fullmatch(text):
         *parts, query = url.groups("")

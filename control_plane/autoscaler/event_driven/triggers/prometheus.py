@@ -1,4 +1,4 @@
-"""The trigger `prometheus`: the one number that a query gives."""
+"""The `prometheus` trigger, which scales on a query that returns one number."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ class PrometheusTrigger:
     query: str
     goal: Goal
     parameters: Mapping[str, str]
-    """Further ones of the request."""
+    """Extra query parameters for the request."""
     ignores_none: bool = True
-    """An empty answer, or one that is no number, counts as 0."""
+    """True if an empty or non-numeric result counts as 0 instead of failing."""
 
     async def read(self, reach: Reach) -> list[Reading]:
         server = self.server

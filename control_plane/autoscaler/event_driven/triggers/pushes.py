@@ -1,4 +1,4 @@
-"""Listens to an `external-push` trigger between two looks, so that its workload starts at once."""
+"""Listen to an `external-push` trigger between polls, so that its workload is activated immediately."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ log = logs.get("autoscaler.event_driven.pushes")
 FIRST_RETRY_S: Final = 2.0
 LAST_RETRY_S: Final = 60.0
 WAKE_EVERY_S: Final = 1.0
-"""At most, however much a scaler pushes."""
+"""The minimum interval between wake-ups, however often a scaler pushes."""
 
 
 class Listener:
-    """Keeps a stream open, from its making until `stop`."""
+    """Keeps a stream to the scaler open from construction until `stop` is called."""
 
     def __init__(self, trigger: ExternalTrigger, reach: Reach, wake: Callable[[float], None]) -> None:
-        """`wake` asks for a look within so many seconds."""
+        """Start listening. `wake(seconds)` schedules a poll within that time."""
         self.trigger = trigger
         self._reach = reach
         self._wake = wake
@@ -37,14 +37,14 @@ class Listener:
         self._task = background.keep_running(self._listen, "scaler stream")
 
     def take(self) -> bool:
-        """Whether work was pushed since the last time."""
+        """Return whether activity was pushed since the last call, and reset that flag."""
         had_work, self._has_work = self._has_work, False
         if had_work:
             self._taken_s = self._reach.clock.now()
         return had_work
 
     def stop(self) -> asyncio.Task[None]:
-        """Gives what is to end."""
+        """Cancel the listener and return its task, which the caller can await."""
         self._task.cancel()
         return self._task
 

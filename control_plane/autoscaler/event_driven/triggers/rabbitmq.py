@@ -1,6 +1,7 @@
-"""The trigger `rabbitmq`: a queue's length by AMQP; lengths and rates, of several queues too, by the management API.
+"""The `rabbitmq` trigger, which scales on queue length or message rates.
 
-Modes and their arithmetic are KEDA's (`pkg/scalers/rabbitmq_scaler.go`).
+AMQP provides only the length of one queue. The management API also provides rates and can combine several queues. The
+modes and their formulas are KEDA's (`pkg/scalers/rabbitmq_scaler.go`).
 """
 
 from __future__ import annotations
@@ -43,7 +44,7 @@ _REFUSED: Final = (
     "endpointParams",
 )
 _OF_CONNECTION: Final = ("heartbeat", "connection_timeout", "channel_max")
-"""In a URL's query; they have no bearing on a connection that asks one question."""
+"""URL query parameters that are accepted and ignored, because each connection sends only one request."""
 
 
 @dataclass(frozen=True)
@@ -54,14 +55,14 @@ class AmqpTrigger:
     queue: str
     goal: Goal
     login: tuple[str, str] | None = field(repr=False)
-    """User and password; None: the certificate says who asks."""
+    """The user and password, or None to authenticate with the client certificate."""
     tls: Tls | None
 
     async def read(self, reach: Reach) -> list[Reading]:
         import aiormq
         from yarl import URL
 
-        # What it logs is raised too, and stands in the object's status.
+        # Silence the library: the errors it logs are also raised and end up in the object's status.
         logging.getLogger("aiormq").setLevel(logging.CRITICAL)
         host, port = reach.services.resolve(self.host, self.port)
         user, password = self.login or ("", "")
@@ -82,7 +83,7 @@ class AmqpTrigger:
                 channel = await connection.channel(publisher_confirms=False)
                 found = await channel.queue_declare(self.queue, passive=True)
             except aiormq.AMQPConnectionError as error:
-                # It keeps only the number of a failure of TLS, which reads as that of the system.
+                # Raise the cause: aiormq keeps only a TLS error's number, which then looks like a system errno.
                 raise (error.__cause__ if isinstance(error.__cause__, OSError) else error) from None
             finally:
                 await connection.close()
@@ -93,13 +94,13 @@ class AmqpTrigger:
 class ManagementTrigger:
     server: web.WebServer
     target: str
-    """The path of one queue, or that of a list of them with its query."""
+    """The API path of one queue, or of a queue list together with its query string."""
     mode: str
     goal: Goal
     counted: str
-    """The field that has a queue's length."""
+    """The response field that holds a queue's length."""
     operation: str = ""
-    """Of OPERATIONS, for a list."""
+    """The key of OPERATIONS that combines a list of queues, or empty for a single queue."""
 
     async def read(self, reach: Reach) -> list[Reading]:
         body = await self.server.get(reach, self.target)
@@ -115,13 +116,16 @@ class ManagementTrigger:
         return [self._reading(int(messages), published, delivered)]
 
     def _figures(self, queue: Any) -> tuple[float, float, float]:
-        """A queue that has just been made has none yet."""
+        """Return a queue's length, publish rate and delivery rate. A new queue has no statistics yet."""
         stats = queue.get("message_stats") or {}
         published, delivered = (stats.get(f"{way}_details", {}).get("rate", 0) for way in ("publish", "deliver_get"))
         return float(queue.get(self.counted, 0)), float(published), float(delivered)
 
     def _reading(self, messages: int, published: float, delivered: float) -> Reading:
-        """The rates are per second. Work that nobody takes is active, though no ratio can be had of it."""
+        """Compute the reading for the trigger's mode. The rates are per second.
+
+        Work that is not being consumed makes the trigger active, even though no ratio can be computed.
+        """
         goal = self.goal
         match self.mode:
             case "MessageRate":
@@ -188,7 +192,7 @@ def _amqp(given: Parameters, url: SplitResult, login: tuple[str, str] | None) ->
 
 
 def _management(given: Parameters, url: SplitResult, login: tuple[str, str] | None) -> ManagementTrigger:
-    # The last part of the path is the virtual host; what is before it leads to the API.
+    # The last path segment is the virtual host, and the rest is the prefix of the API.
     prefix, _, last = url.path.rpartition("/")
     vhost = given.text("vhostName") or unquote(last) or "/"
     queues, name = f"{prefix.rstrip('/')}/api/queues/{quote(vhost, safe='')}", given.require("queueName")

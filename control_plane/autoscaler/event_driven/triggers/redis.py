@@ -1,4 +1,4 @@
-"""The trigger `redis`: how long a list is, or a set, sorted set or hash of that name."""
+"""The `redis` trigger, which scales on the length of a list, set, sorted set or hash."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class RedisTrigger:
     port: int
     list_name: str
     goal: Goal
-    """Items that one replica is to have in the queue."""
+    """The target number of queued items per replica."""
     database: int = 0
     username: str = ""
     password: str = field(default="", repr=False)
@@ -62,7 +62,10 @@ def parse(given: Parameters) -> RedisTrigger:
 
 
 async def length(trigger: RedisTrigger, host: str, port: int) -> int:
-    """By a connection for each question, as questions are rare. Raises RedisError, ValueError, TriggerFailure."""
+    """Return the key's length over a new connection; polls are too rare to keep one open.
+
+    Raises RedisError if the request fails, and TriggerFailure or ValueError if the key has no valid length.
+    """
     client = _client(trigger, host, port)
     try:
         found = await _count(client, trigger.list_name)

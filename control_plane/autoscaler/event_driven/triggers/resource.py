@@ -1,4 +1,4 @@
-"""The triggers `cpu` and `memory`: they size what runs, as a HorizontalPodAutoscaler does, and never start it."""
+"""The `cpu` and `memory` triggers, which scale a running workload like an HPA but never activate it from zero."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ class ResourceTrigger:
     resource: str
     container: str
     percent: int | None
-    """Of what the pods request; else `milli` is the average that is wanted."""
+    """The target utilization as a percentage of requests. If None, `milli` is the target average value."""
     milli: int = 0
 
     async def demand(
@@ -32,7 +32,10 @@ class ResourceTrigger:
         readiness: Readiness,
         now_s: float,
     ) -> Demand:
-        """`selector` takes the pods of `running`. Raises CalculationError."""
+        """Return the replica demand from the metrics of the `running` pods, which `selector` matches.
+
+        Raises CalculationError if the metrics are unavailable or unusable.
+        """
         if not running.replicas:
             return IDLE
         samples = await metrics.resource(namespace, selector, self.resource, self.container)

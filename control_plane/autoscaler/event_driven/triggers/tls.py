@@ -1,4 +1,4 @@
-"""TLS to what triggers ask, out of the PEM texts that they were given."""
+"""Build the TLS contexts for trigger connections from PEM data."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ from argosy.control_plane.autoscaler.event_driven.triggers.trigger import Trigge
 
 @dataclass(frozen=True)
 class Tls:
-    """PEM texts, from a TriggerAuthentication."""
+    """The TLS settings of a trigger, with PEM data from a TriggerAuthentication."""
 
     ca: str = ""
     certificate: str = ""
     key: str = field(default="", repr=False)
     key_password: str = field(default="", repr=False)
     unsafe: bool = False
-    """Whoever answers is trusted."""
+    """True to skip verification of the server's certificate."""
     checks_name: bool = True
 
     @property
@@ -30,8 +30,10 @@ class Tls:
 
 
 class _NamedContext(ssl.SSLContext):
-    """Expects one name, whatever was dialled: libraries are given an endpoint's address, and the certificate is
-    that of its Service."""
+    """An SSL context that verifies a fixed server name, whichever address was dialled.
+
+    Client libraries are given an endpoint's IP address, but the certificate is issued for the Service's name.
+    """
 
     name = ""
 
@@ -44,7 +46,7 @@ class _NamedContext(ssl.SSLContext):
 
 @functools.lru_cache(64)
 def context_of(tls: Tls, name: str) -> ssl.SSLContext:
-    """For the server of this name. Raises TriggerFailure for texts that are no certificates or keys."""
+    """Return a client context for the server `name`. Raises TriggerFailure if the PEM data is invalid."""
     context = _NamedContext(ssl.PROTOCOL_TLS_CLIENT)
     context.name = name
     context.hostname_checks_common_name = False
@@ -58,7 +60,7 @@ def context_of(tls: Tls, name: str) -> ssl.SSLContext:
         else:
             context.load_default_certs()
         if tls.certificate:
-            # OpenSSL reads a chain from files only. This one is its owner's alone, and gone at once.
+            # OpenSSL loads a chain only from a file. This one is private to its owner and deleted right away.
             with tempfile.NamedTemporaryFile("w", encoding="ascii", suffix=".pem") as file:
                 file.write(f"{tls.certificate.strip()}\n{tls.key.strip()}\n")
                 file.flush()
