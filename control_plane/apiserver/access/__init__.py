@@ -1,1 +1,1 @@
-"""Who asks, what they may do, who is answered first, and what is written down of it."""
+"""Authentication, authorization, API Priority and Fairness, audit logging and request metrics."""

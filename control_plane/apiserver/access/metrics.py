@@ -1,4 +1,4 @@
-"""Counters of the API server, in Prometheus' text form, under the names that upstream's dashboards know."""
+"""The API server's Prometheus metrics. They use upstream's names so that existing dashboards work."""
 
 from __future__ import annotations
 
@@ -30,39 +30,39 @@ CERTIFICATE_BUCKETS: Final = (
     *(0, 1800, 3600, 7200, 21600, 43200, 86400, 172800, 345600, 604800),
     *(2592000, 7776000, 15552000, 31104000),
 )
-"""Upstream's (k8s.io/apiserver `pkg/authentication/request/x509`)."""
+"""Upstream's buckets (k8s.io/apiserver `pkg/authentication/request/x509`)."""
 FILTER_BUCKETS: Final = (0.0001, 0.0003, 0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 5.0, 10.0, 15.0, 30.0)
 EVENT_BUCKETS: Final = tuple(1024 << power for power in range(8))
 VERBS: Final = {"create": "POST", "update": "PUT"}
-"""Where upstream tells another word than the verb itself."""
+"""The verbs that upstream reports under a different label value."""
 KNOWN: Final = ("get", "list", "watch", "patch", "delete", "deletecollection")
-"""The other verbs of requests, without whatever else a client may call its method."""
+"""The remaining standard verbs. Clients can send any HTTP method, so the rest are labelled "other"."""
 
 
 class ServedRequests:
-    """What was asked of which resources, with upstream's labels (k8s.io/apiserver `pkg/endpoints/metrics`).
+    """Request metrics per resource, with upstream's labels (k8s.io/apiserver `pkg/endpoints/metrics`).
 
-    Only resources that are served have a row, so their number is bounded.
+    Only served resources get a series, which bounds the cardinality.
     """
 
     labels = ("component", "group", "resource", "scope", "subresource", "verb", "version")
 
     def __init__(self) -> None:
         self.codes: dict[tuple[str, ...], int] = {}
-        """By these labels and the answer's code."""
+        """Request counts by `labels` and response code."""
         self.seconds = Histogram(SLI_BUCKETS, self.labels)
-        """Without the wait for a seat; watches have none."""
+        """Request latency, excluding the wait for a seat. Watches are not observed."""
         self.bodies = Histogram(BODY_BUCKETS, ("group", "resource", "verb"))
-        """Their sizes, in bytes."""
+        """Request body sizes in bytes."""
         self.refused: dict[tuple[str, ...], int] = {}
-        """Of `codes` those that got no seat, and those for which no aggregated API was there."""
+        """Counts of requests that failed because they got no seat or an aggregated API was unavailable."""
         self.filters = Histogram(FILTER_BUCKETS, ("filter",))
-        """The time of what comes before the verb."""
+        """The time spent in the filters that run before the verb's handler."""
         self.events = Histogram(EVENT_BUCKETS, ("group", "version", "resource"))
-        """The sizes of those that watches sent, in bytes."""
+        """The sizes of sent watch events in bytes."""
 
     def event_counter(self, request: Request) -> Callable[[bytes], bytes]:
-        """For one watch: counts an event as it is sent, and gives it back."""
+        """Return a function that records the size of each event of one watch and returns the event unchanged."""
         observe, served = self.events.observe, request.served
         group, version, plural = served.group, served.version, served.plural
 
@@ -77,7 +77,10 @@ class ServedRequests:
         self.refused[key] = self.refused.get(key, 0) + 1
 
     def fail_to_pass_on(self, group: str, version: str, verb: str, code: int) -> None:
-        """To an aggregated API. Its resources are not told: they are whatever a client writes in a URL."""
+        """Count a request that could not be proxied to an aggregated API.
+
+        The resource label stays empty, because a client can put anything in the URL.
+        """
         shown = VERBS.get(verb) or (verb.upper() if verb in KNOWN else "other")
         key = ("aggregator", group, "", "", "", shown, version, str(code))
         self.refused[key] = self.refused.get(key, 0) + 1
@@ -98,8 +101,10 @@ class ServedRequests:
             self.bodies.observe(len(request.body), request.served.group, request.served.plural, request.verb)
 
     def families(self, others: Mapping[tuple[str, int], int]) -> list[list[str]]:
-        """`others` are requests for no resource, by verb and code. Some thousand lines, which the library would take
-        a tenth of a second for."""
+        """Render the request metrics. `others` counts non-resource requests by verb and code.
+
+        This bypasses prometheus_client, which would need about 0.1 s for these thousands of lines.
+        """
         from argosy.daemon.exposition import family, histogram
 
         codes = {("apiserver", "", "", "", "", verb, "", str(code)): count for (verb, code), count in others.items()}
@@ -133,7 +138,7 @@ class ServedRequests:
 
 
 def stored_objects(resources: Resources) -> Iterator[Lines]:
-    """How many there are of each resource, under upstream's older name and its newer one."""
+    """Yield the object count of each resource, under both upstream's old and new metric names."""
     from argosy.daemon.exposition import family
 
     stored = (served for served in resources.all() if served.convert is None and not served.kind.virtual)
@@ -145,7 +150,7 @@ def stored_objects(resources: Resources) -> Iterator[Lines]:
 
 
 def bookmarks(feeder: Feeder) -> Iterator[Lines]:
-    """One watch of the store feeds all resources, so the count has no resource."""
+    """Yield the count of etcd bookmarks. One etcd watch feeds all resources, so the resource label is empty."""
     from argosy.daemon.exposition import family
 
     about = "Progress notifications of the store"
@@ -163,7 +168,10 @@ def _waits(flows: FlowControl) -> Lines:
 
 
 class Metrics:
-    """Made without the library until somebody counts or asks, so that embedded servers do not load it."""
+    """All metrics of one API server.
+
+    prometheus_client is imported only for the first scrape, so that embedded servers do not load it.
+    """
 
     content_type = "text/plain; version=0.0.4; charset=utf-8"
 
@@ -174,23 +182,22 @@ class Metrics:
         apis: Callable[[], Iterable[JsonObject]] = tuple,
         further: Iterable[Callable[[], Iterable[Lines]]] = (),
     ) -> None:
-        """`apis` gives the APIServices, `further` what other parts of the server count themselves."""
+        """Create the metrics. `apis` returns the APIServices, and `further` the metrics of other components."""
         self._further = tuple(further)
         self.flows = flows
         self._apis = apis
         self.served = served or ServedRequests()
         self.others: dict[tuple[str, int], int] = {}
-        """Requests that were for no resource, or came to none, by verb and code."""
+        """Counts by verb and code of the requests that were not for a resource or never reached one."""
         self.seconds: dict[str, list[float]] = {}
-        """By verb: how many requests took up to each bound and longer than the one before, how many took longer than
-        all, and the seconds of all."""
+        """Latency by verb: a non-cumulative count per bucket, then the overflow count, then the sum in seconds."""
         self.listed_objects = 0
         self.certificates = Histogram(CERTIFICATE_BUCKETS)
-        """How long those were valid still by which clients showed who they are, in seconds."""
+        """The remaining lifetime, in seconds, of the client certificates that authenticated requests."""
         self.audit = Counters()
 
     def request(self, verb: str, code: int, seconds: float, *, served: bool = False) -> None:
-        """`served`: the pipeline has counted it."""
+        """Record a finished request. `served` means that the pipeline has already counted it by resource."""
         if not served:
             self.others[verb, code] = self.others.get((verb, code), 0) + 1
         row = self.seconds.get(verb)
@@ -203,11 +210,11 @@ class Metrics:
         self.listed_objects += objects
 
     def certificate(self, left_s: float) -> None:
-        """Of a request."""
+        """Record the remaining lifetime of a request's client certificate."""
         self.certificates.observe(left_s)
 
     def text(self) -> bytes:
-        """Everything, process figures included."""
+        """Render all metrics, including process metrics, in the Prometheus text format."""
         from prometheus_client import CollectorRegistry, generate_latest
 
         from argosy.control_plane.apiserver.access.metrics_text import collector

@@ -1,4 +1,4 @@
-"""The counters as Prometheus metric families; loaded when /metrics is first asked for."""
+"""Convert the API server's counters to Prometheus metric families. Imported on the first request for /metrics."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def _audit_metrics(counters: Counters) -> list[Metric]:
 
 
 def _flows(control: FlowControl) -> list[Metric]:
-    """Of API priority and fairness."""
+    """Return the API Priority and Fairness metrics."""
     name = "apiserver_flowcontrol_"
     seats = GaugeMetricFamily(f"{name}nominal_limit_seats", "Seats of a level", labels=["priority_level"])
     per_schema = ["priority_level", "flow_schema"]

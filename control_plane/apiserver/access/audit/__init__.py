@@ -1,1 +1,1 @@
-"""The audit log: who asked the API for what, and what became of it, as far as a policy wants to know."""
+"""The audit log, which records API requests and their outcomes in the detail that the audit policy selects."""

@@ -1,4 +1,7 @@
-"""Begins the records of requests, as the policy wants them; made only where there is a policy and a log."""
+"""Start an audit record for each request that the audit policy selects.
+
+An Auditor exists only if both a policy file and a log path are configured.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,7 @@ class Auditor:
         self._policy, self._writer, self._counters, self._clock = policy, writer, counters, clock
 
     def begin(self, action: Action, origin: Callable[[], Origin]) -> Record | None:
-        """The record of a request; None when nothing of it is to be written."""
+        """Return a new audit record for the request, or None if the policy does not log it."""
         rule = self._policy.rule(action)
         level = AuditLevel.NONE if rule is None else rule.level
         self._counters.judged(level)
@@ -36,12 +39,15 @@ class Auditor:
         return Record(rule, action, origin(), self._clock, self._writer.put)
 
     async def close(self) -> None:
-        """Once no request is served any more."""
+        """Flush and close the audit log. Call this after the last request has been served."""
         await asyncio.to_thread(self._writer.close, CLOSE_S)
 
 
 def make(config: Config, host: Host, counters: Counters) -> Auditor | None:
-    """As the flags say. Raises OSError, ValueError."""
+    """Build an Auditor from the `--audit-*` flags, or return None if auditing is not configured.
+
+    Raises ValueError if a flag or the policy is invalid, and OSError if the log cannot be opened.
+    """
     if config.audit_log_format != FORMAT:
         raise ValueError(f"--audit-log-format {config.audit_log_format} is not supported: json is")
     for flag, value in (

@@ -1,4 +1,4 @@
-"""What became of the audit log's events, for /metrics (k8s.io/apiserver `pkg/audit/metrics.go`)."""
+"""Audit log counters for /metrics (k8s.io/apiserver `pkg/audit/metrics.go`)."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from argosy.control_plane.apiserver.access.audit.policy import LEVEL_NAMES, Audi
 class Counters:
     def __init__(self) -> None:
         self.events = 0
-        """Made, whether or not they came to the log."""
+        """The number of events generated, including those that never reached the log."""
         self.errors: dict[str, int] = {}
-        """Lost, by where: `buffered` found no room to wait, `log` could not be written."""
+        """Lost events by plugin: `buffered` if the buffer was full, `log` if the write failed."""
         self.levels: dict[str, int] = {}
-        """Requests by what the policy wants of them."""
+        """The number of requests at each audit level."""
 
     def failed(self, plugin: str, events: int) -> None:
         self.errors[plugin] = self.errors.get(plugin, 0) + events

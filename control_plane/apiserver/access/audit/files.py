@@ -1,7 +1,7 @@
-"""Where the audit log goes: a file that is changed for a new one by size, with old ones kept for a while; or stdout.
+"""Audit log destinations: a file that is rotated by size, or standard output.
 
-Only the writer's thread is here. Names and limits of old files: `gopkg.in/natefinch/lumberjack.v2`, by which upstream
-writes, so that what collects its files finds ours.
+Only the writer thread writes to them. Backup names and retention limits follow `gopkg.in/natefinch/lumberjack.v2`,
+which upstream uses, so that existing log collectors find the files.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ _STAMP: Final = r"\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}"
 
 class Target(Protocol):
     def write(self, lines: bytes) -> None:
-        """All of them, or none. Raises OSError."""
+        """Write all of the lines or none of them. Raises OSError if the write fails."""
 
     def close(self) -> None: ...
 
@@ -33,16 +33,19 @@ class StandardOutput:
             view = view[os.write(STDOUT, view) :]
 
     def close(self) -> None:
-        """It is not ours."""
+        """Do nothing, because the audit log does not own standard output."""
 
 
 class RotatingFile:
-    """`max_mb` of a file, `max_backups` old ones, none older than `max_days`; 0 is no limit."""
+    """A log file that is rotated at `max_mb` MiB and keeps at most `max_backups` backups for at most `max_days`.
+
+    A limit of 0 means unlimited.
+    """
 
     def __init__(
         self, disk: Disk, clock: Clock, path: str, max_mb: int = 0, max_backups: int = 0, max_days: int = 0
     ) -> None:
-        """Raises OSError when it cannot be written."""
+        """Create or open the file. Raises OSError if it is not writable."""
         self._disk, self._clock, self._path = disk, clock, os.path.abspath(path)
         self._max_bytes = max_mb << 20
         self._max_backups, self._max_days = max_backups, max_days
@@ -58,7 +61,7 @@ class RotatingFile:
         try:
             self._file.pwrite(lines, size_bytes)
         except OSError:
-            # Half a line would spoil the next one too.
+            # Remove any partial line, which would also corrupt the next event.
             with contextlib.suppress(OSError):
                 self._file.truncate(size_bytes)
             raise
@@ -70,16 +73,16 @@ class RotatingFile:
         stem, extension = os.path.splitext(self._name)
         stamp = rfc3339_micro(self._clock.now())[:-4].replace(":", "-")
         backup = os.path.join(self._folder, f"{stem}-{stamp}{extension}")
-        # It is away already where the last attempt found no room for the new one.
+        # The file is already renamed if the previous rotation failed to create the new one.
         if self._disk.exists(self._path) and not self._disk.exists(backup):
             self._disk.rename(self._path, backup)
-        self._forget()  # First, because on a full disk this makes room for the new file.
+        self._forget()  # Do this first: on a full disk it frees space for the new file.
         file = self._disk.open(self._path, create=True)
         self._file.close()
         self._file = file
 
     def _forget(self) -> None:
-        """Old files beyond what is kept."""
+        """Delete the backups that exceed the count or age limit."""
         stem, extension = os.path.splitext(self._name)
         form = re.compile(rf"{re.escape(stem)}-({_STAMP}){re.escape(extension)}")
         found = [(match[1], name) for name in self._disk.listdir(self._folder) if (match := form.fullmatch(name))]
@@ -95,7 +98,7 @@ class RotatingFile:
 
 
 def _seconds(stamp: str) -> float:
-    """Unix seconds of a file's stamp; of one that is no time, as good as now."""
+    """Convert a backup's timestamp to Unix seconds. An invalid one becomes infinity, so it never expires."""
     day, _, time = stamp.partition("T")
     try:
         return parse_rfc3339(f"{day}T{time.replace('-', ':')}Z")

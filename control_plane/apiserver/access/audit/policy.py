@@ -1,6 +1,6 @@
-"""What an audit policy says of a request: how much of it is written down, and at which stages. Pure.
+"""Evaluate an audit policy to find the level and the stages at which a request is logged.
 
-`policy_file.py` makes policies of files. Rules: k8s.io/apiserver `pkg/audit/policy/checker.go`.
+This module does no I/O; `policy_file.py` loads policies. Upstream: k8s.io/apiserver `pkg/audit/policy/checker.go`.
 """
 
 from __future__ import annotations
@@ -14,12 +14,12 @@ from argosy.control_plane.apiserver.access.auth.attributes import Action
 
 
 class AuditLevel(IntEnum):
-    """How much; each has all of those below it."""
+    """How much of a request is logged. Each level includes everything in the lower ones."""
 
     NONE = 0
     METADATA = 1
     REQUEST = 2
-    """The request's object too."""
+    """Metadata and the request body."""
     REQUEST_RESPONSE = 3
 
 
@@ -29,27 +29,27 @@ LEVELS: Final = {
     "Request": AuditLevel.REQUEST,
     "RequestResponse": AuditLevel.REQUEST_RESPONSE,
 }
-"""By their names in policies and events."""
+"""Audit levels by the names used in policies and events."""
 LEVEL_NAMES: Final = tuple(LEVELS)
 
 
 class Stage(StrEnum):
-    """Where a request is when an event is written."""
+    """The stage of request handling at which an audit event is written."""
 
     REQUEST_RECEIVED = "RequestReceived"
     RESPONSE_STARTED = "ResponseStarted"
-    """Only of requests that take long by their nature, such as watches."""
+    """Emitted for long-running requests, such as watches."""
     RESPONSE_COMPLETE = "ResponseComplete"
     PANIC = "Panic"
 
 
 @dataclass(frozen=True)
 class GroupResources:
-    """Resources of one API group."""
+    """The resources of one API group that an audit rule matches."""
 
     group: str
     resources: frozenset[str] = frozenset()
-    """`pods`, `pods/log`, `pods/*`, `*/scale`, `*`; nothing: all."""
+    """Patterns such as `pods`, `pods/log`, `pods/*`, `*/scale` or `*`. Empty matches every resource."""
     names: frozenset[str] = frozenset()
 
     def has(self, action: Action) -> bool:
@@ -67,7 +67,7 @@ class GroupResources:
 
 @dataclass(frozen=True)
 class AuditRule:
-    """What is empty is no condition; the others must all be met."""
+    """One rule of an audit policy. A request must match every non-empty selector field."""
 
     level: AuditLevel
     users: frozenset[str] = frozenset()
@@ -75,11 +75,11 @@ class AuditRule:
     verbs: frozenset[str] = frozenset()
     resources: tuple[GroupResources, ...] = ()
     namespaces: frozenset[str] = frozenset()
-    """The empty one is that of what has none."""
+    """The empty string matches cluster-scoped resources."""
     paths: tuple[str, ...] = ()
-    """Of requests for no resource; one may end in `*`."""
+    """Non-resource URLs. Each may end in the wildcard `*`."""
     omitted: frozenset[Stage] = frozenset()
-    """Stages without an event, the policy's own among them."""
+    """Stages that emit no event, including those that the whole policy omits."""
     omits_managed_fields: bool = False
 
     def matches(self, action: Action) -> bool:
@@ -104,13 +104,13 @@ def _covers(pattern: str, path: str) -> bool:
 
 
 class AuditPolicy:
-    """Rules in their order: the first that matches decides."""
+    """An ordered list of audit rules, of which the first match applies."""
 
     def __init__(self, rules: Sequence[AuditRule]) -> None:
         self.rules = tuple(rules)
 
     def rule(self, action: Action) -> AuditRule | None:
-        """None for a request that no rule is about: nothing of it is written."""
+        """Return the first rule that matches, or None, in which case the request is not logged."""
         for rule in self.rules:
             if rule.matches(action):
                 return rule

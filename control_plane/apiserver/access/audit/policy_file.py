@@ -1,8 +1,8 @@
-"""The file of `--audit-policy-file` (audit.k8s.io/v1 Policy), read and checked; what is wrong is named by its field.
+"""Load and validate the audit.k8s.io/v1 Policy in `--audit-policy-file`. Errors name the invalid field.
 
-Rules and messages: k8s.io/apiserver `pkg/audit/policy/reader.go`, `pkg/apis/audit/validation/validation.go`. Upstream
-drops unknown fields with a line in its log, after which a rule with a slip of the pen (`verb`) is about everything:
-here they are refused.
+Rules and messages follow k8s.io/apiserver `pkg/audit/policy/reader.go` and `pkg/apis/audit/validation/validation.go`.
+Upstream logs and drops unknown fields, so a rule with a typo (`verb` for `verbs`) matches everything. Argosy rejects
+them.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ _RESOURCES: Final = ("group", "resources", "resourceNames")
 
 
 def load(path: str) -> AuditPolicy:
-    """Raises ValueError, which names the file and every field that is wrong."""
+    """Load a policy file. Raises ValueError, naming the file and every invalid field, if it is unusable."""
     try:
         with open(path, "rb") as file:
             text = file.read(MAX_BYTES + 1)
@@ -49,7 +49,7 @@ def load(path: str) -> AuditPolicy:
 
 
 def parse(text: bytes) -> AuditPolicy:
-    """Raises ValueError with every complaint."""
+    """Parse a policy from YAML. Raises ValueError listing every validation error."""
     try:
         loaded, duplicates, _ = yaml_io.first(text)
     except yaml_io.YamlError as error:
@@ -69,7 +69,7 @@ def parse(text: bytes) -> AuditPolicy:
 
 
 class _Reading:
-    """One policy; what is wrong with it is gathered in `errors`, and stands as if it were not there."""
+    """The parser for one policy. It collects invalid fields in `errors` and continues past them."""
 
     def __init__(self) -> None:
         self.errors: list[FieldError] = []
@@ -170,7 +170,7 @@ class _Reading:
         return frozenset(self._strings(given, key, path))
 
     def _strings(self, given: Mapping[Any, Any], key: str, path: str) -> list[str]:
-        """A list of strings, as `audit.k8s.io` has nothing else below a rule."""
+        """Return the list of strings at `key`. Any other type records an error and returns an empty list."""
         value = given.get(key)
         if value is None:
             return []

@@ -1,7 +1,7 @@
-"""One request as the audit log tells of it: filled in while it is served, written as an event at each stage.
+"""Collect the audit data of one request while it is served, and emit an event at each stage.
 
-Whoever serves a request has its `Record`, or None where nothing of it is to be written. Fields and their order:
-k8s.io/apiserver `pkg/apis/audit/v1/types.go`, `pkg/audit/{request,context}.go`.
+Handlers hold the request's `Record`, or None if the request is not logged. Event fields and their order follow
+k8s.io/apiserver `pkg/apis/audit/v1/types.go` and `pkg/audit/{request,context}.go`.
 """
 
 from __future__ import annotations
@@ -26,31 +26,31 @@ from argosy.objects.times import rfc3339_micro
 from argosy.objects.types import JsonObject
 
 HEADER: Final = "Audit-Id"
-"""By which clients and servers tell each other a request's id."""
+"""The HTTP header that carries a request's audit ID between clients and servers."""
 MAX_AGENT: Final = 1024
 SLOW_S: Final = 0.5
-"""Of a request that takes longer, the last event says where the time went."""
+"""If a request takes longer than this, its last event gets latency annotations."""
 LATENCY: Final = "apiserver.latency.k8s.io/"
 _STATUS: Final = ("status", "message", "reason", "details")
 log = logs.get("apiserver.access.audit.record")
 
 Sink = Callable[[bytes], None]
-"""Takes an event as one line; never waits."""
+"""A callback that accepts one event as a line of JSON. It must not block."""
 
 
 @dataclass(frozen=True)
 class Origin:
-    """Where a request comes from, and what it is on its wire."""
+    """The transport-level details of a request: its URI, audit ID and client."""
 
     uri: str
     audit_id: str
     version: str = ""
-    """Of the API group."""
+    """The version of the API group."""
     sources: tuple[str, ...] = ()
-    """Addresses, the nearest last."""
+    """Source IP addresses, with the nearest hop last."""
     user_agent: str = ""
     takes_long: bool = False
-    """By its nature, as a watch does: then the start of its answer is an event too."""
+    """Whether the request is long-running, like a watch. Such requests also emit a ResponseStarted event."""
 
 
 class Record:
@@ -71,36 +71,39 @@ class Record:
     # ---- what becomes known on the way
 
     def impersonates(self, user: User, constraint: str = "") -> None:
-        """`constraint`: the narrow right by which."""
+        """Record the impersonated user and the constrained impersonation verb that allowed it, if any."""
         self._impersonated, self._constraint = user, constraint
 
     def decided(self, decision: Decision) -> None:
-        """What the authorisers said to the request itself."""
+        """Record the authorization decision for the request."""
         self.annotate("authorization.k8s.io/decision", "allow" if decision.allowed else "forbid")
         self.annotate("authorization.k8s.io/reason", decision.reason)
 
     def annotate(self, key: str, value: str, level: AuditLevel = AuditLevel.METADATA) -> None:
-        """Say something on the event, where it has `level`; what was said first stands."""
+        """Add an annotation if the request is logged at `level` or higher. The first value for a key wins."""
         if self._rule.level < level:
             return
         if self._annotations.setdefault(key, value) != value:
-            # As of each object of a deletecollection.
+            # This is normal in a deletecollection, where each object sets the same key.
             log.debug("an audit annotation was set already", key=key, audit_id=self._origin.audit_id)
 
     def admitted(self, key: str, value: str, level: AuditLevel = AuditLevel.METADATA) -> None:
-        """An annotation whose key somebody outside has chosen."""
+        """Add an annotation whose key comes from outside the server. An invalid key is logged and ignored."""
         if "/" not in key or names.check_qualified_name(key):
             log.warning("an audit annotation has no valid key", key=key, audit_id=self._origin.audit_id)
         else:
             self.annotate(key, value, level)
 
     def spends(self, part: str, seconds: float, *, side_by_side: bool = False) -> None:
-        """Time that went into `part`, by upstream's name of it. Of what runs side by side, the longest counts."""
+        """Add time to `part`, which is upstream's name for a latency annotation.
+
+        With `side_by_side` the calls ran concurrently, so only the longest counts.
+        """
         before_s = self._spent_s.get(part, 0.0)
         self._spent_s[part] = max(before_s, seconds) if side_by_side else before_s + seconds
 
     def asks(self, obj: JsonObject) -> None:
-        """The object in the request's body, as it was sent."""
+        """Record the object in the request body, as the client sent it."""
         metadata = obj.get("metadata")
         if self._reference is not None and isinstance(metadata, dict):
             for key in ("namespace", "name", "uid", "resourceVersion"):
@@ -111,7 +114,7 @@ class Record:
             self._asked = _dump(_without_managed_fields(obj) if self._rule.omits_managed_fields else obj)
 
     def patches(self, body: bytes) -> None:
-        """A patch of whatever kind; what is not even YAML is written as a text."""
+        """Record a patch body of any type. A body that is neither JSON nor YAML is logged as a string."""
         if self._rule.level < AuditLevel.REQUEST:
             return
         try:
@@ -125,11 +128,14 @@ class Record:
 
     @property
     def wants_answer(self) -> bool:
-        """Whether the answer's object is written too."""
+        """Whether the response object is logged."""
         return self._rule.level >= AuditLevel.REQUEST_RESPONSE and not self._action.path
 
     def answers(self, content: bytes, obj: JsonObject | None = None) -> None:
-        """The answer's object: valid JSON in one line; `obj` is the same, where it is one object."""
+        """Record the response body, which must be valid JSON on one line.
+
+        `obj` is the decoded body if the response is a single object.
+        """
         if obj is not None and obj.get("kind") == "Status":
             self.tells(obj)
         if self.wants_answer:
@@ -138,7 +144,7 @@ class Record:
             self._answered = content
 
     def tells(self, status: Mapping[str, Any]) -> None:
-        """The meta/v1 Status that is the answer."""
+        """Record the meta/v1 Status of the response."""
         self._status = {key: status[key] for key in _STATUS if status.get(key)}
 
     def fails(self, failure: ApiError) -> None:
@@ -149,23 +155,26 @@ class Record:
     # ---- stages
 
     def receives(self) -> None:
-        """The request is there, and nothing was done for it yet."""
+        """Emit the RequestReceived event, before the request is handled."""
         self._emit(Stage.REQUEST_RECEIVED, self._received)
 
     def turns_away(self, attempted: str) -> None:
-        """401: whoever asks shows credentials that are no good. This is the only event of such a request."""
+        """Emit the only event of a request that is rejected with 401 for invalid credentials."""
         self._status = {"status": "Failure", "message": attempted, "reason": "Unauthorized", "code": 401}
         self._emit(Stage.RESPONSE_STARTED)
 
     def starts(self, code: int) -> None:
-        """The answer's head goes out now, and its body will take a while."""
+        """Emit the ResponseStarted event when the headers of a long-running response are sent."""
         if self._origin.takes_long and not self._started:
             self._started = True
             self._status["code"] = code
             self._emit(Stage.RESPONSE_STARTED)
 
     def completes(self, code: int) -> None:
-        """`code`: the HTTP status; 0 when the client went away before there was one. After a panic it is nothing."""
+        """Emit the ResponseComplete event, unless a Panic event was emitted.
+
+        `code` is the HTTP status, or 0 if the client disconnected before there was one.
+        """
         if self._over:
             return
         code = code or self._status.get("code", 0)
@@ -181,7 +190,7 @@ class Record:
         self._emit(Stage.RESPONSE_COMPLETE)
 
     def panics(self, failure: BaseException) -> None:
-        """An error that nobody expected ended the request."""
+        """Emit the Panic event for a request that ended with an unexpected exception."""
         message = f"APIServer panic'd: {type(failure).__name__}: {failure}"
         self._status = {"status": "Failure", "message": message, "reason": "InternalError", "code": 500}
         self._over = True
@@ -226,7 +235,7 @@ class Record:
 
 
 def _reference(action: Action, version: str) -> JsonObject | None:
-    """objectRef; None for what is no resource."""
+    """Return the event's objectRef, or None for a non-resource request."""
     if action.path:
         return None
     pairs = {
@@ -241,7 +250,7 @@ def _reference(action: Action, version: str) -> JsonObject | None:
 
 
 def _user(user: User) -> JsonObject:
-    """authentication/v1 UserInfo."""
+    """Return the user as an authentication/v1 UserInfo."""
     info: JsonObject = {}
     if user.name:
         info["username"] = user.name
@@ -255,7 +264,7 @@ def _user(user: User) -> JsonObject:
 
 
 def _without_managed_fields(value: Any) -> Any:
-    """An object, a list or a Table without them; what is given is not changed."""
+    """Return a copy of an object, a list or a Table without managedFields."""
     if not isinstance(value, dict):
         return value
     found = dict(value)
@@ -269,18 +278,18 @@ def _without_managed_fields(value: Any) -> Any:
 
 
 def _dump(value: object) -> bytes:
-    """JSON in one line, of whatever a client could make us hold: the log must not be what fails a request."""
+    """Encode any client-supplied value as one line of JSON. Audit logging must never fail a request."""
     with contextlib.suppress(TypeError):
         return orjson.dumps(value)
     readable = _readable(value)
     with contextlib.suppress(TypeError):
         return orjson.dumps(readable)
-    # Numbers and depths that orjson does not know.
+    # orjson cannot encode very large integers or very deep nesting.
     return json.dumps(readable, default=str).encode()
 
 
 def _readable(value: Any) -> Any:
-    """With another character for each byte that is no Unicode, as headers and paths may hold."""
+    """Return the value with invalid Unicode replaced. Headers and paths can contain arbitrary bytes."""
     if isinstance(value, str):
         return value.encode("utf-8", "surrogatepass").decode("utf-8", "replace")
     if isinstance(value, dict):

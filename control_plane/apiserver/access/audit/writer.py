@@ -1,6 +1,6 @@
-"""Takes events from the server's loop and writes them in a thread, many at once: nobody waits for a disk.
+"""Buffer audit events and write them in batches on a thread, so that requests never wait for the disk.
 
-What finds no room, because the disk or whoever reads standard output is too slow, is dropped and counted.
+If the disk or the reader of standard output is too slow and the buffer fills, events are dropped and counted.
 """
 
 from __future__ import annotations
@@ -14,12 +14,12 @@ from argosy.control_plane.apiserver.access.audit.counters import Counters
 from argosy.control_plane.apiserver.access.audit.files import Target
 
 MAX_EVENTS: Final = 10_000
-"""As upstream's buffer."""
+"""The same buffer size as upstream."""
 MAX_BYTES: Final = 64 << 20
-"""Events may hold whole lists of objects."""
+"""The buffer is also limited in bytes, because one event can contain a whole list of objects."""
 WRITE_BYTES: Final = 1 << 20
 GATHER_S: Final = 0.1
-"""Between two looks at the queue, so that a busy server's thread seldom asks for the interpreter."""
+"""The pause between batches, so that on a busy server the writer thread rarely competes for the GIL."""
 log = logs.get("apiserver.access.audit.writer")
 
 
@@ -30,19 +30,19 @@ class Writer:
         self._target, self._counters = target, counters
         self._max_events, self._max_bytes = max_events, max_bytes
         self._lines: deque[bytes] = deque()
-        # Each is changed by one thread only, so that neither needs a lock.
+        # Each counter is written by only one thread, so neither needs a lock.
         self._taken_bytes = 0
         self._written_bytes = 0
         self._there = threading.Event()
         self._ends = threading.Event()
         self._failing = False
         self._dropping = False
-        # A daemon: one that hangs in a write must not keep the process from ending.
+        # Use a daemon thread so that a hung write cannot keep the process from exiting.
         self._thread = threading.Thread(target=self._run, name="audit-log", daemon=True)
         self._thread.start()
 
     def put(self, line: bytes) -> None:
-        """Never waits and never fails. Only the loop's thread may call it."""
+        """Queue an event without blocking or failing. Call this only from the event loop's thread."""
         self._counters.events += 1
         held_bytes = self._taken_bytes - self._written_bytes
         if len(self._lines) >= self._max_events or (held_bytes and held_bytes + len(line) > self._max_bytes):
@@ -58,7 +58,7 @@ class Writer:
             self._there.set()
 
     def close(self, timeout_s: float) -> None:
-        """Write what is there and end; waits for it no longer than this."""
+        """Flush the buffer and stop the thread, waiting at most `timeout_s`."""
         self._ends.set()
         self._there.set()
         self._thread.join(timeout_s)
@@ -85,7 +85,7 @@ class Writer:
             size_bytes += len(batch[-1])
         try:
             self._target.write(b"".join(batch))
-        except Exception as error:  # Whatever failed, the thread must go on.
+        except Exception as error:  # The thread must survive any failure.
             self._counters.failed("log", len(batch))
             if not self._failing:
                 log.error("the audit log cannot be written, events are lost", error=error)

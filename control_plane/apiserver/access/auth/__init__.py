@@ -1,1 +1,1 @@
-"""Who is asking (authentication) and whether they may (authorisation)."""
+"""Authentication and authorization of API requests."""

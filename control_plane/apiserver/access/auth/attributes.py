@@ -1,4 +1,7 @@
-"""What an authoriser judges: a user, a verb, and a resource or a path; and how it follows from a request."""
+"""The input to an authorizer (upstream's `authorizer.Attributes`), and how to derive it from a request.
+
+An Action consists of a user, a verb, and either a resource or a non-resource path.
+"""
 
 from __future__ import annotations
 
@@ -18,11 +21,11 @@ class Action(NamedTuple):
     namespace: str = ""
     name: str = ""
     path: str = ""
-    """Set for what is no resource."""
+    """Set only for non-resource requests."""
     field_selector: str = ""
-    """Of a list, watch or deletecollection that was read from a request."""
+    """Set only for a list, watch or deletecollection that was derived from a request."""
     label_selector: str = ""
-    """Likewise."""
+    """Set only for a list or watch that was derived from a request."""
 
     @property
     def full_resource(self) -> str:
@@ -40,11 +43,14 @@ NO_OPINION = Decision(False)
 
 class Authorizer(Protocol):
     def decide(self, action: Action) -> Decision:
-        """Not allowed with an empty reason is no opinion; the next one is asked."""
+        """Decide whether the action is allowed. If it is not, the next authorizer is consulted."""
 
 
 def action_of(request: Request, verb: str = "") -> Action:
-    """What a request asks to be allowed; `verb` where it does something else along the way (a PUT that creates)."""
+    """Return the action to authorize for a request.
+
+    `verb` overrides the request's verb, for example for a PUT that creates the object.
+    """
     served, verb = request.served, verb or request.verb
     namespace, name = request.namespace, request.name
     if served.kind.kind == "Namespace" and not served.group and request.name:
@@ -61,9 +67,10 @@ def action_of(request: Request, verb: str = "") -> Action:
 
 
 def selected_value(field_selector: str, field: str) -> str:
-    """The one value that a selector allows a field; empty without one.
+    """Return the single value that a field selector requires for `field`, or "" if there is none.
 
-    `metadata.name=x` names an object: a rule with resourceNames may allow it (`request.NewRequestInfo`).
+    `metadata.name=x` identifies one object, so a rule with resourceNames can allow it (upstream's
+    `request.NewRequestInfo`).
     """
     try:
         return field_selectors.parse(field_selector).exact(field) or ""

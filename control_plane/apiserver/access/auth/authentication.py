@@ -1,4 +1,4 @@
-"""From what a connection showed to a user: client certificate, bearer token, or nobody."""
+"""Authenticate a request by client certificate or bearer token, or treat it as anonymous."""
 
 from __future__ import annotations
 
@@ -20,9 +20,11 @@ class Authentication:
         *,
         anonymous: bool,
     ) -> None:
-        """`listed` are users by further tokens; those and joining ones are for `audiences`, the API's own.
+        """Set up the authenticators.
 
-        `anonymous`: whether callers who show nothing are answered."""
+        `listed` maps static tokens to users. Static and bootstrap tokens are valid for `audiences`, the API server's
+        own. `anonymous` allows requests without credentials.
+        """
         self._tokens = tokens
         self._bootstrap = bootstrap
         self._listed = listed
@@ -30,7 +32,10 @@ class Authentication:
         self._anonymous = anonymous
 
     def user(self, certificate: User | None, authorization: str) -> User:
-        """The user of a request; anonymous when it shows nothing. Raises ApiError 401 for a bad token."""
+        """Return the user of a request, or the anonymous user if it has no credentials.
+
+        Raises ApiError 401 if the token is invalid, or if it is missing and anonymous access is disabled.
+        """
         if certificate is not None:
             return certificate
         scheme, _, token = authorization.partition(" ")
@@ -44,7 +49,10 @@ class Authentication:
         return ANONYMOUS
 
     def bearer(self, token: str, audiences: Sequence[str] = ()) -> tuple[User, list[str]]:
-        """(whose token it is, for which of `audiences`); without any, of the API's own. Raises TokenError."""
+        """Return the token's user and those of `audiences` that it is valid for.
+
+        `audiences` defaults to the API server's own. Raises TokenError if the token is invalid.
+        """
         user = self._listed.get(token) or self._bootstrap.user(token)
         if user is not None:
             common = [item for item in audiences or self._audiences if item in self._audiences]

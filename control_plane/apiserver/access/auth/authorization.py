@@ -1,4 +1,4 @@
-"""The authorisers in order, and the 403 that says what was asked."""
+"""Run the authorizers in order, and build the 403 error for a denied request."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ class Authorization:
         self._authorizers = tuple(authorizers)
 
     def decide(self, action: Action) -> Decision:
-        """The first authoriser that allows decides; else no opinion, with the reasons that were given."""
+        """Return the first decision that allows the action, or else a denial that combines all reasons."""
         reasons: list[str] = []
         for authorizer in self._authorizers:
             decision = authorizer.decide(action)
@@ -28,7 +28,7 @@ class Authorization:
         return Decision(False, ", ".join(reasons)) if reasons else NO_OPINION
 
     def check(self, action: Action, record: Record | None = None) -> None:
-        """Whether a request may be. `record` is its own, where the audit log has one. Raises ApiError 403."""
+        """Authorize an action and add the decision to the audit `record`. Raises ApiError 403 if it is denied."""
         decision = self.decide(action)
         if record is not None:
             record.decided(decision)

@@ -1,6 +1,7 @@
-"""Bootstrap tokens: `ID.SECRET` kept as Secrets `bootstrap-token-ID` in kube-system, for joining nodes.
+"""Authenticate the bootstrap tokens that nodes use to join the cluster.
 
-Rules: plugin/pkg/auth/authenticator/token/bootstrap.
+A token `ID.SECRET` is stored in the Secret `bootstrap-token-ID` in kube-system. Upstream:
+plugin/pkg/auth/authenticator/token/bootstrap.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ class BootstrapTokens:
         self._secrets = resources.require("", "secrets").cache
 
     def user(self, token: str) -> User | None:
-        """None when the text is no bootstrap token, or not a good one."""
+        """Return the token's user, or None if it is not a valid bootstrap token."""
         match = _TOKEN.fullmatch(token)
         if match is None:
             return None

@@ -1,6 +1,7 @@
-"""Who may write which part of a ResourceClaim's status: schedulers its allocation, each driver its own devices.
+"""Authorize writes to parts of a ResourceClaim's status.
 
-The rights are named by subresources that are never served (upstream: pkg/registry/resource/utils.go).
+Schedulers may change the allocation, and each driver may change its own devices. The permissions are expressed as
+subresources that are never served (upstream: pkg/registry/resource/utils.go).
 """
 
 from __future__ import annotations
@@ -20,7 +21,10 @@ from argosy.scheduling.node_affinity import named_nodes
 def faults(
     decide: Callable[[Action], Decision], action: Action, new: JsonObject, old: JsonObject
 ) -> list[FieldError]:
-    """`action`: the write of the status, which was allowed."""
+    """Return an error for each status change that the user may not make.
+
+    `action` is the status update itself, which has already been authorized.
+    """
     found = []
     if claims.allocation(new) != claims.allocation(old) or claims.consumers(new) != claims.consumers(old):
         binding = action._replace(subresource="binding", namespace="", name="")
@@ -43,7 +47,7 @@ def faults(
 
 
 def _changed_drivers(new: JsonObject, old: JsonObject) -> list[str]:
-    """What goes with the allocation needs no driver's right."""
+    """Return the drivers whose device status changed. Deallocating a claim needs no driver permission."""
     if claims.allocation(new) is None:
         return []
     after, before = (meta.status(claim).get("devices") or () for claim in (new, old))
@@ -52,7 +56,7 @@ def _changed_drivers(new: JsonObject, old: JsonObject) -> list[str]:
 
 
 def _is_on_its_node(action: Action, claim: JsonObject) -> bool:
-    """A service account whose token is bound to the one node that the claim's devices are on."""
+    """Return whether the user is a ServiceAccount whose token is bound to the one node with the claim's devices."""
     nodes = named_nodes((claims.allocation(claim) or {}).get("nodeSelector") or {})
     own = action.user.extra.get(NODE_OF_TOKEN, ())
     return action.user.name.startswith("system:serviceaccount:") and len(own) == 1 and nodes == set(own)

@@ -1,9 +1,9 @@
-"""Who asks as another user (`Impersonate-*` headers), and whether they may.
+"""Parse the `Impersonate-*` headers and authorize the impersonation.
 
-Rights to do so come in kinds. The narrow ones (KEP-5284) are for one kind of user and for single verbs and resources:
-`impersonate:MODE` on the user, and `impersonate-on:MODE:VERB` on what is asked for. `impersonate` alone is for
-everything. The first kind that allows it decides what the user is; when none does, the first one's refusal is told.
-Upstream: apiserver `pkg/endpoints/filters/impersonation`.
+Constrained impersonation (KEP-5284) is limited to one kind of user and to specific verbs and resources. It needs
+`impersonate:MODE` on the user and `impersonate-on:MODE:VERB` on the requested resource. The legacy `impersonate` verb
+covers every request. The first mode that allows the request determines the resulting user; if none does, the first
+mode's error is returned. Upstream: apiserver `pkg/endpoints/filters/impersonation`.
 """
 
 from __future__ import annotations
@@ -30,7 +30,10 @@ _EXTRA: Final = "impersonate-extra-"
 
 
 def wanted_of(headers: Mapping[str, Sequence[str]]) -> User | None:
-    """Whom headers (lower-case keys) name, as they name them. Raises ApiError 400."""
+    """Return the user that the impersonation headers request, or None. Header names must be lower case.
+
+    Raises ApiError 400 if groups, a UID or extras are given without a user name.
+    """
     name = next(iter(headers.get("impersonate-user", ())), "")
     uid = next(iter(headers.get("impersonate-uid", ())), "")
     groups = tuple(headers.get("impersonate-group", ()))
@@ -51,7 +54,10 @@ class Impersonation:
     authorization: Authorization
 
     def acting(self, action: Action, wanted: User) -> tuple[User, str]:
-        """As whom an action is done, and the narrow right by which, if it is one. Raises ApiError 403."""
+        """Return the impersonated user and the constrained verb that allowed it ("" for legacy impersonation).
+
+        Raises ApiError 403 if no mode allows the impersonation.
+        """
         first: errors.ApiError | None = None
         for mode in _modes(action.user, wanted):
             try:
@@ -88,9 +94,9 @@ class Impersonation:
         return replace(wanted, groups=groups)
 
     def _check_name(self, ask: Action, name: str, mode: str) -> tuple[str, ...]:
-        """The groups that such a user always has."""
+        """Authorize impersonating the user name, and return the groups that such a user always has."""
         if mode and (node := _node(name)):
-            # With the right for one's own node it does not matter which that is.
+            # The permission to impersonate the caller's own node does not depend on the node's name.
             self.authorization.check(ask._replace(resource="nodes", name="*" if mode == "associated-node" else node))
             return (NODES,)
         if name.startswith(SUBJECT_PREFIX):
@@ -102,7 +108,7 @@ class Impersonation:
 
 
 def _modes(user: User, wanted: User) -> Iterator[str]:
-    """The rights that may apply, narrow ones first."""
+    """Yield the impersonation modes that may apply, constrained modes first."""
     node, is_account = _node(wanted.name), wanted.name.startswith(SUBJECT_PREFIX)
     if not (wanted.uid or wanted.groups or wanted.extra):
         if node and user.name.startswith(SUBJECT_PREFIX) and user.extra.get(NODE_OF_TOKEN) == (node,):
@@ -117,6 +123,6 @@ def _modes(user: User, wanted: User) -> Iterator[str]:
 
 
 def _node(name: str) -> str:
-    """The node that a user name is of; empty for others."""
+    """Return the node name in a node's user name, or "" for any other user."""
     node = name.removeprefix(PREFIX)
     return node if node != name and not names.check_subdomain(node) else ""

@@ -1,4 +1,4 @@
-"""Who decides what users may do: the authorisers that `--authorization-mode` names, in its order."""
+"""Build the chain of authorizers that `--authorization-mode` lists."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ class _Always:
 
 
 def authorizers(modes: Sequence[str], resources: Resources, rbac: Rbac) -> tuple[Authorizer, ...]:
-    """Raises ValueError for a mode that is not supported, or for none."""
+    """Return the authorizers for `modes` in order. Raises ValueError if it is empty or has an unsupported mode."""
     found: Mapping[str, Authorizer] = {
         "Node": NodeAuthorizer(resources),
         "RBAC": rbac,
@@ -40,8 +40,11 @@ def authorizers(modes: Sequence[str], resources: Resources, rbac: Rbac) -> tuple
 
 
 def answers_anonymous(modes: Sequence[str], wanted: bool) -> bool:
-    """Whether callers who show nothing are answered. AlwaysAllow would let them do everything, so that none are then,
-    even where they are asked for (upstream: pkg/kubeapiserver/options/authentication.go)."""
+    """Return whether anonymous requests are accepted.
+
+    With AlwaysAllow they never are, even if enabled, because they could do anything (upstream:
+    pkg/kubeapiserver/options/authentication.go).
+    """
     if wanted and "AlwaysAllow" in modes:
         log.warning("anonymous callers are not answered: AlwaysAllow would let them do everything")
         return False

@@ -1,7 +1,7 @@
-"""The node authoriser: a kubelet may read what the pods bound to its node refer to, and write what is its own.
+"""The Node authorizer, which lets a kubelet read the objects that its pods reference and write its own objects.
 
-Rules: plugin/pkg/auth/authorizer/node and the bootstrap policy's NodeRules. References are looked up in the pods of
-the node through the cache's index, so a decision costs the pods of one node.
+It follows plugin/pkg/auth/authorizer/node and the bootstrap policy's NodeRules. References are found through the pod
+cache's index by node, so the cost of a decision depends only on the pods of one node.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ def is_node(user: User) -> bool:
 
 
 def node_name(user: User) -> str:
-    """The node that a user is; empty for others, and for a node that does not say which."""
+    """Return the name of the node that the user represents, or "" if it is not a node or has no node name."""
     return user.name[len(PREFIX) :] if is_node(user) else ""
 
 
@@ -111,7 +111,7 @@ class NodeAuthorizer:
         return Decision(policy_rules.allows(NODE_RULES, action))
 
     def _granting(self, node: str, namespace: str) -> Iterator[JsonObject]:
-        """The pods whose references open objects to their node: none that it made itself."""
+        """Yield the node's pods whose references grant it access. Mirror pods do not, since the node creates them."""
         for entry in self._pods.select(namespace, "spec.nodeName", node):
             if not meta.is_mirror(entry.obj):
                 yield entry.obj
@@ -129,7 +129,7 @@ class NodeAuthorizer:
         return Decision(False, f"no relationship found between node '{node}' and this object")
 
     def _reads_pod(self, node: str, action: Action) -> Decision:
-        """Its own: others' may hold secrets in plain sight."""
+        """Allow a node to read only its own pods, because other pods' specs may contain plaintext secrets."""
         if action.verb != "get" and selected_value(action.field_selector, "spec.nodeName") == node:
             return Decision(True)
         if not action.name:
@@ -140,14 +140,17 @@ class NodeAuthorizer:
         return Decision(False, f"no relationship found between node '{node}' and this object")
 
     def _reads_node(self, node: str, action: Action) -> Decision:
-        """Its own, also before it is there."""
+        """Allow a node to read its own Node object, even before that exists."""
         if action.name == node:
             return Decision(True)
         what = f"'{action.name}'" if action.name else "all nodes"
         return Decision(False, f"node '{node}' cannot read {what}, only its own Node object")
 
     def _volume(self, node: str, action: Action) -> Decision:
-        """Volumes of its pods, and those on its own disk, which it makes and removes (admission says which)."""
+        """Allow a node to read its pods' PersistentVolumes and to manage those on its local disk.
+
+        Admission restricts which volumes it can create and change.
+        """
         if action.verb in ("list", "watch") and selected_value(action.field_selector, NODE_FIELD) == node:
             return Decision(True)
         if action.verb == "create" and not action.name:
@@ -166,7 +169,7 @@ class NodeAuthorizer:
         return Decision(False, f"no relationship found between node '{node}' and this object")
 
     def _claim_status(self, node: str, action: Action) -> Decision:
-        """It tells when a file system has grown (admission says which fields)."""
+        """Allow a node to report file system expansion in its pods' PVCs. Admission restricts the fields."""
         if action.verb not in ("update", "patch"):
             return Decision(False, "can only get/update/patch this type")
         for pod in self._granting(node, action.namespace):
@@ -183,7 +186,7 @@ class NodeAuthorizer:
         return Decision(False, f"no relationship found between node '{node}' and this object")
 
     def _snapshot_content(self, node: str, action: Action) -> Decision:
-        """It sees those whose data are on its own disk, and tells how they are."""
+        """Allow a node to list, watch and patch the status of the VolumeSnapshotContents on its local disk."""
         if action.verb in ("list", "watch") and action.label_selector == f"{snapshots.MANAGED_BY}={node}":
             return Decision(True)
         served = self._resources.storage_resource(snapshots.GROUP, snapshots.CONTENTS)
@@ -201,7 +204,7 @@ class NodeAuthorizer:
         return Decision(False, f"no relationship found between node '{node}' and this object")
 
     def _slice(self, node: str, action: Action) -> Decision:
-        """Those of its own devices; admission looks at what it creates."""
+        """Allow a node to manage its own ResourceSlices. Admission checks the ones it creates."""
         if action.verb in ("list", "watch", "deletecollection"):
             if selected_value(action.field_selector, "spec.nodeName") == node:
                 return Decision(True)
@@ -231,7 +234,7 @@ class NodeAuthorizer:
 
 
 def _csi_node(node: str, action: Action) -> Decision:
-    """The name of a new one is in its body, where admission looks."""
+    """Allow a node to manage its own CSINode. On create the name is in the body, so admission checks it."""
     if action.verb not in ("get", "create", "update", "patch", "delete") or action.subresource:
         return Decision(False, "can only get, create, update, patch, or delete a CSINode")
     if action.verb != "create" and action.name != node:

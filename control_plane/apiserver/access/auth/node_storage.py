@@ -1,6 +1,6 @@
-"""What a pod's CSI volumes open to its node: the secrets that their drivers need there, and tokens for those drivers.
+"""Find the Secrets and token audiences that a node may access because of its pods' CSI volumes.
 
-Rules: VisitPVSecretNames in pkg/api/v1/persistentvolume, and podReferencesAudience of NodeRestriction.
+Upstream: VisitPVSecretNames in pkg/api/v1/persistentvolume, and podReferencesAudience in NodeRestriction.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
 
 NODE_SECRETS: Final = ("nodeStageSecretRef", "nodePublishSecretRef", "nodeExpandSecretRef")
-"""The others are for the driver's controller."""
+"""The Secret references that a node needs. The others are for the driver's controller."""
 
 
 class NodeStorage:
@@ -23,12 +23,12 @@ class NodeStorage:
         self._drivers = resources.require("storage.k8s.io", "csidrivers").cache
 
     def secrets(self, pod: JsonObject) -> set[str]:
-        """As `namespace/name`; they may be of any namespace."""
+        """Return the node Secrets of the pod's CSI volumes as `namespace/name`. They can be in any namespace."""
         references = (source.get(field) for source in self._sources(pod) for field in NODE_SECRETS)
         return {storage.reference_key(reference) for reference in references if reference}
 
     def audiences(self, pod: JsonObject) -> set[str]:
-        """Whom the tokens are for that the drivers of the pod's volumes ask for."""
+        """Return the token audiences that the CSI drivers of the pod's volumes request."""
         inline = [volume["csi"] for volume in meta.spec(pod).get("volumes") or () if volume.get("csi")]
         drivers = (self._drivers.get(source.get("driver", "")) for source in (*inline, *self._sources(pod)))
         return {
@@ -39,7 +39,10 @@ class NodeStorage:
         }
 
     def _sources(self, pod: JsonObject) -> Iterator[JsonObject]:
-        """Anybody may name a volume in a claim, so the volume must name the claim too."""
+        """Yield the CSI sources of the PersistentVolumes that are bound to the pod's PVCs.
+
+        A PVC can name any volume, so the volume must also reference the PVC.
+        """
         for key in storage.pod_claim_keys(pod):
             claim = self._claims.get(key)
             volume = self._volumes.get(storage.claim_volume(claim.obj)) if claim is not None else None

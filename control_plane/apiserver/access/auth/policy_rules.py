@@ -1,6 +1,6 @@
-"""How a policy rule matches an action: verbs, groups, resources with subresources, names, and paths.
+"""Match RBAC policy rules against actions by verb, API group, resource, subresource, name and path.
 
-Rules: k8s.io/component-helpers `auth/rbac/validation` and pkg/apis/rbac/v1 evaluation helpers.
+Upstream: k8s.io/component-helpers `auth/rbac/validation` and the evaluation helpers in pkg/apis/rbac/v1.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ def rule_allows(rule: JsonObject, action: Action) -> bool:
 
 
 def resource_matches(resources: Sequence[str], resource: str, subresource: str) -> bool:
-    """`pods`, `pods/log`, `*`, and `*/scale` for one subresource of everything."""
+    """Return whether a pattern such as `pods`, `pods/log`, `*` or `*/scale` matches the resource."""
     full = f"{resource}/{subresource}" if subresource else resource
     if "*" in resources or full in resources:
         return True
@@ -39,18 +39,18 @@ def resource_matches(resources: Sequence[str], resource: str, subresource: str) 
 
 
 def path_matches(paths: Sequence[str], path: str) -> bool:
-    """Exact, or with a trailing `*`."""
+    """Return whether one of `paths` matches, either exactly or as a prefix that ends in `*`."""
     return any(item in ("*", path) or (item.endswith("*") and path.startswith(item[:-1])) for item in paths)
 
 
 def covers(owner: Sequence[JsonObject], wanted: Sequence[JsonObject]) -> list[JsonObject]:
-    """The rules of `wanted` that nobody with `owner`'s rules holds: what would be an escalation."""
+    """Return the parts of `wanted` that `owner` does not cover. Granting them would be privilege escalation."""
     unlike = (rule for rule in wanted if rule not in owner)
     return [part for rule in unlike for part in _parts(rule) if not any(_covers(own, part) for own in owner)]
 
 
 def _parts(rule: JsonObject) -> list[JsonObject]:
-    """A rule as rules of one verb, one group, one resource, one name, or one path each."""
+    """Split a rule into rules with one verb each, and either one path or one group, resource and name."""
     found: list[JsonObject] = []
     for verb in rule.get("verbs") or ():
         for path in rule.get("nonResourceURLs") or ():

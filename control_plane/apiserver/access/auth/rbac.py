@@ -1,7 +1,7 @@
-"""Role-based access control over the cached RBAC objects.
+"""The RBAC authorizer, which works on the cached roles and bindings.
 
-Bindings are kept by subject and follow the cache change by change, so that a decision looks at the caller's own
-bindings only, and one changed binding costs one change. Aggregated ClusterRoles are joined when they are asked.
+Bindings are indexed by subject and updated incrementally from the cache, so a decision examines only the caller's own
+bindings, and a changed binding costs one index update. Aggregated ClusterRoles are resolved on demand.
 """
 
 from __future__ import annotations
@@ -31,28 +31,28 @@ EVERYTHING: Final[tuple[JsonObject, ...]] = (
 )
 
 Subject = tuple[str, str]
-"""("User" | "Group", name); service accounts are users."""
+"""A pair of "User" or "Group" and a name. ServiceAccounts count as users."""
 Grant = tuple[Sequence[str], Decision]
-"""The names of the objects for which a decision holds; none: for all."""
+"""The object names that a decision applies to, and the decision. No names means all objects."""
 QUESTIONS: Final = 4096
 QUESTION_CHARS: Final = 1024
-"""Longer ones are not remembered: anybody may ask about any path."""
+"""Longer cache keys are not stored, because any client can request an arbitrarily long path."""
 
 
 @dataclass(frozen=True)
 class RoleBinding:
-    """What a binding gives to one of its subjects."""
+    """The role that a RoleBinding or ClusterRoleBinding grants to one of its subjects."""
 
     namespace: str
-    """Empty: everywhere."""
+    """Empty for a ClusterRoleBinding."""
     role_kind: str
     role_name: str
     reason: str
-    """What is said of a request that it allows."""
+    """The authorization reason reported for requests that this binding allows."""
 
 
 class _Follower(Watcher):
-    """Hears every change of the bindings of one cache; told to start anew when the cache was read afresh."""
+    """A watcher that applies binding changes to the subject index, and rebuilds it when the cache is reloaded."""
 
     def __init__(self, index: Rbac, cache: ResourceCache) -> None:
         super().__init__(None)
@@ -70,7 +70,7 @@ class _Follower(Watcher):
 
 
 class _Forgetter(Watcher):
-    """Calls `forget` at every change of a cache, and when that was read afresh."""
+    """A watcher that calls `forget` whenever a cache changes or is reloaded."""
 
     def __init__(self, forget: Callable[[], None]) -> None:
         super().__init__(None)
@@ -94,11 +94,11 @@ class Rbac:
         for cache in (self._bindings, self._cluster_bindings):
             cache.watch(_Follower(self, cache), (ALL, ""), None)
         self._grants = Memo[tuple[object, ...], list[Grant]](QUESTIONS)
-        """By all that is asked but the object's name: clients ask the same of one object after another."""
+        """Cached grants. The key omits the object name, because clients repeat a request for many objects."""
         for cache in (self._roles, self._cluster_roles, self._bindings, self._cluster_bindings):
             cache.watch(_Forgetter(self._forget_grants), (ALL, ""), None)
 
-    # the index
+    # Subject index
 
     def learn(self, entry: Entry, cache: ResourceCache) -> None:
         for subject, described in _subjects(entry.obj):
@@ -123,10 +123,10 @@ class Rbac:
             self.learn(entry, cache)
 
     def _forget_grants(self) -> None:
-        """A new memo, as a thread that is deciding now may still write to the old one."""
+        """Replace the memo rather than clear it, because a thread in mid-decision may still write to the old one."""
         self._grants = Memo(QUESTIONS)
 
-    # decisions
+    # Decisions
 
     def decide(self, action: Action) -> Decision:
         if MASTERS in action.user.groups:
@@ -145,7 +145,7 @@ class Rbac:
         return NO_OPINION
 
     def _granting(self, action: Action) -> Iterator[Grant]:
-        """What allows an action, whichever object it names; in order, up to the first that allows it for all."""
+        """Yield the grants for an action regardless of object name, stopping at the first that covers all names."""
         for binding in self._bindings_of(action.user):
             if binding.namespace and (action.path or binding.namespace != action.namespace):
                 continue
@@ -157,7 +157,7 @@ class Rbac:
                         return
 
     def rules_for(self, user: User, namespace: str) -> list[JsonObject]:
-        """Every rule that holds for a user in a namespace (SelfSubjectRulesReview, escalation checks)."""
+        """Return all rules that apply to a user in a namespace, for SelfSubjectRulesReview and escalation checks."""
         if MASTERS in user.groups:
             return list(EVERYTHING)
         found: list[JsonObject] = []
@@ -167,7 +167,7 @@ class Rbac:
         return found
 
     def role_rules(self, kind: str, namespace: str, name: str) -> list[JsonObject] | None:
-        """The rules of a role; None when there is no such role."""
+        """Return the rules of a Role or ClusterRole, or None if it does not exist."""
         if kind == "ClusterRole":
             entry = self._cluster_roles.get(name)
             return None if entry is None else self._cluster_rules(entry)
@@ -193,7 +193,7 @@ class Rbac:
         return cached[1]
 
     def aggregate(self, role: JsonObject, seen: frozenset[str] = frozenset()) -> list[JsonObject]:
-        """The joint rules of the ClusterRoles that an aggregationRule selects, themselves perhaps aggregated."""
+        """Return the combined rules of the ClusterRoles that the role's aggregationRule selects, recursively."""
         wanted = [selectors.from_object(item) for item in role["aggregationRule"].get("clusterRoleSelectors") or ()]
         found: list[JsonObject] = []
         inner = seen | {meta.name(role)}
@@ -206,7 +206,10 @@ class Rbac:
 
 
 def _binding(obj: JsonObject, subject: str) -> RoleBinding:
-    """`subject` in words. Those of the reason are upstream's (`plugin/pkg/auth/authorizer/rbac`)."""
+    """Build the index entry of a binding for the subject that `subject` describes.
+
+    The reason uses upstream's wording (`plugin/pkg/auth/authorizer/rbac`).
+    """
     reference, namespace = obj.get("roleRef") or {}, meta.namespace(obj)
     kind, name = str(reference.get("kind", "")), str(reference.get("name", ""))
     named = f'RoleBinding "{meta.name(obj)}/{namespace}"' if namespace else f'ClusterRoleBinding "{meta.name(obj)}"'
@@ -214,7 +217,7 @@ def _binding(obj: JsonObject, subject: str) -> RoleBinding:
 
 
 def _subjects(obj: JsonObject) -> Iterator[tuple[Subject, str]]:
-    """And each in words."""
+    """Yield the index key and a readable description of each subject of a binding."""
     for subject in obj.get("subjects") or ():
         kind, name = subject.get("kind"), str(subject.get("name", ""))
         if kind == "ServiceAccount":

@@ -1,4 +1,4 @@
-"""Bearer tokens from a file: `token,user,uid,"group1,group2"`, a line each (`--token-auth-file`)."""
+"""Read static bearer tokens from `--token-auth-file`, which has one `token,user,uid,"group1,group2"` per line."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from argosy.control_plane.apiserver.state.request import User
 
 
 def read(path: str) -> dict[str, User]:
-    """Users by their tokens. Raises OSError, and ValueError naming the line."""
+    """Return the users by token. Raises OSError if the file is unreadable, and ValueError for a malformed line."""
     found: dict[str, User] = {}
     with open(path, encoding="utf-8", newline="") as file:
         rows = csv.reader((line for line in file if not line.startswith("#")), skipinitialspace=True)

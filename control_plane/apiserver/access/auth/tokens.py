@@ -1,6 +1,7 @@
-"""ServiceAccount tokens: signed, bound to an audience, a lifetime and mostly a pod, and checked against the cache.
+"""Sign and verify ServiceAccount tokens.
 
-Claims and rules: pkg/serviceaccount/claims.go, KEP-1205. One key signs; further public keys may verify.
+A token is bound to audiences, a lifetime and usually a pod. Verification checks the bound objects against the cache.
+Claims and rules follow pkg/serviceaccount/claims.go and KEP-1205. One key both signs and verifies.
 """
 
 from __future__ import annotations
@@ -30,16 +31,16 @@ CACHED: Final = 2048
 MAX_TOKEN_CHARS: Final = 16 << 10
 LEEWAY_S: Final = 10
 DELETED_S: Final = 60
-"""For so long what is deleted but held by a finalizer, or has its grace, counts as there."""
+"""How long a token stays valid after the deletionTimestamp of a bound object that still exists."""
 
 
 class TokenError(Exception):
-    """The token is no good; why is for the log, not for the caller."""
+    """The token is invalid. The message gives the reason, which 401 responses do not disclose."""
 
 
 @dataclass(frozen=True)
 class BoundObject:
-    """What a token is bound to."""
+    """The Pod, Secret or Node that a token is bound to."""
 
     kind: str = ""
     name: str = ""
@@ -57,18 +58,18 @@ def service_account_user(
 
 @dataclass(frozen=True)
 class _Verified:
-    """What a well-signed token says."""
+    """The claims of a token whose signature has been verified."""
 
     user: User
     audiences: tuple[str, ...]
     begins_s: float
     ends_s: float
     bound: tuple[tuple[ResourceCache, str, Any], ...]
-    """The cache, key and uid of each object that it ends with."""
+    """The cache, key and UID of each object whose deletion invalidates the token."""
 
 
 class Tokens:
-    """Signs and verifies. `key_pem` is a private key, RSA or P-256."""
+    """The signer and verifier of ServiceAccount tokens. `key_pem` is an RSA or P-256 private key."""
 
     def __init__(
         self, host: Host, resources: Resources, key_pem: bytes, issuer: str, audiences: Sequence[str]
@@ -96,7 +97,7 @@ class Tokens:
     def sign(
         self, namespace: str, name: str, uid: str, audiences: Sequence[str], expiration_s: int, bound: BoundObject
     ) -> tuple[str, float]:
-        """(token, its end in Unix seconds)."""
+        """Return a new signed token and its expiry time in Unix seconds."""
         import jwt
 
         now = int(self._host.clock.now())
@@ -119,7 +120,7 @@ class Tokens:
         return token, float(now + expiration_s)
 
     def verify(self, token: str, audiences: Sequence[str] = ()) -> tuple[User, list[str]]:
-        """(user, which of the audiences it is for). Raises TokenError."""
+        """Return the token's user and the audiences that it matches. Raises TokenError if it is invalid."""
         found = self._verified.get(token) or self._read(token)
         now = self._host.clock.now()
         if now >= found.ends_s or now + LEEWAY_S < found.begins_s:
@@ -132,7 +133,7 @@ class Tokens:
         return found.user, common
 
     def _read(self, token: str) -> _Verified:
-        """What a well-signed token of this issuer says; read once."""
+        """Verify the token's signature and issuer, then cache and return its claims."""
         import jwt
 
         if len(token) > MAX_TOKEN_CHARS:
@@ -170,7 +171,7 @@ class Tokens:
             extra["authentication.kubernetes.io/pod-name"] = (str(pod["name"]),)
             extra["authentication.kubernetes.io/pod-uid"] = (str(pod["uid"]),)
         if node:
-            if not pod:  # a pod's token only tells where the pod is
+            if not pod:  # In a pod-bound token the node is only informational.
                 bound.append((self._nodes, str(node.get("name", "")), node.get("uid")))
             extra["authentication.kubernetes.io/node-name"] = (str(node.get("name", "")),)
             if node.get("uid"):
@@ -185,7 +186,7 @@ class Tokens:
         )
 
     def _check(self, cache: ResourceCache, key: str, uid: Any) -> None:
-        """That the very object is there, and was not deleted long ago, whatever holds it. Raises TokenError."""
+        """Raise TokenError unless the object exists with this UID and has been terminating for at most DELETED_S."""
         entry = cache.get(key)
         if entry is None or meta.uid(entry.obj) != uid:
             raise TokenError(f"{cache.prefix}{key}, which the token is bound to, is gone")
@@ -194,7 +195,7 @@ class Tokens:
             raise TokenError(f"{cache.prefix}{key}, which the token is bound to, has been deleted")
 
     def jwks(self) -> JsonObject:
-        """The public key as a JSON Web Key Set (RFC 7517)."""
+        """Return the public key as a JSON Web Key Set (RFC 7517)."""
         numbers = self._public.public_numbers()
         key: JsonObject = {"use": "sig", "kid": self.key_id, "alg": self._algorithm}
         if self._algorithm == "RS256":

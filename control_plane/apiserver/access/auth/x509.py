@@ -1,6 +1,7 @@
-"""Users from verified client certificates: CN is the name, every O a group (pkg: `authentication/request/x509`).
+"""Derive users from verified client certificates: CN is the user name and each O is a group.
 
-Of nodes it is also told from where they ask: their serving certificates may name that address.
+Upstream: `authentication/request/x509`. For nodes the client's IP address is also recorded, because their serving
+certificates may contain that address.
 """
 
 from __future__ import annotations
@@ -28,7 +29,10 @@ def user_of(common_name: str, organizations: tuple[str, ...]) -> User:
 
 
 def seen_at(user: User | None, address: str) -> User | None:
-    """The user of a certificate that was shown from an IP address; other addresses tell nothing."""
+    """Return a node's user with its client IP address added to `extra`.
+
+    For other users, or if the address is not an IP address, the user is returned unchanged.
+    """
     if user is None or not user.name.startswith(NODE_PREFIX) or not (found := _canonical(address)):
         return user
     return replace(user, extra={ADDRESS: (found,)})
@@ -44,13 +48,13 @@ def _canonical(address: str) -> str:
 
 
 def from_subject(subject: object) -> User | None:
-    """From the subject of `ssl.SSLSocket.getpeercert`; None without a common name."""
+    """Return the user for a subject from `ssl.SSLSocket.getpeercert`, or None if it has no common name."""
     return _user_of_subject(subject) if isinstance(subject, tuple) else None
 
 
 @lru_cache(CACHED)
 def _user_of_subject(subject: Subject) -> User | None:
-    """A connection shows it again in every request."""
+    """Parse a subject. This is cached because every request on a connection presents the same one."""
     name, groups = "", []
     for part in subject:
         for key, value in part:
@@ -63,18 +67,18 @@ def _user_of_subject(subject: Subject) -> User | None:
 
 @lru_cache(CACHED)
 def ends_s(not_after: str) -> float:
-    """Unix seconds, from the `notAfter` of `ssl.SSLSocket.getpeercert`."""
+    """Convert the `notAfter` of `ssl.SSLSocket.getpeercert` to Unix seconds."""
     return float(ssl.cert_time_to_seconds(not_after))
 
 
 class PemUsers:
-    """From the PEM that gRPC reports; parsed once per certificate."""
+    """A cache of the users in the PEM certificates that gRPC reports, so that each is parsed only once."""
 
     def __init__(self) -> None:
         self._known: OrderedDict[bytes, tuple[User | None, float]] = OrderedDict()
 
     def user(self, pem: bytes) -> tuple[User | None, float]:
-        """And until when the certificate is valid, in Unix seconds; 0 for what is none."""
+        """Return the certificate's user and its expiry in Unix seconds, or (None, 0) if it cannot be parsed."""
         if pem in self._known:
             return self._known[pem]
         found = self._known[pem] = _parse(pem)

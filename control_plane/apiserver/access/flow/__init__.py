@@ -1,6 +1,6 @@
-"""API priority and fairness: who is answered first when more is asked than can be answered at once.
+"""API Priority and Fairness, which decides the order of requests when the server is overloaded.
 
-A request belongs to the first FlowSchema that matches it (`flow_schemas.py`). That names its priority level, which
-has seats of its own and queues for those that find none (`priority_level.py`). `control.py` follows the objects and
-gives seats.
+A request belongs to the first FlowSchema that matches it (`flow_schemas.py`). The schema names a priority level,
+which has its own seats and queues for requests that find no free seat (`priority_level.py`). `control.py` watches the
+configuration objects and assigns seats.
 """

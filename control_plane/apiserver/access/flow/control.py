@@ -1,8 +1,8 @@
-"""Seats requests by the FlowSchemas and PriorityLevelConfigurations that there are.
+"""Assign seats to requests according to the current FlowSchemas and PriorityLevelConfigurations.
 
-As upstream (k8s.io/apiserver `pkg/util/flowcontrol`), with two simplifications: every request takes one seat, however
-much it asks for; and free seats are lent at once, not by what was needed in the last ten seconds. A level never waits
-for seats that it lent, so a few more requests than seats may be answered at once meanwhile.
+This follows k8s.io/apiserver `pkg/util/flowcontrol`, with two simplifications: every request takes one seat
+regardless of its cost, and free seats are lent immediately instead of by the demand of the last ten seconds. A level
+never waits for seats that it has lent, so concurrency can briefly exceed the number of seats.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 
 PATIENCE_S: Final = 15.0
-"""Upstream's: a quarter of the time that a request may take."""
+"""The longest wait in a queue. As in upstream, it is a quarter of the request timeout."""
 KNOWN_FLOWS: Final = 4096
 CATCH_ALL: Final = "catch-all"
 RETRY_AFTER_S: Final = 1
@@ -33,7 +33,7 @@ _LEVELS, _SCHEMAS = (
 
 
 class _Follower(Watcher):
-    """Hears that something changed; the cache itself says what is there."""
+    """A watcher that marks the flow control configuration as stale whenever a cache changes."""
 
     def __init__(self, control: FlowControl, cache: ResourceCache) -> None:
         super().__init__(None)
@@ -50,7 +50,7 @@ class _Follower(Watcher):
 
 class FlowControl:
     def __init__(self, resources: Resources, seats: int) -> None:
-        """`seats` is how many requests are answered at once, all levels together."""
+        """Create the controller. `seats` is the total concurrency limit across all priority levels."""
         self._seats = seats
         self._caches = [
             served.cache if (served := resources.storage_resource(flow_defaults.GROUP, plural)) else None
@@ -58,28 +58,28 @@ class FlowControl:
         ]
         self.levels: dict[str, PriorityLevel] = {}
         self.schemas: list[Schema] = []
-        """In the order in which they are tried."""
+        """The FlowSchemas in matching order."""
         self._flows: dict[tuple[object, ...], Flow] = {}
-        """By all that rules look at, for clients ask the same again and again."""
+        """Cached matches, keyed by every attribute that rules examine, because clients repeat their requests."""
         self._waiting: dict[PriorityLevel, None] = {}
-        """Levels in whose queues somebody waits: only these are looked at when a seat gets free."""
+        """The levels with queued requests. Only these are checked when a seat becomes free."""
         self._is_stale = True
-        """The objects have changed: what follows from them is made anew for the next request."""
+        """Whether the configuration has changed and must be rebuilt for the next request."""
         self.changed = asyncio.Event()
-        """Set when one of the objects has changed, for who keeps their status."""
+        """Set when a FlowSchema or priority level changes, to wake the task that maintains FlowSchema status."""
         for cache in self._caches:
             if cache is not None:
                 _Follower(self, cache)
 
     def change(self) -> None:
-        """The objects are not what they were."""
+        """Mark the configuration as changed."""
         self._is_stale = True
         self.changed.set()
 
-    # what there is
+    # Configuration
 
     def _objects(self, cache: ResourceCache | None, defaults: dict[str, JsonObject]) -> dict[str, JsonObject]:
-        """The mandatory ones are in force even where nobody has made them yet."""
+        """Return the cached objects by name. The mandatory ones apply even before they have been created."""
         if cache is None:
             return defaults
         kept = {name: defaults[name] for name in flow_defaults.MANDATORY}
@@ -90,7 +90,7 @@ class FlowControl:
         self._flows.clear()
         found = self._objects(self._caches[0], _LEVELS)
         total = sum(shares(meta.spec(obj)) for obj in found.values())
-        # A level that is gone lives on in its requests, which end in their time.
+        # Requests of a deleted level keep a reference to it and finish normally.
         self.levels = {name: self.levels.get(name) or PriorityLevel(name) for name in found}
         for name, obj in found.items():
             self.levels[name].configure(obj, self._seats, total)
@@ -105,7 +105,7 @@ class FlowControl:
         self._seat_waiting()
 
     def flow(self, action: Action) -> Flow:
-        """What a request belongs to."""
+        """Return the flow that a request belongs to."""
         if self._is_stale:
             self._configure()
         user = action.user
@@ -123,10 +123,13 @@ class FlowControl:
         distinguisher = {"ByUser": action.user.name, "ByNamespace": action.namespace}.get(method, "")
         return Flow(schema, self.levels[schema.spec["priorityLevelConfiguration"]["name"]], distinguisher)
 
-    # seats
+    # Seats
 
     async def enter(self, flow: Flow) -> None:
-        """Take a seat, if need be after others; `leave` must follow. Raises ApiError 429 when there is none."""
+        """Take a seat, queueing if necessary. The caller must call `leave` afterwards.
+
+        Raises ApiError 429 if the request cannot be queued or waits too long.
+        """
         level = flow.level
         if level.is_exempt or (not level.queues and self._has_seat(level)):
             self._seat(flow)
@@ -174,7 +177,7 @@ class FlowControl:
                 if not level.queues:
                     self._waiting.pop(level, None)
             else:
-                # It got its seat at the very moment in which it gave up.
+                # The request got a seat at the moment it gave up, so release that seat.
                 self.leave(flow)
             if isinstance(error, TimeoutError):
                 raise self._rejection(flow, "time-out") from None

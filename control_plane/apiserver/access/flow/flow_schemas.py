@@ -1,4 +1,4 @@
-"""Whether a FlowSchema is about a request. Rules: k8s.io/apiserver `pkg/util/flowcontrol/rule.go`. Pure."""
+"""Match requests against FlowSchemas, following k8s.io/apiserver `pkg/util/flowcontrol/rule.go`."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ ACCOUNT: Final = "system:serviceaccount:"
 
 
 def matches(spec: JsonObject, action: Action) -> bool:
-    """`spec` is a valid FlowSchema's."""
+    """Return whether the spec of a valid FlowSchema matches the action."""
     about = _is_about_path if action.path else _is_about_resource
     rules = "nonResourceRules" if action.path else "resourceRules"
     return any(

@@ -1,7 +1,8 @@
-"""A priority level: its seats, and the queues of those that wait for one.
+"""A priority level, with its seats and its queues of waiting requests.
 
-Shuffle sharding as upstream's: each flow may use a few of the queues, by its hash, and takes the shortest; so a flow
-that asks too much fills its own few, and hardly any other flow has no other. The queues take turns.
+Queues use shuffle sharding, as in upstream: a flow's hash selects a few queues, and each request joins the shortest
+of them. A heavy flow fills only its own queues, and other flows are unlikely to share all of them. Queues are served
+round-robin.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ WAIT_BUCKETS: Final = (0.0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.
 
 @dataclass(eq=False)
 class Schema:
-    """A FlowSchema, and what became of its requests."""
+    """A FlowSchema and the counters of its requests."""
 
     name: str
     uid: str
@@ -37,7 +38,7 @@ class Schema:
 
 @dataclass(frozen=True, eq=False)
 class Flow:
-    """Requests that are told apart from others of their schema by a user or a namespace, or by nothing."""
+    """The requests of one FlowSchema that share a distinguisher: a user name, a namespace or the empty string."""
 
     schema: Schema
     level: PriorityLevel
@@ -45,7 +46,7 @@ class Flow:
 
     @property
     def headers(self) -> dict[str, str]:
-        """What an HTTP answer says of it. Uids, since not everybody may know the names."""
+        """The response headers that identify the flow. They hold UIDs because not every client may see the names."""
         return {SCHEMA_HEADER: self.schema.uid, LEVEL_HEADER: self.level.uid}
 
 
@@ -57,18 +58,18 @@ class Waiter:
 
 
 class Queues:
-    """Only those that hold somebody take memory."""
+    """The queues of one priority level. Only non-empty queues use memory."""
 
     def __init__(self) -> None:
         self.count = self.hand_size = self.max_length = 0
         self._filled: dict[int, deque[Waiter]] = {}
-        """In the order of their turns."""
+        """The non-empty queues, in the order in which they are served."""
 
     def __bool__(self) -> bool:
         return bool(self._filled)
 
     def put(self, waiter: Waiter) -> bool:
-        """False when it finds no place."""
+        """Add the waiter to the shortest queue of its flow. Return False if all of them are full."""
         hand = deal(f"{waiter.flow.schema.name}\n{waiter.flow.distinguisher}", self.count, self.hand_size)
         waiter.queue = min(hand, key=lambda number: len(self._filled.get(number, ())))
         if len(self._filled.get(waiter.queue, ())) >= self.max_length:
@@ -77,7 +78,7 @@ class Queues:
         return True
 
     def take(self) -> Waiter:
-        """The next; there must be one."""
+        """Remove and return the next waiter in round-robin order. At least one must be queued."""
         number = next(iter(self._filled))
         queue = self._filled.pop(number)
         waiter = queue.popleft()
@@ -86,7 +87,7 @@ class Queues:
         return waiter
 
     def drop(self, waiter: Waiter) -> None:
-        """One that waits no longer, if it still does."""
+        """Remove the waiter if it is still queued."""
         queue = self._filled.get(waiter.queue)
         if queue is not None and waiter in queue:
             queue.remove(waiter)
@@ -95,7 +96,7 @@ class Queues:
 
 
 def deal(flow: str, queues: int, hand_size: int) -> list[int]:
-    """The queues that a flow may use: always the same ones, all different."""
+    """Return the distinct queue numbers that a flow may use. The same flow always gets the same ones."""
     value = int.from_bytes(hashlib.sha256(flow.encode()).digest()[:16])
     hand: list[int] = []
     for dealt in range(hand_size):
@@ -112,18 +113,18 @@ class PriorityLevel:
         self.uid = ""
         self.is_exempt = False
         self.seats = 0
-        """How many requests may always be answered at once."""
+        """The number of requests that this level can always execute concurrently."""
         self.lendable = 0
-        """How many of these others may use while they are free."""
+        """The number of seats that other levels may borrow while they are free."""
         self.borrowable = math.inf
-        """How many of others it may use."""
+        """The number of seats that this level may borrow from others."""
         self.executing = 0
         self.queues = Queues()
         self.rejected: dict[tuple[str, str], int] = {}
-        """By schema and reason."""
+        """Counts of rejected requests by FlowSchema name and reason."""
 
     def configure(self, obj: JsonObject, all_seats: int, all_shares: int) -> None:
-        """By a valid PriorityLevelConfiguration; `all_shares` is the sum of all of them."""
+        """Apply a valid PriorityLevelConfiguration. `all_shares` is the sum of the shares of all levels."""
         spec = meta.spec(obj)
         self.uid = meta.uid(obj)
         self.is_exempt = spec["type"] == "Exempt"
@@ -139,10 +140,10 @@ class PriorityLevel:
 
     @property
     def spare(self) -> int:
-        """Seats for others to use; negative: what it uses of theirs itself."""
+        """The number of seats that other levels can borrow now. It is negative while this level is borrowing."""
         return self.seats - max(self.executing, self.seats - self.lendable)
 
 
 def shares(spec: JsonObject) -> int:
-    """What a level asks of all seats, relative to the others."""
+    """Return a level's nominalConcurrencyShares, its weight when the seats are divided."""
     return int((spec.get("limited") or {}).get("nominalConcurrencyShares") or 0)
