@@ -1,4 +1,4 @@
-"""What a deleted CustomResourceDefinition waits for: that its objects are deleted, finalizers and all.
+"""Delete the custom resources of a terminating CRD, and remove the CRD's finalizer once all of them are gone.
 
 Upstream: apiextensions-apiserver `pkg/controller/finalizer/crd_finalizer.go`.
 """
@@ -29,7 +29,7 @@ log = logs.get("apiserver.background.definition_cleanup")
 
 
 class DefinitionCleanup:
-    """One task per definition that is going."""
+    """The CRD finalizer, which runs one cleanup task per terminating CRD."""
 
     def __init__(self, pipeline: Pipeline, status: StatusWriter) -> None:
         self._pipeline = pipeline
@@ -38,7 +38,7 @@ class DefinitionCleanup:
         self._tasks: dict[str, asyncio.Task[None]] = {}
 
     def start(self, name: str, served: ServedResource | None) -> None:
-        """`served` is None for a definition that never was."""
+        """Start the cleanup of a CRD unless it is running. `served` is None if the CRD was never established."""
         task = self._tasks.get(name)
         if task is None or task.done():
             self._tasks[name] = background.keep_running(
@@ -58,7 +58,7 @@ class DefinitionCleanup:
         await asyncio.gather(*tasks, return_exceptions=True)
 
     async def _run(self, name: str, served: ServedResource | None) -> None:
-        """Until it is gone; whatever fails is tried again."""
+        """Retry the cleanup with backoff until the CRD or its finalizer is gone."""
         pause_s = AGAIN_S
         while True:
             crd = self._definition(name)
@@ -85,7 +85,7 @@ class DefinitionCleanup:
         return entry.obj if entry is not None and meta.is_deleting(entry.obj) else None
 
     async def _empty(self, crd: JsonObject, served: ServedResource) -> int:
-        """Ask for the end of every object; gives how many are left."""
+        """Request the deletion of every custom resource, and return how many still exist."""
         await self._tell(meta.name(crd), True, "InstanceDeletionInProgress", "CustomResource deletion is in progress")
         await self._context.feeder.consistent()
         present = self._context.resources.storage_resource(served.group, served.plural) or served

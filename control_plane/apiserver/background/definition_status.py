@@ -1,4 +1,4 @@
-"""Writes the status of CustomResourceDefinitions, as this server itself."""
+"""Write the status of CustomResourceDefinitions under the API server's own identity."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ class StatusWriter:
         self._pipeline = pipeline
 
     async def write(self, crd: JsonObject, status: JsonObject) -> None:
-        """Of the state that `crd` is; one that was changed since is left to the next round. Raises ApiError."""
+        """Write the status unless the CRD has changed since it was read. Raises ApiError on other failures."""
         await self._update({**crd, "status": status})
 
     async def terminating(self, crd: JsonObject, status: bool, now: str, reason: str, message: str) -> None:
@@ -30,7 +30,10 @@ class StatusWriter:
         await self.write(crd, {**meta.status(crd), "conditions": found})
 
     async def release(self, crd: JsonObject) -> None:
-        """Nothing is left of its objects: it may go, whatever versions its status names. Raises ApiError."""
+        """Remove the cleanup finalizer from a CRD that has no objects left, whatever versions its status lists.
+
+        Raises ApiError if the write fails.
+        """
         kept = [name for name in meta.finalizers(crd) if name != CLEANUP_FINALIZER]
         metadata = {**crd["metadata"], "finalizers": kept}
         await self._update({**crd, "metadata": metadata})

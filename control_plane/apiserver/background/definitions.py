@@ -1,9 +1,9 @@
-"""Keeps what is served equal to the CustomResourceDefinitions in the store.
+"""Keep the served custom resources in sync with the CustomResourceDefinitions in etcd.
 
-Each API server follows them by its own watch cache: names are accepted, a definition whose names are is compiled and
-served, and only then called Established; a changed one is replaced, a deleted one emptied (`cleanup`) and dropped.
-Status is written by whichever server comes first; all would write the same. Upstream: apiextensions-apiserver
-`pkg/apiserver/customresource_handler.go`, `pkg/controller/{status,establish,finalizer}`.
+Each API server follows the CRDs through its own watch cache. It accepts a CRD's names, compiles and serves the CRD,
+and only then marks it Established. A changed CRD is replaced; a deleted one is emptied (`definition_cleanup`) and
+dropped. All servers would write the same status, so the first write wins. Upstream: apiextensions-apiserver
+`pkg/apiserver/customresource_handler.go` and `pkg/controller/{status,establish,finalizer}`.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ log = logs.get("apiserver.background.definitions")
 
 
 class CustomResources:
-    """`run` follows for ever; `settle` waits until everything written before is served."""
+    """The CRD controller. `run` watches CRDs until cancelled, and `settle` waits until earlier writes are served."""
 
     def __init__(self, pipeline: Pipeline, conversions: Conversions) -> None:
         self._pipeline = pipeline
@@ -60,7 +60,7 @@ class CustomResources:
         self._wake = asyncio.Event()
         self._idle = asyncio.Event()
         self._served: dict[str, tuple[str, list[CustomVersion], CustomCodec, ResourceCache]] = {}
-        """By definition: what it was made of, and what was made."""
+        """By CRD name: a fingerprint of the CRD, and the versions, codec and cache built from it."""
         self._watcher: Watcher | None = None
         self._status = StatusWriter(pipeline)
         self._cleanup = DefinitionCleanup(pipeline, self._status)
@@ -68,7 +68,7 @@ class CustomResources:
         self._timers: dict[str, asyncio.TimerHandle] = {}
 
     async def settle(self) -> None:
-        """Until the definitions that the store has now are followed; gives up after a while. Raises ApiError."""
+        """Wait up to SETTLE_S until the CRDs now in etcd are processed. Raises ApiError if the caches cannot sync."""
         await self._context.feeder.consistent()
         if self._watcher is not None and self._watcher.pending:
             self._idle.clear()
@@ -76,7 +76,7 @@ class CustomResources:
             await asyncio.wait_for(self._idle.wait(), SETTLE_S)
 
     async def followed(self) -> None:
-        """Until everything that the caches hold was gone through: before a server answers."""
+        """Wait until all cached CRDs are processed. The server does this before it accepts requests."""
         await self._idle.wait()
 
     def versions_served(self) -> list[CustomVersion]:
@@ -96,7 +96,7 @@ class CustomResources:
             await self._cleanup.stop()
 
     async def _follow(self, cache: ResourceCache) -> None:
-        """Until the cache starts anew."""
+        """Process CRD changes until the cache is reloaded."""
         watcher = self._watcher = Watcher(None)
         names = [*self._served, *(entry.key for entry in cache.select())]
         cache.watch(watcher, ("", ""), None)
@@ -119,7 +119,7 @@ class CustomResources:
                 await self._process(name)
             except ApiError as error:
                 self._again(name, error.message)
-            except Exception as error:  # one definition must not stop the others
+            except Exception as error:  # One failing CRD must not block the others.
                 log.exception("a custom resource definition cannot be followed", name=name)
                 self._again(name, type(error).__name__)
             else:
@@ -185,7 +185,7 @@ class CustomResources:
         ]
 
     def _revisit_group(self, crd: JsonObject) -> None:
-        """A name may have been given up."""
+        """Requeue the group's CRDs whose names were not accepted, since `crd` may have released a name."""
         for other in self._others(crd):
             if not conditions.is_true(other, NAMES_ACCEPTED):
                 self._pending[meta.name(other)] = None
@@ -208,7 +208,7 @@ class CustomResources:
         codec.terminating = meta.is_deleting(crd)
         cache = ResourceCache(prefix_of(storage.kind), {}, codec.decode)
         await self._context.feeder.add_live(cache)
-        # From here to the end nothing waits: requests see the old resource or the new one.
+        # There is no await from here on, so requests see either the old resource or the new one.
         self._forget_schemas(name)
         for version in versions:
             if version.served:
@@ -248,7 +248,7 @@ def _serve_version(version: CustomVersion, cache: ResourceCache, codec: CustomCo
 
 
 def _differs(wanted: JsonObject, status: JsonObject) -> bool:
-    """Times aside."""
+    """Return whether the accepted names or the conditions differ, ignoring timestamps."""
     if wanted.get("acceptedNames") != status.get("acceptedNames"):
         return True
     before = {each.get("type"): each for each in status.get("conditions") or ()}

@@ -1,6 +1,6 @@
-"""Keeps the condition `Dangling` of FlowSchemas: whether the priority level is there that they name.
+"""Maintain the `Dangling` condition of FlowSchemas, which is true if their priority level does not exist.
 
-Every API server does; whichever is first writes what all would write.
+Every API server runs this. All would write the same status, so the first write wins.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ class FlowStatus:
         self._levels = pipeline.context.resources.require(GROUP, "prioritylevelconfigurations")
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Reconcile all FlowSchemas after each configuration change, until cancelled."""
         changed = self._pipeline.flows.changed
         while True:
             changed.clear()
@@ -47,7 +47,7 @@ class FlowStatus:
                 await changed.wait()
 
     async def _reconcile(self, schema: JsonObject) -> None:
-        """Raises ApiError."""
+        """Update a FlowSchema's Dangling condition if needed. Raises ApiError if the write fails."""
         level = meta.spec(schema)["priorityLevelConfiguration"]["name"]
         is_there = self._levels.cache.get(level) is not None
         new = conditions.make(

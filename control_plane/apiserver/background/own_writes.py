@@ -1,4 +1,4 @@
-"""What an API server writes as itself, through the pipeline, beside the other servers that would write the same."""
+"""Write objects through the pipeline as the API server itself, while other API servers may be writing the same."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ MANAGER: Final = "kube-apiserver"
 
 
 async def ensure(pipeline: Pipeline, objects: Sequence[JsonObject]) -> None:
-    """Create those that are missing, many at once, as they share the store's writes to disk. Raises ApiError."""
+    """Create the objects that do not exist yet. Raises ApiError for any failure except AlreadyExists.
+
+    The creates run concurrently so that they share etcd's disk writes.
+    """
     missing = [obj for obj in objects if _is_missing(pipeline, obj)]
     for at in range(0, len(missing), CONCURRENT_CREATES):
         creating = (create(pipeline, obj) for obj in missing[at : at + CONCURRENT_CREATES])
@@ -33,7 +36,7 @@ async def ensure(pipeline: Pipeline, objects: Sequence[JsonObject]) -> None:
 
 
 def _is_missing(pipeline: Pipeline, obj: JsonObject) -> bool:
-    """Nothing misses a kind that is not served."""
+    """Return whether the object is absent from the cache. Objects of kinds that are not served never count."""
     served = _resource_of(pipeline, obj)
     return served is not None and served.cache.get(served.cache_key(meta.namespace(obj), meta.name(obj))) is None
 
@@ -44,12 +47,12 @@ def _resource_of(pipeline: Pipeline, obj: JsonObject) -> ServedResource | None:
 
 
 async def create(pipeline: Pipeline, obj: JsonObject) -> JsonObject:
-    """Raises ApiError."""
+    """Create an object and return the stored result. Raises ApiError if the request fails."""
     return await _write(pipeline, "create", obj)
 
 
 async def update(pipeline: Pipeline, obj: JsonObject) -> JsonObject:
-    """Raises ApiError."""
+    """Update an object and return the stored result. Raises ApiError if the request fails."""
     return await _write(pipeline, "update", obj)
 
 
@@ -73,9 +76,9 @@ async def _write(pipeline: Pipeline, verb: str, obj: JsonObject) -> JsonObject:
 async def update_if_unchanged(
     pipeline: Pipeline, served: ServedResource, obj: JsonObject, subresource: str, manager: str
 ) -> None:
-    """Write over the state that `obj` was made of; one that has changed since is left to the next round.
+    """Update a cluster-scoped object, unless it was changed or deleted since `obj` was read.
 
-    Raises ApiError.
+    Raises ApiError for any other failure.
     """
     request = Request(
         ITSELF,
@@ -89,6 +92,6 @@ async def update_if_unchanged(
     try:
         await pipeline.trusted(request)
     except ApiError as error:
-        # Another server was first, or a user: the change comes by the watch and is looked at again.
+        # Another server or a user wrote first. The watch delivers that change, which triggers a new reconcile.
         if error.code not in (404, 409):
             raise

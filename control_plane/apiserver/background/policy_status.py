@@ -1,7 +1,7 @@
-"""Keeps the status of policies: what checking their expressions against types found, for which generation.
+"""Type-check ValidatingAdmissionPolicies and write the warnings and observed generation to their status.
 
-Upstream has a controller for it (`pkg/controller/validatingadmissionpolicystatus`). Here it is a part of every API
-server, for they have the schemas; whichever is first writes what all would write.
+Upstream does this in a controller (`pkg/controller/validatingadmissionpolicystatus`). Here every API server does,
+because the API servers have the schemas. All would write the same status, so the first write wins.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class PolicyStatus:
             await self._follow()
 
     async def _follow(self) -> None:
-        """Until the cache starts anew."""
+        """Reconcile changed policies until the cache is reloaded."""
         cache = self._served.cache
         watcher = Watcher(None)
         self._pending.update(dict.fromkeys(entry.key for entry in cache.select()))
@@ -55,7 +55,7 @@ class PolicyStatus:
             cache.unwatch(watcher)
 
     async def _reconcile(self, name: str) -> None:
-        """Raises ApiError."""
+        """Type-check a policy whose generation is new and write its status. Raises ApiError if the write fails."""
         entry = self._served.cache.get(name)
         if entry is None:
             return

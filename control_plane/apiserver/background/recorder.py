@@ -1,7 +1,8 @@
-"""An API server's part of a recording: every change that the store tells it, who made its own, and what it refused.
+"""Write an API server's part of a recording: all etcd changes, the authors of its writes, and rejected requests.
 
-It is hooked into feeder, store and pipeline only while a recording is on. Objects go out as the bytes that the store
-sent; all that takes time (patches, the search for tokens) is left to whoever reads (`argosy.recording.follower`).
+The recorder hooks into the feeder, the store and the pipeline only while recording is on. Objects are written as the
+bytes that etcd sent. Expensive work, such as computing patches and searching for tokens, is left to the reader
+(`argosy.recording.follower`).
 """
 
 from __future__ import annotations
@@ -33,16 +34,19 @@ _READS: Final = ("get", "list", "watch")
 _DELETION: Final = b'{"type":"change","t":%de-6,"key":%b,"rev":%d}\n'
 _CHANGE: Final = b'{"type":"change","t":%de-6,"key":%b,"rev":%d,"object":%b}\n'
 _AUTHOR: Final = b'{"type":"author","t":%de-6,"rev":%d,%b}\n'
-"""Times in microseconds with an exponent: an integer is written several times as fast as a fraction."""
+"""Times are written as microseconds with an exponent, because integers format several times faster than floats."""
 _DELETE: Final = pb.Event.DELETE
 _request: ContextVar[Request | None] = ContextVar("recorded request", default=None)
 
 
 class Recorder:
-    """`look` begins or ends it, as the part's folder says; the caches must be loaded by then."""
+    """The recorder of one API server.
+
+    `look` starts or stops recording according to the part's directory. The caches must be loaded before it is called.
+    """
 
     def __init__(self, pipeline: Pipeline, part: Part, *, is_sealed: bool) -> None:
-        """`is_sealed`: values in the store may be encrypted."""
+        """Create the recorder. `is_sealed` means that values in etcd may be encrypted."""
         self._is_sealed = is_sealed
         self._pipeline = pipeline
         self._feeder = pipeline.context.feeder
@@ -51,9 +55,9 @@ class Recorder:
         part.state = self._state
         self._now = part.clock.now
         self._changes: list[tuple[float, bytes, int, bytes | None]] = []
-        """Time, key, revision, and the value or None for a deletion."""
+        """Pending changes as time, key, revision and value. The value is None for a deletion."""
         self._authors: list[tuple[float, int, bytes]] = []
-        """The lines of both are made when the part writes: many in a row cost far less."""
+        """Pending authors. Both lists are formatted only when the part is flushed, which is far cheaper in bulk."""
 
     def look(self) -> None:
         if self.part.is_on:
@@ -62,7 +66,10 @@ class Recorder:
         self._hook()
 
     async def called(self, _line: bytes) -> bool:
-        """`argosy.recording.switch.Look`. What was acknowledged before the call is in, if the store answers."""
+        """Catch up with etcd, call `look`, and return whether recording works (`argosy.recording.switch.Look`).
+
+        If etcd responds in time, the recording includes every write that was acknowledged before the call.
+        """
         with contextlib.suppress(ApiError, TimeoutError):
             await asyncio.wait_for(self._feeder.consistent(), CATCH_UP_S)
         self.look()
@@ -103,9 +110,13 @@ class Recorder:
             self.part.add(self._noted_lines)
 
     def _opened(self, kv: pb.KeyValue, value: bytes | None) -> bytes | None:
-        """Empty if it cannot be read, as by no client. Decrypting notes which key a value has, so it cannot wait."""
+        """Return the decrypted value, or b"" if it cannot be decrypted, in which case no client can read it either.
+
+        This cannot be deferred, because decrypting records which encryption key the value uses.
+        """
         if value is None:
-            self._store.forget(kv.key.decode())  # once more: a change before it was decrypted just now
+            # Forget it again: decrypting an earlier change may have just recorded its key.
+            self._store.forget(kv.key.decode())
         elif value.startswith(ENCRYPTED):
             try:
                 return self._store.stored(kv).value
@@ -139,7 +150,7 @@ class Recorder:
             _request.reset(token)
 
     def _wrote(self, revision: int) -> None:
-        """Its line comes before or after that of the change, and maybe in another server's part."""
+        """Record the author of a revision. The change itself may be recorded earlier, later or by another server."""
         request = _request.get()
         if request is not None:
             author = _fields_of_author(request.user.name, manager_of(request), request.verb, request.subresource)
@@ -150,7 +161,7 @@ class Recorder:
     def _refused(self, request: Request, error: ApiError) -> None:
         served = request.served
         resource = f"{served.plural}.{served.group}" if served.group else served.plural
-        # Who refuses a Secret's content may quote it. That the request may not be made at all is said before.
+        # Errors can quote a Secret or a token from the body. Conflicts and authorization errors never do.
         may_quote = resource in ("secrets", "tokenreviews.authentication.k8s.io") and bool(request.body)
         is_plain = error.code == 409 or f'User "{request.user.name}" cannot {request.verb} resource' in error.message
         line = {
@@ -174,7 +185,7 @@ def _fields_of_author(user: str, manager: str, verb: str, subresource: str) -> b
 
 
 def _shown(key: str, value: bytes) -> bytes:
-    """Empty for what is no JSON, as a node port's claim."""
+    """Return the value as one line with Secrets redacted, or b"" if it is not JSON, like a node port allocation."""
     if value[:1] != b"{":
         return b""
     if not key.startswith(SECRETS):
@@ -186,5 +197,5 @@ def _shown(key: str, value: bytes) -> bytes:
 
 
 def _one_line(value: bytes) -> bytes:
-    """What somebody put into the store by hand may have several."""
+    """Replace newlines with spaces. A value written to etcd by hand may span several lines."""
     return value.replace(b"\n", b" ")

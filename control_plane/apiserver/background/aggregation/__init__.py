@@ -1,1 +1,1 @@
-"""APIs that other servers serve: which they are, whether they answer, and how requests reach them (APIService)."""
+"""The aggregation layer, which tracks APIServices, checks their availability and connects to their servers."""

@@ -1,7 +1,7 @@
-"""Which groups and versions other servers serve: the APIServices of the cache, indexed by group and version.
+"""Index the cached APIServices by group and version, to find the APIs that aggregated servers serve.
 
-The index is made anew when the cache has changed, which every look-up notices by one comparison: requests for
-everything else pay no more than that.
+The index is rebuilt after the cache changes. Each lookup detects that with one comparison, which is all that requests
+for local APIs pay.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ PLURAL: Final = "apiservices"
 
 @dataclass(frozen=True)
 class Remote:
-    """A group and version that another server serves."""
+    """An API group version that an aggregated server serves."""
 
     name: str
     group: str
@@ -30,13 +30,13 @@ class Remote:
     service: str
     port: int
     bundle: str
-    """Base64 of PEM; empty: the machine's authorities."""
+    """The base64-encoded PEM CA bundle. Empty means the system's CAs."""
     insecure: bool
     available: bool
     priority: tuple[int, int]
-    """Of its group and of its version."""
+    """The group priority and the version priority."""
     certificate_host: str = ""
-    """Whose certificate it shows, where that is not its Service's."""
+    """The host name in the server's certificate, if it differs from the Service's DNS name."""
 
     @property
     def path(self) -> str:
@@ -44,7 +44,7 @@ class Remote:
 
     @property
     def host(self) -> str:
-        """Whose certificate the server shows."""
+        """The host name expected in the server's certificate."""
         return self.certificate_host or f"{self.service}.{self.namespace}.svc"
 
     @property
@@ -53,7 +53,7 @@ class Remote:
 
 
 def remote_of(obj: JsonObject) -> Remote | None:
-    """None for what this server serves itself."""
+    """Return the Remote that an APIService describes, or None if the API is served locally."""
     spec = meta.spec(obj)
     service = spec.get("service")
     if service is None:
@@ -81,19 +81,19 @@ class ApiServices:
         self._standing_in: dict[str, Remote] = {}
 
     def stand_in(self, remote: Remote) -> None:
-        """Serve its group and version there while there is no APIService of its name."""
+        """Route the group version to `remote` for as long as no APIService of the same name exists."""
         if self._standing_in.get(remote.name) != remote:
             self._standing_in[remote.name] = remote
             self._seen = (-1, -1)
 
     def step_back(self, name: str) -> None:
-        """The opposite."""
+        """Remove a fallback route that `stand_in` added."""
         if self._standing_in.pop(name, None) is not None:
             self._seen = (-1, -1)
 
     @property
     def remotes(self) -> dict[tuple[str, str], Remote]:
-        """By group and version. Not to be changed."""
+        """The aggregated APIs by group and version. Callers must not modify the result."""
         cache = self._cache
         if cache is not None and (cache.changed_revision, cache.oldest) != self._seen:
             self._seen = (cache.changed_revision, cache.oldest)

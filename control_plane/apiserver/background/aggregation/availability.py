@@ -1,6 +1,6 @@
-"""Whether an aggregated API answers: what its Service and endpoints say, then a request for its discovery.
+"""Check whether an aggregated API is available: first its Service and endpoints, then a discovery request.
 
-Reasons and messages: k8s.io/kube-aggregator `pkg/controllers/status/remote/remote_available_controller.go`.
+Reasons and messages follow k8s.io/kube-aggregator `pkg/controllers/status/remote/remote_available_controller.go`.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ class Availability:
         return self.routes(remote) or await self._ask(remote)
 
     def routes(self, remote: Remote) -> Verdict | None:
-        """What the cluster's objects say against it; None for nothing."""
+        """Return a failing verdict if the Service or its EndpointSlices cannot route to the API, otherwise None."""
         name, space = remote.service, remote.namespace
         where = f'service/{name} in "{space}"'
         service = self._services.get(f"{space}/{name}")
@@ -67,9 +67,9 @@ class Availability:
         return None
 
     async def _ask(self, remote: Remote) -> Verdict:
-        """One good answer of a few requests is enough, each to another endpoint where there are several.
+        """Send up to five discovery requests, spread over the endpoints, and pass if any of them succeeds.
 
-        Upstream asks five times at once whatever comes; here the others follow when the first one failed.
+        Upstream always sends all five concurrently. Here the other four are sent only if the first fails.
         """
         complaint = await self._attempt(remote)
         if not complaint:
@@ -87,7 +87,10 @@ class Availability:
         return Verdict(False, "FailedDiscoveryCheck", complaint)
 
     async def _attempt(self, remote: Remote) -> str:
-        """The complaint, or nothing. The certificate is of no concern here, as upstream has it: requests check it."""
+        """Send one discovery request and return the error message, or "" on success.
+
+        As in upstream, this check does not verify the server's certificate. Proxied requests do.
+        """
         url = f"https://{remote.host}:{remote.port}{remote.path}"
         missing = f"failing or missing response from {url}: "
         try:
@@ -109,7 +112,7 @@ class Availability:
 
 
 def same(condition: JsonObject | None, verdict: Verdict) -> bool:
-    """Whether a condition says this already."""
+    """Return whether the condition already matches the verdict."""
     return condition is not None and (
         condition.get("status"),
         condition.get("reason") or "",

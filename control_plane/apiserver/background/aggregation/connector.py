@@ -1,7 +1,7 @@
-"""Connections to aggregated API servers: at the Service's endpoints, with our certificate, and the user in headers.
+"""Connect to aggregated API servers through their Service's endpoints, acting as an authenticating proxy.
 
-The server believes the headers because of the certificate (the authenticating proxy of Kubernetes' documentation;
-client-go `transport.SetAuthProxyHeaders`). It is reached like a webhook, but its answer may be a stream.
+The user is passed in headers, which the server trusts because of the front-proxy client certificate (client-go
+`transport.SetAuthProxyHeaders`). Servers are reached like webhooks, but their responses can be streams.
 """
 
 from __future__ import annotations
@@ -24,14 +24,14 @@ from argosy.wire.renewed_tls import RenewedContext
 
 CONTEXTS_MAX: Final = 100
 RUNNING_MAX: Final = 256
-"""Requests that one server may have under way: a slow one fills this, and not the API server."""
+"""The limit on in-flight requests per aggregated server, so that a slow one cannot exhaust the API server."""
 EXTRA_SAFE: Final = "!#$&'*+-.^_`|~"
 UNAVAILABLE: Final = "service unavailable"
 AGGREGATOR: Final = User("system:kube-aggregator", ("system:masters",))
 
 
 class Opener(Protocol):
-    """What `argosy.wire.http_pool.PooledHttp` does."""
+    """The part of `argosy.wire.http_pool.PooledHttp` that the connector needs."""
 
     async def open(
         self, target: Target, method: str, path: str, headers: HeaderList = (), body: bytes = b""
@@ -39,7 +39,7 @@ class Opener(Protocol):
 
 
 def identity_headers(user: User) -> list[tuple[str, str]]:
-    """Who asks, for a server that trusts the sender."""
+    """Return the `X-Remote-*` headers that identify the user to a server that trusts this proxy."""
     headers = [("X-Remote-User", user.name)]
     if user.uid:
         headers.append(("X-Remote-Uid", user.uid))
@@ -51,7 +51,11 @@ def identity_headers(user: User) -> list[tuple[str, str]]:
 
 
 class Connector:
-    """`certificate` and `key` are PEM files by which we prove to be the front proxy; empty: we cannot."""
+    """The client for aggregated API servers.
+
+    `certificate` and `key` are the PEM files of the front-proxy client certificate. If they are empty, none is
+    presented.
+    """
 
     def __init__(self, http: Opener, endpoints: ServiceEndpoints, certificate: str, key: str) -> None:
         self._http = http
@@ -62,7 +66,7 @@ class Connector:
 
     @contextlib.contextmanager
     def slot(self, remote: Remote) -> Iterator[None]:
-        """A place among the requests to a server. Raises ApiError 429 when all are taken."""
+        """Hold one of a server's in-flight request slots. Raises ApiError 429 if all are taken."""
         running = self._running.get(remote.backend, 0)
         if running >= RUNNING_MAX:
             raise errors.too_many_requests(f"too many requests are waiting for {remote.name}", 1)
@@ -85,7 +89,10 @@ class Connector:
         *,
         verify: bool = True,
     ) -> Response:
-        """One request's answer as it comes; `close` it when done. Raises ApiError 500 and 503."""
+        """Send a request and return the streaming response, which the caller must `close`.
+
+        Raises ApiError 503 if the server is unreachable, and 500 if its CA bundle is invalid.
+        """
         try:
             addresses = self._endpoints.resolve(remote.namespace, remote.service, remote.port)
         except ApiError as error:
@@ -121,7 +128,7 @@ class Connector:
 
 
 def failure_of(status: int, body: bytes) -> ApiError:
-    """The error that an answer which is no success tells."""
+    """Convert an unsuccessful response from an aggregated server to an ApiError."""
     import orjson
 
     try:

@@ -1,7 +1,7 @@
-"""Keeps what is known of aggregated APIs up to date while the API server runs.
+"""Keep the availability and discovery data of aggregated APIs up to date while the API server runs.
 
-Every server does this for itself: each has its own way to the others, and its own copy of their discovery. What
-they write, the Available condition, is one and the same unless their views of the network differ.
+Every API server does this independently, because each has its own network path and its own copy of the discovery
+documents. They all write the same Available condition unless their views of the network differ.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ log = logs.get("apiserver.background.aggregation.manager")
 
 @dataclass(frozen=True)
 class Aggregation:
-    """The parts, for those who route requests."""
+    """The components of the aggregation layer, shared with the code that routes requests."""
 
     services: ApiServices
     connector: Connector
@@ -63,9 +63,9 @@ class Aggregation:
     progress: Progress
     stand_ins: Mapping[str, Remote]
     queue: WorkQueue
-    """Names of APIServices to look after."""
+    """The names of the APIServices to reconcile."""
     losses: dict[tuple[str, str], int] = field(default_factory=dict)
-    """How often an APIService went away, by its name and the reason."""
+    """How often each APIService became unavailable, by name and reason."""
 
     @staticmethod
     def make(
@@ -79,14 +79,14 @@ class Aggregation:
         return Aggregation(services, connector, documents, availability, Progress(), stand_ins(config), queue)
 
     def families(self) -> Iterator[Lines]:
-        """What is counted, under upstream's names (kube-aggregator `pkg/controllers/status`)."""
+        """Yield the aggregation metrics under upstream's names (kube-aggregator `pkg/controllers/status`)."""
         yield from work_queue.families({QUEUE: self.queue})
         about = "Counter of APIServices which are marked as unavailable broken down by APIService name and reason."
         yield family("counter", "aggregator_unavailable_apiservice_total", about, self.losses, ("name", "reason"))
 
 
 class AggregationManager:
-    """`run` works until it is cancelled."""
+    """The controller that registers and reconciles APIServices. `run` continues until it is cancelled."""
 
     def __init__(self, aggregation: Aggregation, pipeline: Pipeline, config: Config, clock: Clock) -> None:
         self._parts = aggregation
@@ -121,7 +121,7 @@ class AggregationManager:
             await asyncio.gather(*tasks, return_exceptions=True)
 
     async def _register(self) -> None:
-        """Once at start, then whenever the served versions are others, and now and then."""
+        """Register the local APIServices at startup, whenever the served versions change, and at every resync."""
         seen: object = None
         done_at = self._clock.monotonic()
         while True:
@@ -145,7 +145,7 @@ class AggregationManager:
         return [remote.name for remote in self._parts.services.remotes.values()]
 
     async def _watch(self, cache: ResourceCache) -> None:
-        """Every change that concerns an APIService makes work under its name."""
+        """Watch a cache and enqueue the APIServices that each change affects."""
         while True:
             watcher = Watcher(None)
             cache.watch(watcher, (ALL, ""), None)
@@ -161,7 +161,7 @@ class AggregationManager:
     def _concerns(self, cache: ResourceCache, item: CachedEvent) -> None:
         obj = item.entry.obj
         if cache is self._served.cache:
-            # A change of status is our own, or another server's: it asks for no new check.
+            # Status changes come from this or another API server and need no new check.
             old = item.change.old if item.change is not None else None
             if item.type is not EventType.MODIFIED or old is None or meta.spec(old.obj) != meta.spec(obj):
                 self._parts.documents.stale(meta.name(obj))
@@ -173,7 +173,10 @@ class AggregationManager:
                 self._queue.add(remote.name)
 
     async def reconcile(self, name: str) -> float | None:
-        """Check one APIService, say so in its status, and ask for its documents. Raises ApiError."""
+        """Check an APIService, update its status and fetch its documents. Return the requeue delay, if any.
+
+        Raises ApiError if the status cannot be written.
+        """
         again_s = await self._reconcile(name)
         self._parts.progress.settle(name)
         return again_s
@@ -194,7 +197,7 @@ class AggregationManager:
         return await self._follow(remote, verdict)
 
     async def _stand_in(self, name: str) -> float | None:
-        """There is no APIService of that name: it is forgotten, unless the cluster's own server stands in for it."""
+        """Reconcile a name without an APIService: use the built-in fallback if there is one, or drop its state."""
         remote = self._parts.stand_ins.get(name)
         if remote is None or self._parts.availability.routes(remote) is not None:
             self._failures.pop(name, None)
@@ -209,7 +212,7 @@ class AggregationManager:
         return await self._follow(remote, verdict)
 
     async def _follow(self, remote: Remote, verdict: Verdict) -> float:
-        """Ask a server that is there for its documents; gives when to look again."""
+        """Refresh the server's documents if it is available, and return the seconds until the next check."""
         name = remote.name
         if not verdict.available:
             self._parts.documents.stale(name)
@@ -220,7 +223,7 @@ class AggregationManager:
         return self._config.apiservice_resync_s
 
     async def _discover(self, remote: Remote) -> None:
-        """Ask for its documents, unless they are young."""
+        """Fetch the server's documents unless a recent copy is still fresh."""
         now = self._clock.monotonic()
         young = now - self._discovered.get(remote.name, float("-inf")) < DISCOVER_EVERY_S
         if young and self._parts.documents.document(remote).fresh:

@@ -1,6 +1,7 @@
-"""Discovery of everything: what this server serves and what aggregated servers said of themselves, in one.
+"""Merge this server's discovery documents with those of the aggregated servers.
 
-The same methods as `discovery.Discovery`, whose documents it passes on as they are while nothing is aggregated.
+MergedDiscovery has the same methods as `discovery.Discovery`, and returns its documents unchanged while no API is
+aggregated.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ class MergedDiscovery:
         self._documents = documents
 
     def groups(self) -> list[tuple[str, list[str]]]:
-        """Named groups with their versions, in order."""
+        """Return all groups except the core group, each with its versions, in priority order."""
         found = [(group, versions) for group, versions in self._merge(self._own.groups()) if group]
         return [(group, [version for version, _ in versions]) for group, versions in found]
 
@@ -50,7 +51,7 @@ class MergedDiscovery:
         return orjson.dumps({"kind": "APIGroup", "apiVersion": "v1", **_group(name, versions)})
 
     def resources(self, group: str, version: str) -> bytes | None:
-        """Of this server's own; a remote one is asked itself."""
+        """Return the resource list of a local group version. Requests for an aggregated one are proxied instead."""
         return self._own.resources(group, version)
 
     def aggregated(self, core: bool, version: str) -> tuple[bytes, str]:
@@ -79,7 +80,7 @@ class MergedDiscovery:
         }
 
     def _merge(self, own: list[tuple[str, Sequence[str]]]) -> list[tuple[str, list[tuple[str, Remote | None]]]]:
-        """Groups by priority, each with its versions by priority (apiregistration `SortedByGroupAndVersion`)."""
+        """Return local and aggregated groups and versions by priority (apiregistration `SortedByGroupAndVersion`)."""
         if not self._services.remotes:
             return [(group, [(version, None) for version in versions]) for group, versions in own]
         table: dict[str, dict[str, Remote | None]] = {group: dict.fromkeys(versions) for group, versions in own}

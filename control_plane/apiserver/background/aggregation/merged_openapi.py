@@ -1,7 +1,8 @@
-"""The OpenAPI documents of everything: our own, with what aggregated servers tell of their groups.
+"""Merge this server's OpenAPI documents with those of the aggregated servers.
 
-v3 lists each group's document, and a remote one is fetched from where it is; v2 is one document for all
-(k8s.io/kube-aggregator `pkg/controllers/openapi/aggregator`). A definition that both have stays ours.
+OpenAPI v3 has an index of documents per group version, and remote ones are fetched from their server. OpenAPI v2 is a
+single merged document (k8s.io/kube-aggregator `pkg/controllers/openapi/aggregator`), in which local definitions win
+conflicts.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from argosy.objects.types import JsonObject
 
 
 class OpenApiDocuments(Protocol):
-    """What `openapi.OpenApi` gives."""
+    """The interface of `openapi.OpenApi`."""
 
     def v3_root(self) -> bytes: ...
 
@@ -51,7 +52,7 @@ class MergedOpenApi:
         return orjson.dumps({**root, "paths": dict(sorted(listed.items()))})
 
     def v3_group(self, path: str) -> tuple[bytes, str]:
-        """Of this server's own. Raises KeyError for another."""
+        """Return the OpenAPI v3 document of a local group version. Raises KeyError for any other path."""
         return self._own().v3_group(path)
 
     def v2_json(self) -> bytes:
@@ -70,7 +71,7 @@ class MergedOpenApi:
         return merged[2]
 
     def _merge(self, body: bytes) -> tuple[object, bytes, bytes]:
-        """Made anew when what either said has changed."""
+        """Return the merged v2 document, rebuilding it if a local or remote document has changed."""
         key = (self._documents.version, len(body), hash(body))
         if self._merged[0] != key:
             document = orjson.loads(body)
@@ -81,7 +82,7 @@ class MergedOpenApi:
 
 
 def _add(document: JsonObject, other: JsonObject, prefixes: tuple[str, ...]) -> None:
-    """The paths that this server is asked for, and the definitions that are new, in place."""
+    """Add to `document` the paths of `other` that are under `prefixes`, and any definitions that it lacks."""
     for path, item in other["paths"].items():
         if f"{path}/".startswith(prefixes):
             document["paths"][path] = item

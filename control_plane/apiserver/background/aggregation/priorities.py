@@ -1,6 +1,6 @@
-"""How groups and versions stand to each other in discovery; clients prefer the higher.
+"""The discovery priorities of API groups and versions. Clients prefer higher ones.
 
-Numbers: upstream's (pkg/controlplane/apiserver/aggregator.go, cmd/kube-apiserver/app/aggregator.go).
+The numbers are upstream's (pkg/controlplane/apiserver/aggregator.go, cmd/kube-apiserver/app/aggregator.go).
 """
 
 from __future__ import annotations
@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Final
 
 ITSELF: Final = "apiregistration.k8s.io"
-"""Always first, and never an APIService of its own."""
+"""The aggregator's own group, which is always listed first and has no APIService."""
 
 GROUPS: Final = {
     "": 18000,
@@ -35,11 +35,11 @@ GROUPS: Final = {
 VERSIONS: Final = {("", "v1"): 1, ("autoscaling", "v2"): 30}
 VERSION: Final = 15
 CUSTOM: Final = (1000, 100)
-"""(group, version) of custom resources (pkg/controlplane/controller/crdregistration)."""
+"""The group and version priorities of custom resources (pkg/controlplane/controller/crdregistration)."""
 
 
 def of(group: str, version: str) -> tuple[int, int]:
-    """(group, version) priority of what this server serves itself."""
+    """Return the group priority and the version priority of a locally served group version."""
     if group not in GROUPS:
         return CUSTOM
     return GROUPS[group], VERSIONS.get((group, version), VERSION)

@@ -1,7 +1,8 @@
-"""How far the aggregation layer is since its server began: `/livez` and `/readyz` have a check for each step.
+"""Track the startup steps of the aggregation layer. `/livez` and `/readyz` have a check for each step.
 
-A server listens before, as what it registers and what it asks of others must not hold up its own API. The names are
-those of upstream's post-start hooks (k8s.io/kube-aggregator `pkg/apiserver/apiserver.go`, `pkg/controlplane`).
+The server listens before these steps finish, so that registration and calls to other servers do not delay its own
+API. The names are those of upstream's post-start hooks (k8s.io/kube-aggregator `pkg/apiserver/apiserver.go`,
+`pkg/controlplane`).
 """
 
 from __future__ import annotations
@@ -17,20 +18,20 @@ CONTROLLERS: Final = (
     "poststarthook/apiservice-openapi-controller",
     "poststarthook/apiservice-openapiv3-controller",
 )
-"""APIServices are followed."""
+"""Done once the APIService watches and workers have started."""
 TRUST: Final = "poststarthook/start-cluster-authentication-info-controller"
-"""Aggregated servers can read whom to trust."""
+"""Done once the ConfigMap with the CAs that aggregated servers should trust is published."""
 REGISTRATION: Final = "poststarthook/kube-apiserver-autoregistration"
-"""What this server serves has its APIServices,"""
+"""Done once every locally served group version has an APIService."""
 AVAILABILITY: Final = "autoregister-completion"
-"""and each says that it is available."""
+"""Done once every local APIService is marked available."""
 DISCOVERY: Final = "poststarthook/apiservice-discovery-controller"
-"""Every aggregated server was asked what it serves."""
+"""Done once discovery has been attempted for every aggregated server."""
 STEPS: Final = (*CONTROLLERS, TRUST, REGISTRATION, AVAILABILITY, DISCOVERY)
 
 
 class Progress:
-    """What is done stays done: an APIService that comes later is no matter of the start."""
+    """The state of the startup steps. A completed step stays complete, even if APIServices are added later."""
 
     def __init__(self) -> None:
         self._pending = {step: {step} for step in STEPS}
@@ -48,11 +49,11 @@ class Progress:
             self._pending[step].clear()
 
     def await_all(self, step: str, names: Iterable[str]) -> None:
-        """The step is done once each of these APIServices is settled, now or before."""
+        """Complete the step once all of these APIServices have settled, counting those that already have."""
         self._pending[step] = set(names) - self._names
 
     def settle(self, name: str) -> None:
-        """An APIService was looked at, and its status says what was found."""
+        """Record that an APIService has been checked and its status is up to date."""
         if not self.is_over:
             self._names.add(name)
             for names in self._pending.values():

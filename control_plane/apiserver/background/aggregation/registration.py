@@ -1,8 +1,8 @@
-"""APIServices of what this server serves itself, kept in step with it; and what aggregated servers must know of us.
+"""Maintain the APIServices of locally served APIs, and publish authentication settings for aggregated servers.
 
-Upstream's autoregistration (k8s.io/kube-aggregator `pkg/controllers/autoregister`): built-in versions are entered
-once at start, versions of custom resources while they are served. The ConfigMap is upstream's
-`extension-apiserver-authentication` (pkg/controlplane/controller/clusterauthenticationtrust).
+As in upstream's autoregistration (k8s.io/kube-aggregator `pkg/controllers/autoregister`), built-in versions are
+registered once at startup, and custom resource versions for as long as they are served. The settings go in the
+ConfigMap `extension-apiserver-authentication` (pkg/controlplane/controller/clusterauthenticationtrust).
 """
 
 from __future__ import annotations
@@ -26,11 +26,14 @@ AUTOMANAGED: Final = "kube-aggregator.kubernetes.io/automanaged"
 ON_START: Final = "onstart"
 ALWAYS: Final = "true"
 FRONT_PROXY: Final = "front-proxy-client"
-"""The name in the certificate by which we reach aggregated servers."""
+"""The common name of the client certificate that is presented to aggregated servers."""
 
 
 async def register(pipeline: Pipeline, *, starting: bool) -> None:
-    """Enter what is served and take out custom versions that are served no more. Raises ApiError."""
+    """Create APIServices for served versions, and delete those of custom versions that are no longer served.
+
+    Raises ApiError if a write fails.
+    """
     resources = pipeline.context.resources
     served = resources.storage_resource(GROUP, PLURAL)
     if served is None:
@@ -41,7 +44,7 @@ async def register(pipeline: Pipeline, *, starting: bool) -> None:
         if served.cache.get(f"{version}.{group}") is not None or not (custom or starting):
             continue
         await own_writes.ensure(pipeline, [local(group, version, custom=custom)])
-    # Definitions are taken up one by one: at a start, not all of theirs are served yet.
+    # CRDs are loaded one at a time, so at startup some of their versions are not served yet. Keep those too.
     here |= {
         (meta.spec(entry.obj)["group"], version["name"])
         for entry in resources.require("apiextensions.k8s.io", "customresourcedefinitions").cache.entries()
@@ -57,12 +60,12 @@ async def register(pipeline: Pipeline, *, starting: bool) -> None:
 
 
 def names(resources: Resources) -> list[str]:
-    """The APIServices of what this server serves itself."""
+    """Return the names of the APIServices for locally served group versions."""
     return [f"{version}.{group}" for group, version in _served_here(resources)]
 
 
 def _served_here(resources: Resources) -> set[tuple[str, str]]:
-    """Groups and versions, without the one that APIServices are of: it has none."""
+    """Return the locally served group versions, except for apiregistration.k8s.io, which has no APIService."""
     return {
         (group, version)
         for group, versions in resources.groups().items()
@@ -72,7 +75,7 @@ def _served_here(resources: Resources) -> set[tuple[str, str]]:
 
 
 def local(group: str, version: str, *, custom: bool) -> JsonObject:
-    """The APIService of what we serve."""
+    """Return the APIService object for a locally served group version."""
     of_group, of_version = priorities.of(group, version)
     spec: JsonObject = {"groupPriorityMinimum": of_group, "version": version, "versionPriority": of_version}
     if group:
@@ -95,7 +98,10 @@ async def _remove(pipeline: Pipeline, name: str) -> None:
 
 
 async def publish(pipeline: Pipeline, config: Config) -> None:
-    """How aggregated servers tell our certificate, and those of clients, from others'. Raises ApiError, OSError."""
+    """Publish the CAs and header names with which aggregated servers authenticate clients and the front proxy.
+
+    Raises OSError if a CA file is unreadable, and ApiError if the ConfigMap cannot be written.
+    """
     data: dict[str, str] = {}
     if client_ca := config.client_ca or config.ca:
         data["client-ca-file"] = _read(client_ca)

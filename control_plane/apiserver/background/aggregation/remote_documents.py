@@ -1,7 +1,7 @@
-"""What aggregated servers say about themselves: their resources, and their OpenAPI documents.
+"""Fetch and cache the discovery and OpenAPI documents of aggregated servers.
 
-Asked when a server became available and every minute; what was said last stays, marked stale, while a server is
-away (k8s.io/kube-aggregator `pkg/apiserver/handler_discovery.go`).
+They are fetched when a server becomes available and then every minute. While a server is unavailable, its last
+documents are kept and marked stale (k8s.io/kube-aggregator `pkg/apiserver/handler_discovery.go`).
 """
 
 from __future__ import annotations
@@ -27,22 +27,22 @@ ACCEPT: Final = (
 
 
 class Unusable(Exception):
-    """A server's answer, or its absence; the text says what."""
+    """An aggregated server did not respond, or its response was invalid."""
 
 
 @dataclass
 class VersionDocuments:
-    """What is known of one group and version."""
+    """The cached discovery data of one group version."""
 
     resources: list[JsonObject] = field(default_factory=list)
-    """As apidiscovery.k8s.io has them."""
+    """The resources in the aggregated discovery format (apidiscovery.k8s.io)."""
     fresh: bool = False
     openapi_v3: str = ""
-    """The relative URL of its document, with its hash; empty when it has none."""
+    """The relative URL of the OpenAPI v3 document, including its hash, or "" if there is none."""
 
 
 class RemoteDocuments:
-    """`version` counts changes, for those who cache what they make of it."""
+    """The cached documents of all aggregated servers. `version` counts changes, to invalidate derived caches."""
 
     def __init__(self, services: ApiServices, connector: Connector) -> None:
         self._services = services
@@ -55,7 +55,7 @@ class RemoteDocuments:
         return self._known.get(remote.name) or VersionDocuments()
 
     def openapi_v2(self) -> list[tuple[JsonObject, list[str]]]:
-        """Each server's document, of those that have one, with the paths of the versions that it is asked for."""
+        """Return each available OpenAPI v2 document with the group version paths that are routed to its server."""
         paths: dict[tuple[str, str, int], list[str]] = {}
         for remote in self._services.remotes.values():
             paths.setdefault(remote.backend, []).append(remote.path)
@@ -67,14 +67,14 @@ class RemoteDocuments:
         self._forget_servers()
 
     def _forget_servers(self) -> None:
-        """Those that no APIService names any more."""
+        """Drop the OpenAPI v2 documents of servers that no APIService references any longer."""
         living = {remote.backend for remote in self._services.remotes.values()}
         for key in [key for key in self._openapi_v2 if key not in living]:
             del self._openapi_v2[key]
             self.version += 1
 
     def stale(self, name: str) -> None:
-        """The server is away, or another has taken its place."""
+        """Mark an APIService's documents as stale, because its server is unavailable or was replaced."""
         self._forget_servers()
         document = self._known.setdefault(name, VersionDocuments())
         if document.fresh:
@@ -82,7 +82,7 @@ class RemoteDocuments:
             self.version += 1
 
     async def refresh(self, remote: Remote) -> None:
-        """Ask anew. Raises Unusable; what was known is marked stale then."""
+        """Fetch the server's documents again. If discovery fails, mark the cached ones stale and raise Unusable."""
         try:
             resources = await self._resources(remote)
         except Unusable:
@@ -116,7 +116,7 @@ class RemoteDocuments:
         return str(url) if ours else ""
 
     async def _refresh_openapi_v2(self, remote: Remote) -> None:
-        """A server without one is as good as any."""
+        """Fetch the server's OpenAPI v2 document. It is not an error if the server has none."""
         try:
             status, body = await self.fetch(remote, "/openapi/v2")
             found = _load(body) if status == 200 else {}
@@ -130,7 +130,7 @@ class RemoteDocuments:
             self.version += 1
 
     async def fetch(self, remote: Remote, path: str, accept: str = "application/json") -> tuple[int, bytes]:
-        """(status, body). Raises Unusable."""
+        """GET a path and return the status and body. Raises Unusable if the request fails or times out."""
         try:
             async with asyncio.timeout(TIMEOUT_S):
                 answer = await self._connector.open(remote, AGGREGATOR, "GET", path, [("Accept", accept)])
@@ -157,11 +157,11 @@ def _load(body: bytes) -> JsonObject:
 
 
 def _resources_in(body: bytes, remote: Remote) -> list[JsonObject] | None:
-    """The resources in an APIGroupDiscoveryList; None when it is none, or knows nothing of the group."""
+    """Return the group version's resources from an APIGroupDiscoveryList, or None if the body lacks them."""
     try:
         found = _load(body)
     except Unusable:
-        return None  # a server may answer `/apis` with any page, whatever was accepted
+        return None  # A server may ignore the Accept header and return any page for `/apis`.
     if found.get("kind") != "APIGroupDiscoveryList":
         return None
     for group in _dicts(found.get("items")):
@@ -174,7 +174,10 @@ def _resources_in(body: bytes, remote: Remote) -> list[JsonObject] | None:
 
 
 def _plain(body: bytes, remote: Remote) -> list[JsonObject]:
-    """An APIResourceList in the aggregated form (k8s.io/apiserver `endpoints.ConvertGroupVersionIntoToDiscovery`)."""
+    """Convert an APIResourceList to the aggregated discovery format.
+
+    Upstream: k8s.io/apiserver `endpoints.ConvertGroupVersionIntoToDiscovery`.
+    """
     found = _load(body)
     if found.get("kind") != "APIResourceList":
         raise Unusable(f"{remote.path} is no APIResourceList")

@@ -1,7 +1,8 @@
-"""The metrics APIs as the cluster's own metrics server serves them, for as long as no APIService says who else does.
+"""Fallback routes that send the metrics APIs to the built-in metrics server while no APIService claims them.
 
-They are no objects: one that is there keeps Helm from installing metrics-server, prometheus-adapter or KEDA, whose
-charts bring the same APIServices. An APIService of anybody replaces its stand-in, which is back when that goes.
+They are not APIService objects, because existing objects would keep Helm from installing metrics-server,
+prometheus-adapter or KEDA, whose charts contain the same APIServices. A real APIService overrides its fallback until
+it is deleted.
 """
 
 from __future__ import annotations
@@ -14,20 +15,20 @@ from argosy.control_plane.apiserver.config import Config
 
 NAMESPACE: Final = "kube-system"
 SERVICE: Final = "argosy-metrics"
-"""Made by `argosy up`; where there is none, nothing stands in."""
+"""The Service that `argosy up` creates. Without it there are no fallback routes."""
 HOST: Final = "metrics-server.kube-system.svc"
-"""In the server's certificate, which the cluster's authority signed: nobody else can take its place."""
+"""The name in the metrics server's certificate. The cluster CA signs it, so no other server can pose as it."""
 _APIS: Final = (
     ("metrics.k8s.io", "v1beta1", 100),
     ("custom.metrics.k8s.io", "v1beta2", 200),
     ("custom.metrics.k8s.io", "v1beta1", 100),
     ("external.metrics.k8s.io", "v1beta1", 100),
 )
-"""(group, version, versionPriority)"""
+"""The group, version and versionPriority of each metrics API."""
 
 
 def stand_ins(config: Config) -> dict[str, Remote]:
-    """By the name that their APIServices would have. Raises OSError."""
+    """Return the fallback routes by APIService name. Raises OSError if the CA file is unreadable."""
     if not config.ca:
         return {}
     with open(config.ca, "rb") as file:
