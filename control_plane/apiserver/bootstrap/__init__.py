@@ -1,1 +1,1 @@
-"""What every new cluster has: namespaces, roles, priority classes, and the `kubernetes` Service."""
+"""The objects that every new cluster has: namespaces, roles, priority classes and the `kubernetes` Service."""

@@ -1,6 +1,6 @@
-"""The role of each controller, `system:controller:NAME`.
+"""The rules of each controller's ClusterRole, `system:controller:NAME`.
 
-Facts from plugin/pkg/auth/authorizer/rbac/bootstrappolicy/controller_policy.go.
+Upstream: plugin/pkg/auth/authorizer/rbac/bootstrappolicy/controller_policy.go.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""The default RBAC policy: which roles and bindings every cluster has, as upstream's bootstrap policy lists them.
+"""The default RBAC roles and bindings of every cluster.
 
-Facts from plugin/pkg/auth/authorizer/rbac/bootstrappolicy (policy.go, namespace_policy.go).
-Two differences: Argosy's controller manager works under its own name, so it is bound to every controller's role,
-and its DNS server reads endpoint slices, pods and namespaces.
+They follow plugin/pkg/auth/authorizer/rbac/bootstrappolicy (policy.go, namespace_policy.go), with two differences.
+Argosy's controller manager runs all controllers under its own identity, so it is bound to every controller's role.
+Argosy's DNS server reads EndpointSlices, pods and namespaces.
 """
 
 from __future__ import annotations
@@ -137,7 +137,7 @@ CLUSTER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule("list", "", "services namespaces"),
         rule("list", "apps", "deployments statefulsets daemonsets replicasets"),
     ),
-    # Extenders that are named by their Service.
+    # The scheduler resolves extenders that are addressed by their Service.
     "argosy:scheduler": (rule(READ, "discovery.k8s.io", "endpointslices"),),
     "argosy:autoscaler": (
         EVENTS,
@@ -158,7 +158,7 @@ CLUSTER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule("get", "", "replicationcontrollers"),
         rule("get", "batch", "jobs cronjobs"),
         rule("create", "", "pods/eviction"),
-        rule("create", "", "pods"),  # Only to try: what would a new one get?
+        rule("create", "", "pods"),  # Only for dry runs, to see what a new pod would get.
         rule("patch", "", "pods pods/resize"),
         rule(READ, "scaling.argosy.io", "scaledobjects"),
         rule("update", "scaling.argosy.io", "scaledobjects/status"),
@@ -313,7 +313,7 @@ AGGREGATED: Final[dict[str, tuple[str, tuple[JsonObject, ...]]]] = {
 
 
 def aggregate(name: str) -> list[JsonObject]:
-    """The rules of admin, edit or view as they are in a new cluster: each holds the next."""
+    """Return the initial rules of the admin, edit or view ClusterRole. Each includes the next."""
     order = ["admin", "edit", "view"]
     wanted = order[order.index(name) :]
     return [item for into, rules in AGGREGATED.values() if into in wanted for item in rules]

@@ -1,7 +1,7 @@
-"""The `kubernetes` Service: the API server's own address inside the cluster, with the live servers as endpoints.
+"""Maintain the `kubernetes` Service, the API's in-cluster address, with the live API servers as its endpoints.
 
-Each server keeps a lease-like key in the store and writes the Endpoints and EndpointSlice from all of them, as
-upstream's lease endpoint reconciler does.
+As in upstream's lease endpoint reconciler, each server renews a lease-like key in etcd and writes the Endpoints and
+EndpointSlice from all of these keys.
 """
 
 from __future__ import annotations
@@ -27,13 +27,13 @@ NAMESPACE: Final = "default"
 PREFIX: Final = ROOT + "argosy/apiservers/"
 SERVICE_PORT: Final = 443
 ROUND_OF_LEASE: Final = 2 / 3
-"""Upstream's: every 10 s of 15."""
+"""The fraction of the lease duration between renewals. Upstream renews a 15 s lease every 10 s."""
 RETRY_S: Final = 1.0
 log = logs.get("apiserver.bootstrap.kubernetes_service")
 
 
 async def ensure_service(parts: Parts, config: Config) -> None:
-    """Create the Service with the first address of the range. Raises ApiError."""
+    """Create the Service, if it is missing, with the first IP of the Service CIDR. Raises ApiError on failure."""
     first = parts.allocator.addresses.configured[0]
     service: JsonObject = {
         "apiVersion": "v1",
@@ -58,14 +58,17 @@ async def ensure_service(parts: Parts, config: Config) -> None:
 
 
 def has_endpoints(config: Config) -> bool:
-    """Endpoints hold no loopback address: a server that has no other is for its own machine."""
+    """Return whether this server adds itself to the endpoints.
+
+    Endpoints cannot contain loopback addresses, so a server that advertises one serves only its own machine.
+    """
     if not config.endpoint_lease_s:
         return False
     return bool(config.advertise_address) and not ipaddress.ip_address(config.advertise_address).is_loopback
 
 
 class EndpointReconciler:
-    """Says that this server lives, and writes the endpoints when the set of the living changes."""
+    """The reconciler that renews this server's lease and updates the endpoints when the live servers change."""
 
     def __init__(self, parts: Parts, config: Config, host: Host) -> None:
         self._parts = parts
@@ -73,13 +76,13 @@ class EndpointReconciler:
         self._host = host
         self._key = PREFIX + config.advertise_address
         self._revision = 0
-        """Of the last sign of life, as far as is known."""
+        """The last known revision of this server's lease key."""
         self._signs: dict[str, tuple[int, float]] = {}
-        """By key: the revision of the last sign that was seen, and until when it counts."""
+        """By lease key: the last revision seen, and the monotonic time at which it expires."""
         self._left = False
 
     async def run(self) -> None:
-        """For ever, until `leave`."""
+        """Renew the lease and reconcile the endpoints until `leave` is called, then wait to be cancelled."""
         while not self._left:
             pause_s = self._config.endpoint_lease_s * ROUND_OF_LEASE
             try:
@@ -92,7 +95,7 @@ class EndpointReconciler:
         await asyncio.Event().wait()
 
     async def leave(self) -> None:
-        """Take this server's address out, at an orderly end. Raises ApiError."""
+        """Remove this server from the endpoints during a graceful shutdown. Raises ApiError on failure."""
         self._left = True
         stored = await self._parts.store.read(self._key)
         if stored is not None:
@@ -104,12 +107,15 @@ class EndpointReconciler:
         try:
             self._revision = await self._parts.store.replace(self._key, value, self._revision)
         except Changed as found:
-            # The server before this one left it, or it was written without an answer.
+            # A previous process left the key behind, or the response to an earlier write was lost.
             revision = found.current.revision if found.current is not None else 0
             self._revision = await self._parts.store.replace(self._key, value, revision)
 
     async def _living(self) -> list[str]:
-        """Who has given a new sign lately by this server's own clock: that of another may be minutes off."""
+        """Return the addresses of the servers that renewed their lease recently.
+
+        Expiry is measured on this server's clock, because another server's clock may be minutes off.
+        """
         items = [item async for page in self._parts.store.pages(PREFIX) for item in page.items]
         now_s = self._host.clock.monotonic()
         before, self._signs = self._signs, {}
@@ -117,7 +123,7 @@ class EndpointReconciler:
         for item in items:
             revision, until_s = before.get(item.key, (0, now_s))
             if item.revision != revision:
-                # The first that is seen may be years old: only there is nothing else to go by.
+                # A key seen for the first time may be years old, so only then rely on the writer's timestamp.
                 is_new = bool(revision) or float(orjson.loads(item.value)["until"]) >= self._host.clock.now()
                 until_s = now_s + self._config.endpoint_lease_s if is_new else now_s
             self._signs[item.key] = (item.revision, until_s)

@@ -1,4 +1,4 @@
-"""What every cluster starts with: its namespaces, the priorities of system pods, the default storage class."""
+"""The initial namespaces, the system PriorityClasses and the default StorageClass of every cluster."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def namespaces() -> list[JsonObject]:
 
 
 def priority_classes() -> list[JsonObject]:
-    """The two that system pods use (pkg/apis/scheduling)."""
+    """Return the two PriorityClasses for system pods (pkg/apis/scheduling)."""
     found: list[JsonObject] = []
     for name, value, text in (
         ("system-node-critical", 2_000_001_000, "For pods that must run on their node and not be moved."),
@@ -38,7 +38,7 @@ def priority_classes() -> list[JsonObject]:
 
 
 def storage_classes() -> list[JsonObject]:
-    """The default class: folders on the disk of the node that the pod goes to, made by that node's agent."""
+    """Return the default StorageClass, whose volumes are directories that the kubelet creates on the pod's node."""
     return [
         {
             "apiVersion": "storage.k8s.io/v1",
@@ -53,9 +53,9 @@ def storage_classes() -> list[JsonObject]:
 
 
 async def ensure_storage_class(pipeline: Pipeline) -> None:
-    """Earlier releases made it without `allowVolumeExpansion`; where somebody has set that, it stays.
+    """Create the default StorageClass if it is missing. Raises ApiError if a write fails.
 
-    Raises ApiError.
+    Earlier releases created it without `allowVolumeExpansion`, so that field is added unless it is already set.
     """
     await own_writes.ensure(pipeline, storage_classes())
     served = pipeline.context.resources.storage_resource("storage.k8s.io", "storageclasses")

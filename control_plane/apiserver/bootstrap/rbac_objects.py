@@ -1,7 +1,7 @@
-"""The default roles and bindings, created at start and brought up to date unless their owner opted out.
+"""Create the default roles and bindings at startup, and restore their missing rules and subjects.
 
-The policy itself is data in `default_roles.py`. Rules of reconciliation: pkg/registry/rbac/reconciliation and the
-annotation rbac.authorization.kubernetes.io/autoupdate.
+The policy itself is in `default_roles.py`. Reconciliation follows pkg/registry/rbac/reconciliation, and users can opt
+out with the annotation rbac.authorization.kubernetes.io/autoupdate.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ LABELS: Final = {"kubernetes.io/bootstrapping": "rbac-defaults"}
 
 
 async def ensure(pipeline: Pipeline) -> None:
-    """Raises ApiError."""
+    """Create or reconcile all default roles and bindings. Raises ApiError if a write fails."""
     await own_writes.ensure(pipeline, _rights_of_older_agents(pipeline.context.resources))
     wanted = [*_cluster_roles(), *_cluster_bindings(), *_roles(), *_bindings()]
     missing: list[JsonObject] = []
@@ -44,9 +44,10 @@ async def ensure(pipeline: Pipeline) -> None:
 
 
 def _rights_of_older_agents(resources: Resources) -> list[JsonObject]:
-    """Agents of release `9f4c623` read every Node, to keep their routes, and run on while a cluster is taken over.
+    """Return the temporary binding that kubelets of release `9f4c623` need during an upgrade, if any.
 
-    Such a cluster has Nodes and not yet the role. `argosy up` exchanges the agents, then takes the binding away.
+    Those kubelets read every Node to maintain their routes, and keep running while the control plane is upgraded.
+    Such a cluster has Nodes but not yet the role. `argosy up` replaces the kubelets and then deletes the binding.
     """
     roles, nodes = (
         resources.storage_resource(RBAC, "clusterroles"),
@@ -60,7 +61,7 @@ def _rights_of_older_agents(resources: Resources) -> list[JsonObject]:
 
 
 def _reconcile(present: JsonObject, wanted: JsonObject) -> JsonObject | None:
-    """The present object with what is missing put in; None when nothing is."""
+    """Return `present` with its missing rules and subjects added, or None if none are missing."""
     new = dict(present)
     if wanted.get("rules") and not wanted.get("aggregationRule"):
         lost = covers(present.get("rules") or [], wanted["rules"])
@@ -115,7 +116,7 @@ def _reference(kind: str, name: str) -> JsonObject:
 
 
 def _subject(text: str) -> JsonObject:
-    """`User:x`, `Group:x` or `ServiceAccount:ns/x`."""
+    """Parse `User:name`, `Group:name` or `ServiceAccount:namespace/name` into an RBAC subject."""
     kind, _, name = text.partition(":")
     if kind == "ServiceAccount":
         namespace, _, short = name.partition("/")

@@ -1,4 +1,4 @@
-"""The shorthand in which the default roles are written."""
+"""Shorthand for writing the rules of the default roles."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ RBAC: Final = "rbac.authorization.k8s.io"
 
 
 def rule(verbs: str, groups: str | tuple[str, ...], resources: str, names: str = "") -> JsonObject:
-    """Words separated by blanks; the empty group is the core's."""
+    """Build a PolicyRule from space-separated verbs, resources and names. The group "" is the core group."""
     found: JsonObject = {
         "apiGroups": [groups] if isinstance(groups, str) else list(groups),
         "resources": resources.split(),

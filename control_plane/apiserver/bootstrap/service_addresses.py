@@ -1,7 +1,7 @@
-"""The ServiceCIDR that shows the configured range, and the IPAddresses of Services that have none.
+"""Maintain the default ServiceCIDR, and create any IPAddress objects that Services are missing.
 
-Services write theirs themselves; missing are those of clusters that were made by an earlier version, and those that
-were lost with a part of the store. Upstream: the controllers `defaultservicecidr` and `ipallocator/controller`.
+An IPAddress is normally written together with its Service. It is missing only in clusters created by an earlier
+release, or after etcd has lost data. Upstream: the controllers `defaultservicecidr` and `ipallocator/controller`.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ log = logs.get("apiserver.bootstrap.service_addresses")
 
 
 async def ensure(parts: Parts) -> None:
-    """Raises ApiError."""
+    """Reconcile the default ServiceCIDR and repair missing IPAddresses. Raises ApiError if a write fails."""
     await _default_range(parts)
     addresses = parts.allocator.addresses
     for entry in parts.resources.require("", "services").cache.select():
@@ -57,7 +57,7 @@ async def _default_range(parts: Parts) -> None:
 
 
 def _inconsistent(parts: Parts, present: JsonObject, wanted: list[str]) -> JsonObject:
-    """The event; one, however many API servers find it."""
+    """Return the Event about a mismatched ServiceCIDR. Its name is fixed so that all API servers create only one."""
     now = rfc3339(parts.pipeline.context.host.clock.now())
     shown, configured = " ".join(service_cidr.cidrs(present)), " ".join(wanted)
     text = f"The default ServiceCIDR [{shown}] does not match the controller flag configurations [{configured}]"
