@@ -1,1 +1,1 @@
-"""The way of a request: the verbs, admission, and what is answered without being stored."""
+"""The request pipeline: verb handlers, admission, and virtual resources that are not stored."""

@@ -1,8 +1,8 @@
-"""How large the body of a request may be, on every wire.
+"""The size limit for request bodies, over both HTTP and gRPC.
 
-It is upstream's `MaxRequestBodyBytes` (k8s.io/apiserver `pkg/server/config.go`). Whoever reads a body stops there, so
-that nobody makes the server hold more: `edges.rest.bodies` while it comes in, `edges.rpc.api` by the length that a
-message gives, which may have a little around the object. So the pipeline looks again.
+It is upstream's `MaxRequestBodyBytes` (k8s.io/apiserver `pkg/server/config.go`). Readers stop at the limit so that a
+client cannot make the server buffer more: `edges.rest.bodies` as the body arrives, and `edges.rpc.api` by the
+declared message length. A gRPC message may be slightly larger than its object, so the pipeline checks again.
 """
 
 from __future__ import annotations
@@ -15,5 +15,5 @@ MAX_BODY_BYTES: Final = 3 << 20
 
 
 def too_large() -> errors.ApiError:
-    """413, in upstream's words."""
+    """Return the 413 error, in upstream's wording."""
     return errors.too_large(f"Request entity too large: limit is {MAX_BODY_BYTES}")

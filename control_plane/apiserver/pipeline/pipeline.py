@@ -1,6 +1,7 @@
-"""The one way into the API: authorise, then the verb; REST and gRPC both end here, and nothing else touches storage.
+"""The single entry point for API requests: priority and fairness, authorization, then the verb's handler.
 
-Authentication comes before it (`auth.authentication`), because only the edge knows what a connection showed.
+Both REST and gRPC requests end up here, and reach storage no other way. Authentication (`auth.authentication`)
+happens earlier, because only the front end knows a connection's credentials.
 """
 
 from __future__ import annotations
@@ -56,10 +57,13 @@ class Pipeline:
         self._virtual = virtual
         self.served = ServedRequests()
         self.witness: Callable[[Request, Awaitable[Result]], Awaitable[Result]] | None = None
-        """While a recording is on: awaits each answer in the pipeline's place."""
+        """A hook, set while a recording is on, that awaits each response so that it can observe the outcome."""
 
     async def call(self, request: Request) -> Result:
-        """Raises ApiError; 429 when too many are being answered. A watch counts until it has begun."""
+        """Admit a request to a seat, authorize it and run it. A watch holds its seat only until it has started.
+
+        Raises ApiError if the request fails, with code 429 if the server is overloaded.
+        """
         offload.begin(request.user.name)
         action = action_of(request)
         flow = request.flow = self.flows.flow(action)
@@ -94,7 +98,7 @@ class Pipeline:
             raise
         finally:
             if code:
-                # Whose client went away has no answer.
+                # A request whose client disconnected has no response code and is not counted.
                 self.served.add(request, code, clock.monotonic() - begun_s)
 
     async def _call(self, request: Request, action: Action) -> Result:
@@ -119,7 +123,7 @@ class Pipeline:
         return await _VERBS[request.verb](self.context, request)
 
     def _authorize(self, request: Request, action: Action) -> None:
-        """Raises ApiError 403."""
+        """Authorize the request and record the time taken. Raises ApiError 403 if it is denied."""
         clock = self.context.host.clock
         begun_s = clock.monotonic()
         try:
@@ -131,27 +135,27 @@ class Pipeline:
                 request.audit.spends("authorization", seconds)
 
     async def trusted(self, request: Request) -> Result:
-        """A call of the server itself: no authorisation, everything else as for everyone."""
+        """Run the server's own request directly in the verb's handler, with admission but without authorization."""
         answering = _VERBS[request.verb](self.context, request)
         return await (answering if self.witness is None else self.witness(request, answering))
 
 
 def path_not_found() -> errors.ApiError:
-    """404 of a path in a served group that leads nowhere."""
+    """Return the 404 error for an unknown path in a served group."""
     return errors.status_error(404, "NotFound", "the server could not find the requested resource")
 
 
 def not_allowed() -> errors.ApiError:
-    """405 of a path that is there, but not for this method."""
+    """Return the 405 error for a path that does not support the request's method."""
     message = "the server does not allow this method on the requested resource"
     return errors.status_error(405, "MethodNotAllowed", message)
 
 
 def check_named(verb: str, resource: tuple[str, str], name: str, subresource: str) -> None:
-    """That a request names the object that it is about, and no other: authorisers judge by that name.
+    """Check that a request has an object name exactly when its verb needs one, since authorizers rely on it.
 
-    A path of REST has no room for anything else; the target of a gRPC call has. `resource` is (group, plural).
-    Raises ApiError 404 or 405.
+    A REST path cannot get this wrong, but the target of a gRPC call can. `resource` is (group, plural). Raises
+    ApiError 404 or 405.
     """
     if not subresource and verb in ("create", "list", "deletecollection"):
         if name and verb == "create":
@@ -164,7 +168,7 @@ def check_named(verb: str, resource: tuple[str, str], name: str, subresource: st
 
 
 def check_supported(request: Request) -> None:
-    """Raises ApiError 404 or 405."""
+    """Raise ApiError 404 or 405 for an unsupported verb or subresource, or 400 for a missing namespace."""
     served, verb = request.served, request.verb
     check_named(verb, (served.group, served.plural), request.name, request.subresource)
     if request.subresource:

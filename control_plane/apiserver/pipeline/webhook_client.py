@@ -1,9 +1,9 @@
-"""Asking a webhook: JSON to the server that a `clientConfig` names, JSON back, and nothing that can hurt us.
+"""The HTTPS client for admission and conversion webhooks, which posts JSON to the server in a `clientConfig`.
 
-Admission and the conversion of custom resources use it. A service's ready endpoints are dialled, one after another
-until one can be reached; whoever answers proves to be `SERVICE.NAMESPACE.svc` by the `caBundle`. The whole call has
-one time-out, the answer a bounded size, and connections are kept. Rules and messages: k8s.io/apiserver
-`pkg/util/webhook/client.go`, k8s.io/client-go `rest/request.go`.
+A Service's ready endpoints are dialed in turn until one is reachable, and its certificate is verified for
+`SERVICE.NAMESPACE.svc` against the `caBundle`. To protect the API server, the whole call has one timeout and the
+response size is limited. Connections are reused. Rules and messages follow k8s.io/apiserver
+`pkg/util/webhook/client.go` and k8s.io/client-go `rest/request.go`.
 """
 
 from __future__ import annotations
@@ -45,23 +45,23 @@ _REFUSALS: Final = {
 
 
 class WebhookError(Exception):
-    """No usable answer; the text says why, in upstream's words."""
+    """A webhook call produced no usable response. The message uses upstream's wording."""
 
     def __init__(self, text: str, code: int = 503) -> None:
         super().__init__(text)
         self.code = code
-        """For metrics: the webhook's own where it answered with a failure, 500 where it could not be asked."""
+        """The status code for metrics: the webhook's own error code, 500 for an invalid CA bundle, or else 503."""
 
 
 @dataclass(frozen=True)
 class _Place:
     url: str
-    """As it is shown; the authority is the Host header and the certificate's name."""
+    """The URL shown in messages. Its host is used for the Host header and for certificate verification."""
     addresses: tuple[Address, ...]
 
 
 def verifying(bundle: str) -> RenewedContext:
-    """TLS that trusts a CA bundle (base64 of PEM). Raises ValueError for one without certificates."""
+    """Return a TLS context that trusts a base64-encoded PEM bundle. Raises ValueError if it has no certificates."""
     try:
         return verifying_context(base64.b64decode(bundle, validate=True).decode("ascii"))
     except (binascii.Error, UnicodeDecodeError, ssl.SSLError):
@@ -69,13 +69,13 @@ def verifying(bundle: str) -> RenewedContext:
 
 
 class TlsContexts:
-    """TLS contexts by CA bundle (base64 of PEM, as API objects carry it), made once each."""
+    """An LRU cache of TLS contexts, keyed by the base64-encoded PEM CA bundle from the API object."""
 
     def __init__(self) -> None:
         self._made: OrderedDict[str, ssl.SSLContext] = OrderedDict()
 
     def get(self, bundle: str) -> ssl.SSLContext:
-        """Empty: the machine's authorities. Raises ValueError for a bundle without certificates."""
+        """Return the context for a bundle, where "" means the system's CAs. Raises ValueError if it is invalid."""
         context = self._made.get(bundle)
         if context is None:
             context = self._made[bundle] = verifying(bundle)
@@ -95,7 +95,7 @@ class WebhookClient:
     async def post(
         self, config: JsonObject, body: JsonObject, *, timeout_s: float, max_answer_bytes: int = MAX_ANSWER_BYTES
     ) -> JsonObject:
-        """The answer to `body` of the webhook with this `clientConfig`. Raises WebhookError."""
+        """Post `body` to the webhook in a `clientConfig` and return its response. Raises WebhookError on failure."""
         url = url_of(config) + f"?timeout={timeout_s:g}s"
         try:
             context = self._contexts.get(str(config.get("caBundle") or ""))
@@ -119,7 +119,7 @@ class WebhookClient:
         return answer
 
     def _place(self, config: JsonObject, url: str) -> _Place:
-        """Raises ApiError when a service leads nowhere."""
+        """Resolve the addresses to dial. Raises ApiError if the webhook's Service has no usable endpoint."""
         service = config.get("service")
         if service is None:
             parts = urlsplit(url)
@@ -167,7 +167,7 @@ class WebhookClient:
 
 
 def url_of(config: JsonObject) -> str:
-    """The URL that a `clientConfig` names, as messages show it and as the server is asked."""
+    """Return the URL of a `clientConfig`, as used in requests and error messages."""
     service = config.get("service")
     if service is None:
         parts = urlsplit(str(config.get("url") or ""))
@@ -179,7 +179,7 @@ def url_of(config: JsonObject) -> str:
 
 
 def _clean(path: str) -> str:
-    """As client-go joins paths, without what is doubled or empty: servers in Go would redirect a POST to `//hook`."""
+    """Normalize a path as client-go does. A Go server would redirect a POST to `//hook`."""
     return "/" + posixpath.normpath("/" + path).lstrip("/")
 
 
@@ -188,7 +188,7 @@ def _response_text(error: HttpError, url: str) -> str:
 
 
 def _refusal(response: Response) -> str:
-    """What an answer that is no success says: its Status, or its code in client-go's words."""
+    """Return the message for an error response: that of its Status, or client-go's text for its status code."""
     try:
         status = orjson.loads(response.body)
     except orjson.JSONDecodeError:

@@ -1,1 +1,1 @@
-"""Admission: what may change or refuse a write after authorisation, as an ordered list of plug-ins."""
+"""Admission control: the ordered plugins that can mutate or reject a write after it is authorized."""

@@ -1,7 +1,7 @@
-"""`authorizer`: CEL expressions of admission ask whether somebody may do something.
+"""The CEL `authorizer` library, with which admission expressions run authorization checks.
 
-Upstream: k8s.io/apiserver `pkg/cel/library/authz.go`. What the functions hand on are maps here, made and read by them
-only; where expressions are checked for their authors the functions have upstream's types and no implementation.
+Upstream: k8s.io/apiserver `pkg/cel/library/authz.go`. At runtime the intermediate values are maps that only these
+functions create and read. For type checking, the functions are declared with upstream's types and no implementation.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from argosy.objects import names
 Json = Any
 Decide = Callable[[Action], Decision]
 CHECK_COST: Final = 350_000
-"""Upstream's: an expression may ask twice."""
+"""Upstream's cost of one check, which allows two checks per expression."""
 ACCOUNTS: Final = "system:serviceaccounts"
 AUTHORIZER: Final = ABSTRACT + "Authorizer"
 RESOURCE_CHECK: Final = ABSTRACT + "ResourceCheck"
@@ -30,7 +30,7 @@ _DECISION: Final = ABSTRACT + "Decision"
 
 
 def authorizer_of(user: User, group: str, resource: str, subresource: str, namespace: str, name: str) -> Json:
-    """The value of `authorizer` for a request of `user` for the resource that the rest names."""
+    """Return the value of the `authorizer` variable for a user's request for the given resource."""
     who = {
         "name": user.name,
         "uid": user.uid,
@@ -42,7 +42,7 @@ def authorizer_of(user: User, group: str, resource: str, subresource: str, names
 
 
 def _with_name(value: Json, key: str, text: str) -> Json:
-    """A check with one more thing said; some must not be empty."""
+    """Return a copy of a check with one more attribute. Raises ValueError for an empty path or resource."""
     if key in ("path", "resource") and not text.strip():
         raise ValueError(f"{key} must not be empty")
     return {**plain(value), key: text}
@@ -77,7 +77,7 @@ def _action(check: Json, verb: str) -> Action:
 
 
 def declarations(cel: Any, decide: Decide | None) -> list[Any]:
-    """Function declarations for `cel.NewEnv`; without `decide` typed ones, to check expressions with."""
+    """Return the function declarations for `cel.NewEnv`. Without `decide` they are for type checking only."""
 
     def check(value: Json, verb: str) -> Json:
         assert decide is not None
@@ -102,7 +102,7 @@ def declarations(cel: Any, decide: Decide | None) -> list[Any]:
         ("check", _PATH_CHECK, 1, _DECISION, check),
         ("allowed", _DECISION, 0, truth, lambda value: bool(plain(value)["allowed"])),
         ("reason", _DECISION, 0, text, lambda value: str(plain(value)["reason"])),
-        # An authoriser here always comes to a decision.
+        # Argosy's authorizers never return an error.
         ("errored", _DECISION, 0, truth, lambda _value: False),
         ("error", _DECISION, 0, text, lambda _value: ""),
     )

@@ -1,7 +1,7 @@
-"""The order of admission and what a plug-in sees.
+"""The admission chain, the plugin interface, and the request attributes that plugins receive.
 
-Mutating plug-ins may change `obj` in place; validating ones may only refuse. Both raise ApiError. The verbs call
-`mutate` before and `validate` after the kind's own strategy.
+Mutating plugins may change `obj` in place, while validating plugins may only reject. Both reject by raising ApiError.
+The verb handlers call `mutate` before the kind's own strategy and `validate` after it.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from argosy.objects.errors import FieldError
 from argosy.objects.types import JsonObject
 
 Resource = tuple[str, str]
-"""Group and plural."""
+"""An API group and a plural resource name."""
 
 
 class Operation(Enum):
@@ -31,16 +31,16 @@ class Operation(Enum):
 
 @dataclass
 class PluginCall:
-    """What one plug-in asked about an object, and may have to ask again."""
+    """The reinvocation state of the mutating webhooks, or of the mutating policies, for one request."""
 
     eligible: dict[tuple[str, str], None] = field(default_factory=dict)
-    """Those that were asked and may be asked again."""
+    """The webhooks or policies that have been called and allow reinvocation."""
     due: dict[tuple[str, str], None] = field(default_factory=dict)
-    """Those after whose call the object was changed."""
+    """The eligible ones that must be called again, because the object changed after their call."""
     last_output: JsonObject | None = None
 
     def begin(self, obj: JsonObject | None, *, again: bool) -> None:
-        """What others made of the object since has not been seen."""
+        """Start a pass. On reinvocation, all eligible calls become due if another plugin changed the object."""
         if again and self.last_output is not None and obj != self.last_output:
             self.due = dict(self.eligible)
 
@@ -50,12 +50,12 @@ class PluginCall:
 
 @dataclass
 class Reinvocation:
-    """Whether what changed an object is asked about it once more (reinvocationPolicy)."""
+    """The state that decides whether mutating admission runs a second time (reinvocationPolicy)."""
 
     wanted: bool = False
-    """A webhook or policy changed the object: everything that mutates runs once more."""
+    """Whether a webhook or policy changed the object, so that all mutating plugins must run again."""
     again: bool = False
-    """That second time."""
+    """Whether the second pass is running."""
     webhooks: PluginCall = field(default_factory=PluginCall)
     policies: PluginCall = field(default_factory=PluginCall)
 
@@ -65,7 +65,7 @@ class Attributes:
     operation: Operation
     request: Request
     obj: JsonObject | None
-    """In the stored version; None on delete."""
+    """The object in its storage version, or None for a delete."""
     old: JsonObject | None
     dry_run: bool = False
     _reinvocation: Reinvocation | None = None
@@ -79,14 +79,14 @@ class Attributes:
 
     @property
     def reinvocation(self) -> Reinvocation:
-        """Made for those who ask: most requests concern no webhook and no policy."""
+        """The reinvocation state. It is created lazily because most requests match no webhook or policy."""
         if self._reinvocation is None:
             self._reinvocation = Reinvocation()
         return self._reinvocation
 
     @property
     def wants_again(self) -> bool:
-        """Whether what mutates is to run once more."""
+        """Whether the mutating plugins must run a second time."""
         return self._reinvocation is not None and self._reinvocation.wanted
 
     @property
@@ -95,25 +95,25 @@ class Attributes:
 
     @property
     def name(self) -> str:
-        """Of the object that is judged: one that is made has the name in it, whatever the request says."""
+        """The name of the object being admitted. On create it comes from the object, not from the request."""
         if self.operation is Operation.CREATE and not self.subresource and self.obj is not None:
             return meta.name(self.obj)
         return self.request.name or meta.name(self.obj or {})
 
     @property
     def namespace(self) -> str:
-        """A Namespace is in itself (apiserver `request.NewRequestInfo`)."""
+        """The request's namespace. For a Namespace it is the object's own name (`request.NewRequestInfo`)."""
         if self.kind.kind == "Namespace" and not self.kind.group:
             return self.name
         return self.request.namespace
 
     def note(self, key: str, value: str, level: AuditLevel = AuditLevel.METADATA) -> None:
-        """Say something of the request in the audit log, where that has `level`; `key` is PREFIX/NAME."""
+        """Add an audit annotation if the request is logged at `level` or higher. `key` has the form PREFIX/NAME."""
         if self.request.audit is not None:
             self.request.audit.admitted(key, value, level)
 
     def forbidden(self, detail: str) -> errors.ApiError:
-        """The 403 of a plug-in (apiserver `admission.NewForbidden`)."""
+        """Return the 403 error with which a plugin rejects the request (apiserver `admission.NewForbidden`)."""
         served = self.request.served
         return errors.forbidden(served.group, served.plural, self.name, detail)
 
@@ -123,30 +123,33 @@ class Attributes:
 
 
 class Plugin:
-    """One admission rule; what it does not override it lets pass."""
+    """The base class of admission plugins. Both phases admit every request unless they are overridden."""
 
     name = ""
     about: frozenset[Resource] | None = None
-    """The resources, with their subresources, that it has to do with; None: it may be any."""
+    """The resources that the plugin handles, including their subresources. None means all resources."""
     configured_by: Collection[object] = (None,)
-    """A live view of the objects that tell it what to do, if there are such: without any it is not asked."""
+    """A live view of the objects that configure the plugin, if it has any. It is skipped while this is empty."""
 
     async def mutate(self, attributes: Attributes) -> None:
-        """Change `attributes.obj` in place, or raise ApiError."""
+        """Change `attributes.obj` in place, or raise ApiError to reject the request."""
 
     async def validate(self, attributes: Attributes) -> None:
-        """Raise ApiError to refuse."""
+        """Raise ApiError to reject the request."""
 
 
 class FieldRules(Plugin):
-    """Rules of an object's fields that need what a kind has not, such as a compiler."""
+    """A plugin for field validation that needs something a kind does not have, such as a CEL compiler."""
 
     async def faults(self, attributes: Attributes) -> list[FieldError]:
-        """Asked of objects that their kind refuses, too: fields may be missing or make no sense."""
+        """Return the object's field errors.
+
+        This is also called for objects that failed their kind's validation, so fields may be missing or invalid.
+        """
         raise NotImplementedError
 
     async def validate(self, attributes: Attributes) -> None:
-        """Raises ApiError 422."""
+        """Reject the object with ApiError 422 if `faults` finds any errors."""
         if found := await self.faults(attributes):
             kind = attributes.kind
             raise errors.invalid(kind.group, kind.kind, meta.name(attributes.obj or {}), found)
@@ -161,7 +164,7 @@ class Chain:
         self._by_resource = {resource: self._concerned(resource) for resource in named}
 
     def _concerned(self, resource: Resource | None) -> tuple[tuple[Plugin, ...], tuple[Plugin, ...]]:
-        """Those that mutate and those that validate; for None, where only the general ones do."""
+        """Return the mutating and the validating plugins for a resource. None selects only the general plugins."""
         found = [one for one in self.plugins if one.about is None or resource in one.about]
         return (
             tuple(one for one in found if type(one).mutate is not Plugin.mutate),
@@ -173,7 +176,10 @@ class Chain:
         return self._by_resource.get((kind.group, kind.plural), self._any)
 
     async def mutate(self, attributes: Attributes) -> None:
-        """Every plug-in in order; once more when a webhook changed the object. Raises ApiError."""
+        """Run the mutating plugins in order, and again if a webhook or policy changed the object.
+
+        Raises ApiError if a plugin rejects the request.
+        """
         mutating, _ = self._plugins_for(attributes)
         begun_s, rejected = self._clock.monotonic(), "true"
         try:
@@ -189,7 +195,7 @@ class Chain:
             self._steps.observe(self._clock.monotonic() - begun_s, "admit", attributes.operation.value, rejected)
 
     async def validate(self, attributes: Attributes) -> None:
-        """Raises ApiError."""
+        """Run the validating plugins in order. Raises ApiError if one rejects the request."""
         begun_s, rejected = self._clock.monotonic(), "true"
         try:
             for plugin in self._plugins_for(attributes)[1]:
@@ -200,7 +206,7 @@ class Chain:
             self._steps.observe(self._clock.monotonic() - begun_s, "validate", attributes.operation.value, rejected)
 
     async def refusal(self, attributes: Attributes, failures: list[FieldError]) -> errors.ApiError:
-        """The 422 of an object that its kind refuses: with all that is wrong, not only what the kind finds."""
+        """Return the 422 error for an invalid object, combining `failures` with the errors of FieldRules plugins."""
         for plugin in self._plugins_for(attributes)[1]:
             if isinstance(plugin, FieldRules):
                 failures = failures + await plugin.faults(attributes)
@@ -208,6 +214,9 @@ class Chain:
         return errors.invalid(kind.group, kind.kind, meta.name(attributes.obj or {}), failures)
 
     async def admit(self, attributes: Attributes) -> None:
-        """Both, for what is no change of a stored object (bindings, evictions, connections). Raises ApiError."""
+        """Run both phases back to back, for requests such as bindings, evictions and connections.
+
+        These do not submit a stored object. Raises ApiError if a plugin rejects the request.
+        """
         await self.mutate(attributes)
         await self.validate(attributes)

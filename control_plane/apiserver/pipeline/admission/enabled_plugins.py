@@ -1,8 +1,7 @@
-"""Which admission plug-ins run: the usual ones, without those that the server's flags leave out, and with those that
-they ask for.
+"""Select the admission plugins according to `--enable-admission-plugins` and `--disable-admission-plugins`.
 
-Names are upstream's (pkg/kubeapiserver/options/plugins.go). Rules that upstream has outside of admission have no
-switch here either.
+The names are upstream's (pkg/kubeapiserver/options/plugins.go). Checks that upstream performs outside admission
+cannot be disabled here either.
 """
 
 from __future__ import annotations
@@ -23,19 +22,21 @@ ALWAYS: Final = frozenset(
         "WebhookConfigurations",
     }
 )
-"""Not admission upstream."""
+"""Plugins that are always on, because upstream runs their checks outside admission."""
 PARTS: Final[Mapping[str, str]] = {
     "CertificateSigning": "CertificateApproval",
     "CertificateSubjectRestriction": "CertificateApproval",
 }
-"""Plug-ins of upstream's that are a part of one here: they cannot be left out alone."""
+"""Upstream plugins that are part of another plugin here, and so cannot be disabled separately."""
 
 
 def switched(
     usual: Iterable[Plugin], on_request: Iterable[Plugin], enable: Sequence[str], disable: Sequence[str]
 ) -> list[Plugin]:
-    """In their order, those on request first. Raises ValueError, naming the flag, for what is not there or cannot be
-    left out."""
+    """Return the enabled plugins in order, with the opt-in plugins first.
+
+    Raises ValueError, naming the flag, if a plugin is unknown, cannot be disabled or is in both lists.
+    """
     usual, on_request = list(usual), list(on_request)
     names = {plugin.name for plugin in (*usual, *on_request)} - ALWAYS
     known = ", ".join(sorted(names))

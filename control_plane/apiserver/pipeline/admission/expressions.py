@@ -1,8 +1,8 @@
-"""Expressions of admission: webhooks' match conditions, and policies with their variables.
+"""Compile the CEL expressions of admission: webhook match conditions, and policies with their variables.
 
-Each is compiled twice, as the rules of schemas are: with types, which finds what upstream's compiler finds, and
-untyped, which is evaluated. `variables.x` is bound lazily around the expression that uses it, so that an expression
-is one program: nothing is evaluated that does not matter. Upstream: k8s.io/apiserver `pkg/admission/plugin/cel`.
+Like CRD validation rules, each expression is compiled twice: with types, to report the same errors as upstream, and
+without types, for evaluation. Each `variables.x` is bound lazily around the expression that uses it, so an expression
+is a single program that evaluates only what it needs. Upstream: k8s.io/apiserver `pkg/admission/plugin/cel`.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ BOOL: Final = ("BOOL",)
 STRING: Final = ("STRING",)
 STRING_OR_NULL: Final = ("STRING", "NULL")
 Variables = Mapping[str, str]
-"""Expressions by name, in the order in which they may use each other."""
+"""Variable expressions by name. Each may refer to earlier ones."""
 _TOKENS: Final = re.compile(
     r"""(?P<skipped>[rRbB]*(?:\"\"\"[\s\S]*?\"\"\"|'''[\s\S]*?'''|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*')"""
     r"""|//[^\n]*|\.\s*[A-Za-z_]\w*)"""
@@ -92,12 +92,12 @@ _NAMESPACE: Final = parse(
 
 
 def namespace_object(namespace: dict[str, Any] | None) -> Any:
-    """A Namespace as `namespaceObject` shows it."""
+    """Convert a Namespace to the value of the CEL variable `namespaceObject`."""
     return convert(namespace, _NAMESPACE)
 
 
 class Checker:
-    """Finds what is wrong with the expressions of one policy or webhook, variables first, in their order."""
+    """The type checker for the expressions of one policy or webhook. Add its variables first, in order."""
 
     def __init__(
         self,
@@ -108,8 +108,11 @@ class Checker:
         patch: str = "",
         composed: bool = False,
     ) -> None:
-        """`obj` and `params_type` are the schemas that `object` and `params` are checked against, where known;
-        `patch` is the one expression that makes a patch. A `composed` one knows `variables` before there are any."""
+        """Set up the type environment.
+
+        `obj` and `params_type` are the schemas of `object` and `params`, if known. `patch` is the single mutation
+        expression to be checked. With `composed`, `variables` is declared even before any are added.
+        """
         types = Types()
         object_type = "dyn" if obj is None else types.type_of(obj)
         self._types: dict[str, Any] = {
@@ -135,7 +138,7 @@ class Checker:
         return bool(self._patch)
 
     def add(self, name: str, text: str) -> None:
-        """A variable. Raises CelError; it is then there all the same, of any type."""
+        """Declare a variable. Raises CelError if it does not compile, but still declares it with type dyn."""
         self._variables[name] = "dyn"
         before = {key: value for key, value in self._variables.items() if key != name}
         try:
@@ -144,9 +147,9 @@ class Checker:
             self._environments.clear()
 
     def check(self, text: str, wanted: Sequence[str], *, authorised: bool = True) -> None:
-        """Raises CelError unless it compiles to one of the types `wanted`; without any, every type will do.
+        """Raise CelError unless the expression compiles to one of the `wanted` types. Empty accepts any type.
 
-        `authorised` expressions may use `authorizer`.
+        The expression may use `authorizer` only if `authorised` is true.
         """
         found = self._compile(text, self._variables, authorised=authorised).type
         if not wanted or found in wanted:
@@ -178,13 +181,13 @@ class Checker:
 
 
 def type_name(name: str) -> str:
-    """A type as cel-go writes it."""
+    """Format a type name as cel-go does."""
     text = _BUILTIN.sub(lambda match: match[0].lower(), name).replace("<", "(").replace(">", ")")
     return "null_type" if text == "null" else text
 
 
 def _without_has(text: str, variables: Mapping[str, Any]) -> str:
-    """`has(variables.x)` is true of every variable; everything else stays in its place."""
+    """Replace `has(variables.x)` with `true` for declared variables, padded to preserve error positions."""
 
     def replaced(match: re.Match[str]) -> str:
         return "true".ljust(len(match[0])) if match["asked"] in variables else match[0]
@@ -204,7 +207,7 @@ _UNTYPED: Final = {
 
 
 class Expressions:
-    """Compiles for evaluation. One per API server: `authorizer` asks its authorisers."""
+    """The compiler and cache of expressions for evaluation. Each API server has one, bound to its authorizers."""
 
     def __init__(self, decide: authorizer.Decide) -> None:
         self._decide = decide
@@ -212,12 +215,15 @@ class Expressions:
         self._compiled: OrderedDict[tuple[str, bool], Expression] = OrderedDict()
 
     def check_condition(self, text: str) -> None:
-        """A match condition of a webhook, as its author wrote it. Raises CelError."""
+        """Type-check and compile a webhook's match condition. Raises CelError if it is invalid."""
         _any_checker().check(text, BOOL)
         self.compile(text)
 
     def compile(self, text: str, variables: Variables | None = None, *, makes: bool = False) -> Expression:
-        """`makes`: it makes a patch, and is evaluated with the values themselves, not `data`. Raises CelError."""
+        """Return the compiled expression with its variables bound. Raises CelError if it does not compile.
+
+        `makes` marks a mutation expression, which is evaluated with the plain values instead of the result of `data`.
+        """
         whole = bind_variables(text, variables or {})
         whole = patch_types.mark_types(whole) if makes else whole
         found = self._compiled.get((whole, makes))
@@ -231,7 +237,10 @@ class Expressions:
         return found
 
     def data(self, values: Mapping[str, Any]) -> Data:
-        """Of `object`, `oldObject`, `request`, `authorizer`, `namespaceObject`, `params`. Raises CelError."""
+        """Convert variable values to CEL input. Raises CelError if that fails.
+
+        The variables are `object`, `oldObject`, `request`, `authorizer`, `namespaceObject` and `params`.
+        """
         return self._environment_now().data(values)
 
     def _environment_now(self) -> Environment:
@@ -240,7 +249,7 @@ class Expressions:
         return self._environment
 
     def _making(self, text: str) -> Environment:
-        """For one expression, whose types are its own."""
+        """Return an environment for one mutation expression, with the object types that it constructs."""
         types = Types()
         types.close()
         patch_types.add_types(types.pool, text)
@@ -253,27 +262,28 @@ class Expressions:
 
 
 def _compile_metered(environment: Environment, text: str) -> Expression:
-    """With a toll before each of the library's own string functions. Raises CelError."""
+    """Compile with a cost charge before each call of a built-in string function. Raises CelError if invalid."""
 
     def replaced(match: re.Match[str]) -> str:
         name = match[0][1:].strip() if match[0].startswith(".") else ""
         is_called = name in metering.TOLLS and _OPENING.match(text, match.end())
         return f".{name}{metering.TOLL}(){match[0]}" if is_called else match[0]
 
-    # Tolls may make it too long or too deep; and faults are to be shown in what its author wrote.
+    # Fall back to the original text, because the charges may exceed the length or depth limit, and errors should
+    # quote what the author wrote.
     with contextlib.suppress(CelError):
         return environment.compile(_TOKENS.sub(replaced, text))
     return environment.compile(text)
 
 
 def variables_in(text: str, variables: Variables) -> list[str]:
-    """The variables that an expression names itself."""
+    """Return the variables that an expression references directly."""
     found = dict.fromkeys(match["used"] for match in _TOKENS.finditer(text))
     return [name for name in variables if name in found]
 
 
 def bind_variables(text: str, variables: Variables) -> str:
-    """An expression with the variables that it needs bound around it, each in those that it needs itself."""
+    """Wrap an expression in a `cel.bind` for each variable that it needs, directly or indirectly."""
     if not variables:
         return text
     needed = set(variables_in(text, variables))

@@ -1,4 +1,4 @@
-"""What the expressions of webhooks and policies are given of a request, and whether match conditions hold."""
+"""Build the CEL variables for an admission request, and evaluate the match conditions of webhooks and policies."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from argosy.objects.types import JsonObject
 
 
 def values_of(request: JsonObject, attributes: Attributes) -> dict[str, Any]:
-    """The variables that all have; `request` is that of an AdmissionReview."""
+    """Return the CEL variables common to webhooks and policies. `request` is an AdmissionReview's request."""
     served = attributes.request.served
     asked = (served.group, served.plural, attributes.subresource, attributes.namespace, attributes.name)
     return {
@@ -24,7 +24,10 @@ def values_of(request: JsonObject, attributes: Attributes) -> dict[str, Any]:
 
 
 def conditions_hold(conditions: Iterable[JsonObject], evaluate: Callable[[str], Any]) -> bool:
-    """Whether all are met; one that is false outweighs faults. `evaluate` raises CelError. Raises CelError."""
+    """Return whether all conditions are true. A false condition takes precedence over evaluation errors.
+
+    Raises CelError if `evaluate` raised it for some condition and none was false.
+    """
     faults: list[str] = []
     for condition in conditions:
         try:

@@ -1,4 +1,4 @@
-"""Which requests the rules and selectors of webhooks and policies choose, and in which version of the resource.
+"""Match requests against the rules and selectors of webhooks and policies, and choose the version to present.
 
 Upstream: k8s.io/apiserver `pkg/admission/plugin/{webhook/predicates,policy/matching}`.
 """
@@ -16,14 +16,14 @@ from argosy.objects.types import JsonObject
 
 
 class Namespaces:
-    """The namespace of a request: from the cache, or from the store when it is new."""
+    """A Namespace lookup that reads the cache, and falls back to etcd for newly created namespaces."""
 
     def __init__(self, resources: Resources, store: Store) -> None:
         self._namespaces = resources.require("", "namespaces")
         self._store = store
 
     async def find(self, name: str) -> JsonObject:
-        """Raises ApiError 404."""
+        """Return the Namespace. Raises ApiError 404 if it does not exist."""
         entry = self._namespaces.cache.get(name)
         if entry is None:
             stored = await self._store.read(self._namespaces.store_key("", name))
@@ -33,7 +33,10 @@ class Namespaces:
         return entry.obj
 
     async def labels(self, attributes: Attributes) -> Mapping[str, str] | None:
-        """Of the request's namespace; None where there is none. Raises ApiError 404."""
+        """Return the labels of the request's namespace, or None if the request is cluster-scoped.
+
+        Raises ApiError 404 if the namespace does not exist.
+        """
         if attributes.is_for("", "namespaces") and attributes.obj is not None:
             return meta.labels(attributes.obj)
         if not attributes.namespace:
@@ -42,14 +45,14 @@ class Namespaces:
 
 
 def equivalents(resources: Resources, served: ServedResource) -> list[ServedResource]:
-    """The same objects in every version and group; a request may hold what is no longer in the table."""
+    """Return every group and version that serves the same objects, including `served` even if it was removed."""
     prefix = served.cache.prefix
     found = [item for item in resources.all() if item.cache.prefix == prefix]
     return found if served in found else [served, *found]
 
 
 def mentions(rules: Iterable[JsonObject], resources: set[tuple[str, str]]) -> bool:
-    """Whether a rule may want one of these (group, plural), in whatever version and for whatever operation."""
+    """Return whether a rule could match one of the (group, plural) pairs, in any version and operation."""
     for rule in rules:
         groups = rule.get("apiGroups") or ()
         plurals = {text.partition("/")[0] for text in rule.get("resources") or ()}
@@ -62,7 +65,10 @@ def mentions(rules: Iterable[JsonObject], resources: set[tuple[str, str]]) -> bo
 def choose_version(
     rules: Iterable[JsonObject], policy: str | None, attributes: Attributes, resources: Resources
 ) -> ServedResource | None:
-    """The version in which a rule wants a request; a matchPolicy other than Exact has equivalent versions count."""
+    """Return the version in which a rule matches the request, or None.
+
+    Equivalent versions are also tried unless the matchPolicy is Exact.
+    """
     rules = tuple(rules)
     served = attributes.request.served
     if any(_matches(rule, attributes, served) for rule in rules):
@@ -76,7 +82,7 @@ def choose_version(
 
 
 def selects(selector: Selector, attributes: Attributes) -> bool:
-    """The object before or after is enough."""
+    """Return whether the selector matches the labels of the new or the old object."""
     if selector.everything:
         return True
     return any(obj is not None and selector.matches(meta.labels(obj)) for obj in (attributes.obj, attributes.old))

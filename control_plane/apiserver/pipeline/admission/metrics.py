@@ -1,6 +1,7 @@
-"""What admission counts for /metrics: its two steps, the calls of webhooks, and what validating policies found.
+"""Admission metrics: the two admission steps, webhook calls, and failed checks of validating policies.
 
-Names, labels and bounds: k8s.io/apiserver `pkg/admission/metrics`, `pkg/admission/plugin/policy/validating/metrics`.
+Names, labels and buckets follow k8s.io/apiserver `pkg/admission/metrics` and
+`pkg/admission/plugin/policy/validating/metrics`.
 """
 
 from __future__ import annotations
@@ -20,17 +21,17 @@ STEP_BUCKETS: Final = (0.005, 0.025, 0.1, 0.5, 1.0, 2.5)
 WEBHOOK_BUCKETS: Final = (*STEP_BUCKETS, 10.0, 25.0)
 POLICY_BUCKETS: Final = (0.0000005, 0.001, 0.01, 0.1, 1.0)
 MAX_NAMES: Final = 2000
-"""Of webhooks and bindings that ever had a row; further ones share one."""
+"""The limit on distinct webhook and binding names in labels. Further names are reported as "other"."""
 OTHER: Final = "other"
 
 
 @dataclass(frozen=True)
 class CallOutcome:
-    """How the call of a webhook ended."""
+    """The outcome of a webhook call."""
 
     code: int = 200
     rejection: str = ""
-    """Where it ends the request, whose fault that is: upstream's `error_type`."""
+    """Upstream's `error_type` label if the call rejected the request, otherwise empty."""
     fails_open: bool = False
 
 
@@ -46,7 +47,7 @@ class AdmissionMetrics:
         self._names: set[tuple[str, ...]] = set()
 
     def webhook(self, name: str, step: str, operation: str, outcome: CallOutcome, seconds: float) -> None:
-        """`step` is `admit` or `validating`."""
+        """Record a webhook call. `step` is `admit` or `validating`."""
         (name,) = self._bounded(name)
         code, rejected = str(outcome.code), "true" if outcome.rejection else "false"
         self._webhooks.observe(seconds, name, step, operation, rejected)
@@ -57,7 +58,7 @@ class AdmissionMetrics:
             self._failed_open[name, step] += 1
 
     def check(self, policy: str, binding: str, message: str, action: str, seconds: float) -> None:
-        """Of a policy's expression that did not hold or failed, saying `message`. Those that hold are not counted."""
+        """Record a policy expression that was false or failed with `message`. Passing ones are not counted."""
         if message.startswith("compilation"):
             error_type = "compile_error"
         elif message.startswith("validation failed due to running out of cost budget"):

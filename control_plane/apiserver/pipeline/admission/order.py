@@ -1,4 +1,4 @@
-"""The admission plug-ins in their order (upstream: pkg/kubeapiserver/options/plugins.go)."""
+"""Create the admission plugins in the order in which they run (upstream: pkg/kubeapiserver/options/plugins.go)."""
 
 from __future__ import annotations
 
@@ -93,7 +93,7 @@ def plugins(
         MutatingWebhooks(*asking),
         ValidatingPolicies(*judging, metrics),
         ValidatingWebhooks(*asking),
-        # Last: whatever refuses must do so before anything is charged.
+        # Quota comes last, so that a request that another plugin rejects is never charged.
         ResourceQuotaAdmission(resources, store, host.clock),
     ]
     on_request = [OwnerReferences(resources, authorization)]

@@ -1,1 +1,1 @@
-"""Addresses and ports of Services, allocated in the transaction that writes the Service."""
+"""Allocate the cluster IPs and node ports of Services, in the same transaction that writes the Service."""

@@ -1,7 +1,7 @@
-"""The addresses that Services may have: the ranges of the configuration and of ServiceCIDRs, and who has which.
+"""Track the CIDRs available to Services, from flags and ServiceCIDR objects, and which IPs are allocated.
 
-An address is taken by its IPAddress object, which is written in the same transaction as the Service: the objects
-that users see are the allocator's own, and those that they make themselves are kept free of.
+An IP is allocated by writing its IPAddress object in the same transaction as the Service. The IPAddresses that users
+see are therefore the allocator's own state, and one that a user creates reserves that IP.
 """
 
 from __future__ import annotations
@@ -24,9 +24,10 @@ IP_PREFIX: Final = f"{ROOT}{ip_address.GROUP}/{ip_address.IP_ADDRESS.plural}/"
 
 
 class Addresses:
-    """`configured`: the ranges that the server was started with, one a family, the first family preferred.
+    """The pool of Service IPs.
 
-    Raises ValueError for others.
+    `configured` holds the CIDRs from the server's flags, one per IP family, with the preferred family first. Anything
+    else raises ValueError.
     """
 
     def __init__(self, configured: Sequence[str], resources: Resources, host: Host) -> None:
@@ -45,7 +46,7 @@ class Addresses:
         return list(self._configured.values())
 
     def ranges(self, family: str) -> list[AddressRange]:
-        """Where new addresses may come from, the configured range first."""
+        """Return the family's CIDRs from which IPs can be allocated, with the configured one first."""
         seen = (self._cidrs.changed_revision, len(self._cidrs))
         if seen != self._seen:
             self._seen, self._usable = seen, self._read()
@@ -62,7 +63,7 @@ class Addresses:
         return list(self._made.values())
 
     def free(self, family: str, avoid: set[str]) -> str:
-        """An address that nobody has. Raises RangeExhausted."""
+        """Return an unallocated IP that is not in `avoid`. Raises RangeExhausted if there is none."""
         for item in self.ranges(family):
             try:
                 return item.free(self.is_taken, avoid)
@@ -74,7 +75,7 @@ class Addresses:
         return self._taken.get(address) is not None
 
     def claim(self, address: str, service: JsonObject) -> bytes:
-        """What is stored for an address of a Service: its IPAddress."""
+        """Return the encoded IPAddress object that allocates an IP to a Service."""
         created = rfc3339(self._host.clock.now())
         uid = self._host.rng.uuid()
         obj = ip_address.of_service(address, meta.namespace(service), meta.name(service), uid, created)

@@ -1,6 +1,6 @@
-"""Which IP families a Service has: ipFamilyPolicy, ipFamilies and clusterIPs brought into agreement.
+"""Default and validate a Service's ipFamilyPolicy, ipFamilies and clusterIPs so that they are consistent.
 
-Rules: KEP-563, pkg/registry/core/service/storage/alloc.go.
+Upstream: KEP-563 and pkg/registry/core/service/storage/alloc.go.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ OTHER = {"IPv4": "IPv6", "IPv6": "IPv4"}
 
 
 def family_of(address: str) -> str:
-    """`IPv4` or `IPv6`; empty for what is no address."""
+    """Return `IPv4` or `IPv6`, or "" if the text is not an IP address."""
     try:
         return f"IPv{ipaddress.ip_address(address).version}"
     except ValueError:
@@ -27,12 +27,15 @@ def family_of(address: str) -> str:
 
 
 def settle(spec: JsonObject, offered: Sequence[str]) -> list[FieldError]:
-    """Fill ipFamilies and ipFamilyPolicy, in place, for a cluster that offers these families, best first."""
+    """Set ipFamilies and ipFamilyPolicy in place, and return any errors.
+
+    `offered` lists the cluster's IP families, the preferred one first.
+    """
     if spec.get("clusterIP") and not spec.get("clusterIPs"):
         spec["clusterIPs"] = [spec["clusterIP"]]
     elif spec.get("clusterIPs") and not spec.get("clusterIP"):
         spec["clusterIP"] = spec["clusterIPs"][0]
-    # Who writes the endpoints alone may use any family, whatever the cluster offers.
+    # A headless Service without a selector has user-managed endpoints, so it may use any family.
     is_free = spec.get("clusterIP") == HEADLESS and not spec.get("selector")
     policy = spec.get("ipFamilyPolicy") or (REQUIRE if is_free else SINGLE)
     families = list(spec.get("ipFamilies") or ())
@@ -60,7 +63,7 @@ def _check_count(policy: str, addresses: Sequence[str], families: Sequence[str])
 
 
 def _infer(spec: JsonObject, families: list[str], offered: Sequence[str]) -> list[FieldError]:
-    """Add the families of addresses that were asked for."""
+    """Append the families of the requested clusterIPs to `families`, and return any errors."""
     addresses = [text for text in spec.get("clusterIPs") or () if text and text != HEADLESS]
     for index, address in enumerate(addresses):
         family = family_of(address)

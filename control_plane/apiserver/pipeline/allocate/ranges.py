@@ -1,8 +1,8 @@
-"""Which addresses and ports may be given out, and a free one among them.
+"""Ranges of Service IPs and node ports, and the search for a free one.
 
-What is taken is what the store says: one key per address or port, written in the same transaction as its Service,
-so that several API servers can allocate at once and nothing needs repair. The lower end of a range is kept for
-explicit requests as upstream does (KEP-3070, KEP-3668).
+etcd holds one key per allocated IP or port, written in the same transaction as its Service, so several API servers
+can allocate concurrently and no repair is needed. As in upstream, the lower end of each range is used last, to leave
+it for explicit requests (KEP-3070, KEP-3668).
 """
 
 from __future__ import annotations
@@ -23,11 +23,11 @@ IsTaken = Callable[[str], bool]
 
 
 class RangeExhausted(Exception):
-    """Nothing is free."""
+    """The range has no free IP or port."""
 
 
 class Numbers:
-    """Numbers [0, size) that stand for addresses or ports; `band` of them are left for explicit requests."""
+    """The offsets [0, size) into a range of IPs or ports. The lowest `band` are left for explicit requests."""
 
     def __init__(self, size: int, band: int, rng: Rng) -> None:
         self._size = size
@@ -35,7 +35,7 @@ class Numbers:
         self._rng = rng
 
     def free(self, is_taken: IsTaken, avoid: set[str], name: _Namer) -> str:
-        """A free name, by random probing and then by a scan. Raises RangeExhausted."""
+        """Find a free IP or port by random probing, then by scanning. Raises RangeExhausted if both fail."""
         if not self._size:
             raise RangeExhausted
 
@@ -58,7 +58,7 @@ class _Namer:
 
 
 class AddressRange(_Namer):
-    """A range of Services' addresses; one of one or two addresses has none to give."""
+    """One Service CIDR. An IPv4 /31 or /32, or an IPv6 /128, has no usable addresses."""
 
     def __init__(self, cidr: str, rng: Rng) -> None:
         self.network = ipaddress.ip_network(cidr)
@@ -71,7 +71,7 @@ class AddressRange(_Namer):
         return str(self.network.network_address + 1 + number)
 
     def first(self) -> str:
-        """The address of the `kubernetes` Service."""
+        """Return the first usable IP, which belongs to the `kubernetes` Service."""
         return self(0)
 
     def contains(self, address: str) -> bool:
@@ -85,7 +85,7 @@ class AddressRange(_Namer):
 
 
 class PortRange(_Namer):
-    """`30000-32767`. Raises ValueError for anything else."""
+    """A node port range such as `30000-32767`. Malformed text raises ValueError."""
 
     def __init__(self, text: str, rng: Rng) -> None:
         low, dash, high = text.partition("-")

@@ -1,10 +1,11 @@
-"""clusterIPs and nodePorts: what a Service gets, keeps and gives back, claimed in the transaction that writes it.
+"""Plan which clusterIPs and nodePorts a Service write allocates, keeps and releases.
 
-Each address and port that is taken is a key in the store (for an address its IPAddress), written and deleted together
-with the Service. So nothing is given out twice, by however many API servers, and none is lost when one ends in
-between; upstream, which writes them one after the other, has controllers that repair both.
+Each allocated IP or port is a key in etcd (for an IP, its IPAddress object) that is written and deleted in the same
+transaction as the Service. Nothing can be allocated twice by concurrent API servers, or leak if one crashes. Upstream
+writes them separately and needs repair controllers for both cases.
 
-`pipeline.verbs` asks for a plan before each write; when another server was faster, `avoid` and a new plan follow.
+`pipeline.verbs` requests a plan before each write. If another server took a key first, it calls `avoid` and plans
+again.
 """
 
 from __future__ import annotations
@@ -31,11 +32,15 @@ from argosy.objects.types import JsonObject
 PORT_TAKEN: Final = "provided port is already allocated"
 MAX_AVOIDED: Final = 4096
 MAX_CLAIMS: Final = 100
-"""Addresses and ports taken or given back in one write: the store's transactions hold 128 operations."""
+"""The limit on IPs and ports allocated or released in one write. An etcd transaction allows 128 operations."""
 
 
 class ServiceAllocator:
-    """`ports` is fed with what is taken; `_avoid` bridges the time until it is, and until caches of addresses are."""
+    """The allocator of clusterIPs and nodePorts.
+
+    The feeder keeps `ports` up to date with the allocated ports. `_avoid` holds conflicting IPs and ports until the
+    caches catch up.
+    """
 
     def __init__(self, addresses: Addresses, port_range: str, rng: Rng) -> None:
         self.addresses = addresses
@@ -48,13 +53,16 @@ class ServiceAllocator:
         return [item.family for item in self.addresses.configured]
 
     def plan_create(self, request: Request, obj: JsonObject) -> Claims:
-        """Fill what is to be allocated, in place. Raises ApiError 422 or 500."""
+        """Fill in a new Service's IPs and ports in place, and return the keys to claim.
+
+        Raises ApiError 422 if a requested value is invalid, and 500 if a range is full.
+        """
         if not is_service(request):
             return NO_CLAIMS
         return self._plan(obj, {})
 
     def plan_update(self, request: Request, new: JsonObject, old: JsonObject) -> Claims:
-        """The same for an update: what is held is kept, what is no longer wanted goes back."""
+        """Plan an update like `plan_create`, keeping the allocations still in use and releasing the rest."""
         if not is_service(request):
             return NO_CLAIMS
         return self._plan(new, old)
@@ -65,7 +73,7 @@ class ServiceAllocator:
         return Claims(release=sorted(held_by(obj)))
 
     def avoid(self, claims: Claims, conflict: ClaimTaken) -> None:
-        """Another has the key: avoid it from now on. Raises ApiError 422 when it was asked for by name."""
+        """Skip a conflicting key in later plans. Raises ApiError 422 if the Service requested it explicitly."""
         name = conflict.key.rpartition("/")[2]
         if conflict.key in claims.explicit:
             if conflict.key.startswith(IP_PREFIX):
@@ -79,7 +87,7 @@ class ServiceAllocator:
         self._avoid[name] = conflict.revision
 
     def _recent_addresses(self) -> set[str]:
-        """What is known to be taken before the cache has heard of it."""
+        """Return the IPs and ports that are known to be allocated but are not in the caches yet."""
         reached = self.ports.revision()
         self._avoid = {name: revision for name, revision in self._avoid.items() if revision > reached}
         return set(self._avoid)
@@ -162,7 +170,7 @@ class ServiceAllocator:
         return failures
 
     def _give_health_check_port(self, spec: JsonObject, old: JsonObject) -> None:
-        """Raises ApiError 500, as upstream, for a new one that cannot be had."""
+        """Allocate or check the healthCheckNodePort. As upstream, raise ApiError 500 if a new one is unavailable."""
         number, used = spec.get("healthCheckNodePort"), _node_ports(spec)
         if not number:
             avoid = self._recent_addresses() | {str(each) for each in used}
@@ -181,7 +189,7 @@ def _node_ports(spec: JsonObject) -> set[int]:
 
 
 def _shared_by_two_ports(spec: JsonObject) -> list[FieldError]:
-    """In a new Service only the protocols of one port may have the same node port."""
+    """Return errors for nodePorts used by different port numbers. Only protocols of one port may share one."""
     first: dict[int, int] = {}
     return [
         errors.invalid_value(f"spec.ports[{index}].nodePort", port["nodePort"], PORT_TAKEN)
@@ -196,7 +204,7 @@ def is_service(request: Request) -> bool:
 
 
 def _key_of(address: str) -> str:
-    """One key an address, however it is written."""
+    """Return the etcd key of an IP, normalized so that all spellings of it have the same key."""
     try:
         return IP_PREFIX + str(ipaddress.ip_address(address))
     except ValueError:
@@ -204,12 +212,12 @@ def _key_of(address: str) -> str:
 
 
 def _is_held(address: str, held: set[str]) -> bool:
-    """A Service keeps its address when its range is going."""
+    """Return whether the Service already has the IP, which it keeps even if the CIDR is being deleted."""
     return _key_of(address) in held
 
 
 def held_by(obj: JsonObject) -> set[str]:
-    """The store's keys of what a Service has."""
+    """Return the etcd keys of the IPs and ports that a Service holds."""
     spec = obj.get("spec") or {}
     keys: set[str] = set()
     if spec.get("type") in WITH_ADDRESS:

@@ -1,1 +1,1 @@
-"""Custom resources: from CustomResourceDefinitions in the store to kinds that are served like compiled-in ones."""
+"""Compile CustomResourceDefinitions into kinds that are served like the built-in ones."""

@@ -1,7 +1,7 @@
-"""CEL rules of a schema (x-kubernetes-validations): compiled once, and what their authors did wrong.
+"""Compile and check the CEL validation rules (x-kubernetes-validations) of a CRD schema.
 
-Each rule is compiled twice: against the schema's types, which finds what upstream's compiler finds, and untyped,
-which is evaluated. Upstream: apiextensions-apiserver `pkg/apiserver/schema/cel/compilation.go`.
+Each rule is compiled twice: against the schema's types, to report the same errors as upstream, and without types, for
+evaluation. Upstream: apiextensions-apiserver `pkg/apiserver/schema/cel/compilation.go`.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _STRINGS: Final = re.compile(r"[rRbB]*(\"\"\"[\s\S]*?\"\"\"|'''[\s\S]*?'''|\"(\\
 _OLD_SELF: Final = re.compile(r"(?<![\w.])oldSelf\b")
 _PATH_STEP: Final = re.compile(r"\.(?P<name>[A-Za-z_][\w-]*(?:\\.[\w-]*)*)|\['(?P<key>(?:\\.|[^'\\])+)'\]")
 OLD_LIST: Final = "argosy_old"
-"""The old value in a list, or an empty list: what an optional oldSelf is made of."""
+"""The CEL variable from which an optional oldSelf is built: a list with the old value, or an empty list."""
 _OPTIONAL: Final = (
     f"cel.bind(oldSelf, size({OLD_LIST}) == 0 ? optional.none() : optional.of({OLD_LIST}[0]), (\n{{}}\n))"
 )
@@ -38,7 +38,7 @@ class CelRule:
     optional_old: bool
     message: Expression | None
     path: str
-    """What fieldPath adds to the path of the value: `.spec.x`, or nothing."""
+    """The suffix that the rule's fieldPath adds to the value's path, such as `.spec.x`, or ""."""
 
     @property
     def text(self) -> str:
@@ -55,7 +55,7 @@ def _untyped_environment() -> Environment:
 
 
 def compile_rules(node: Node) -> tuple[CelRule, ...]:
-    """The rules of one node for evaluation; the definition was checked before. Raises CelError."""
+    """Compile one node's rules for evaluation, once the CRD is validated. Raises CelError if one is invalid."""
     return tuple(_rule(given, _untyped_environment()) for given in node.rules if str(given.get("rule") or "").strip())
 
 
@@ -71,7 +71,7 @@ def _rule(given: JsonObject, environment: Environment) -> CelRule:
 
 
 def normal_path(text: object) -> str | None:
-    """A fieldPath as it is shown; None for one that is malformed."""
+    """Return a fieldPath in the dotted form used in errors, or None if it is malformed."""
     if not isinstance(text, str) or not text.strip():
         return ""
     at, result = 0, ""
@@ -86,7 +86,7 @@ def normal_path(text: object) -> str | None:
 
 
 def path_leads_somewhere(node: Node, text: str) -> bool:
-    """Whether a fieldPath names fields of the schema."""
+    """Return whether a fieldPath refers to fields that exist in the schema."""
     at = 0
     here: Node | None = node
     while match := _PATH_STEP.match(text, at):
@@ -101,19 +101,19 @@ def path_leads_somewhere(node: Node, text: str) -> bool:
 
 
 class RuledLevel(NamedTuple):
-    """A level of a schema that has rules."""
+    """A schema node that has validation rules, and its position in the schema."""
 
     node: Node
     path: str
     uncorrelated: str
-    """The nearest level above whose children have no old value."""
+    """The path of the ancestor below which values cannot be correlated with old values, or "" if there is none."""
     is_resource: bool
     repeats: int | None
-    """How often an object can have it; None where nothing bounds the lists and maps around it."""
+    """The maximum number of occurrences in one object, or None if an enclosing list or map is unbounded."""
 
 
 def check_rules(root: Node, path: str, *, costly: bool = False) -> list[FieldError]:
-    """What is wrong with the expressions of a sound schema. `costly` ones are let pass."""
+    """Return the errors in the CEL rules of an otherwise valid schema. `costly` skips the cost limits."""
     types = Types()
     places = list(_places(root, RuledLevel(root, path, "", True, 1)))
     named = [types.type_of(place.node, place.is_resource) for place in places]
@@ -121,7 +121,7 @@ def check_rules(root: Node, path: str, *, costly: bool = False) -> list[FieldErr
     costs = None if costly else RuleCosts(types, path)
     failures: list[FieldError] = []
     environments: dict[str, Environment] = {}
-    # By type: making one takes longer than a rule does, and many rules are about a string.
+    # Share environments by type: creating one is slower than compiling a rule, and many rules are on strings.
     for place, type_ in zip(places, named, strict=True):
         environment = environments.get(type_)
         if environment is None:
@@ -184,9 +184,9 @@ def _check(
 def _compile(
     environment: Environment, text: str, optional: bool, wanted: str, otherwise: str, what: str = ""
 ) -> Expression | str:
-    """The expression, or why it cannot be used."""
+    """Return the compiled expression, or an error message if it is invalid or has the wrong type."""
     if optional:
-        # Its own faults first: those of the wrapping would show places that nobody wrote.
+        # With optionalOldSelf, the expression sees oldSelf as an optional value.
         text = _OPTIONAL.format(text)
     try:
         expression = environment.compile(text)

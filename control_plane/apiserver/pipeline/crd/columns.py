@@ -1,4 +1,4 @@
-"""Printer columns of custom resources. Upstream: `pkg/registry/customresource/tableconvertor`."""
+"""Build the printer columns of custom resources. Upstream: `pkg/registry/customresource/tableconvertor`."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ AGE: Final[JsonObject] = {
 
 
 def columns(version: JsonObject) -> tuple[Column, ...]:
-    """Those of a version, or the age alone."""
+    """Return a version's additionalPrinterColumns, or only the Age column if it defines none."""
     return tuple(_column(each) for each in version.get("additionalPrinterColumns") or (AGE,))
 
 
@@ -70,6 +70,6 @@ def _cell(kind: str, value: Any, now_s: float) -> object:
 
 
 def _age(text: str, now_s: float) -> str:
-    """A text that is no moment is told from one that is not given."""
+    """Format a timestamp as an age, showing `<invalid>` for a malformed one but not for a missing one."""
     age = durations.age(text, now_s)
     return "<invalid>" if age == durations.UNKNOWN and text not in ("", "null") else age

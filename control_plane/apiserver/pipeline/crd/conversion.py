@@ -1,7 +1,7 @@
-"""How objects of a custom resource get from one version to another: by name only, or by a webhook.
+"""Convert custom resources between versions with a conversion webhook.
 
-A webhook is given many objects at once and trusted with none of what identifies them: metadata comes back as it was,
-but for labels and annotations. Upstream: apiextensions-apiserver `pkg/apiserver/conversion/webhook_converter.go`.
+Objects are sent in batches. The webhook cannot change their identity: all metadata except labels and annotations is
+restored from the original. Upstream: apiextensions-apiserver `pkg/apiserver/conversion/webhook_converter.go`.
 """
 
 from __future__ import annotations
@@ -23,25 +23,25 @@ from argosy.wire.rpc import count_within
 TIMEOUT_S: Final = 30.0
 BATCH_OBJECTS: Final = 500
 BATCH_BYTES: Final = 8 << 20
-"""Asked for at once; a longer list takes several calls, each with a time-out of its own."""
+"""The size limit of one webhook call. Longer lists take several calls, each with its own timeout."""
 MAX_ANSWER_BYTES: Final = 32 << 20
 SUPPORTED: Final = ("v1", "v1beta1")
 REVIEW_GROUP: Final = "apiextensions.k8s.io"
 
 
 class _Unusable(Exception):
-    """What the webhook gave cannot be taken."""
+    """The webhook's response is invalid or reports a failure."""
 
 
 class Conversions:
-    """Makes the converter of a definition."""
+    """A factory for the conversion functions of CRDs."""
 
     def __init__(self, client: WebhookClient, rng: Rng) -> None:
         self._client = client
         self._rng = rng
 
     def of(self, crd: JsonObject) -> Convert | None:
-        """None: conversion sets apiVersion, and nothing else."""
+        """Return the CRD's webhook conversion function, or None if conversion only changes apiVersion."""
         conversion = meta.spec(crd).get("conversion") or {}
         if conversion.get("strategy") != "Webhook":
             return None
@@ -93,7 +93,7 @@ def _failure(text: str) -> ApiError:
 
 
 def _converted_objects(answer: JsonObject, version: str, uid: str) -> list[Any]:
-    """The objects of a ConversionReview that answers ours. Raises _Unusable."""
+    """Return the objects in a ConversionReview response. Raises _Unusable if it is invalid or reports a failure."""
     if version == "v1":
         wanted = f"{REVIEW_GROUP}/v1, Kind=ConversionReview"
         given = f"{answer.get('apiVersion', '')}, Kind={answer.get('kind', '')}"
@@ -116,7 +116,10 @@ def _converted_objects(answer: JsonObject, version: str, uid: str) -> list[Any]:
 
 
 def _check_metadata(original: JsonObject, given: Any, api_version: str) -> JsonObject:
-    """The converted object with the metadata of the original one. Raises _Unusable."""
+    """Return the converted object with the original metadata, except for labels and annotations.
+
+    Raises _Unusable if the webhook changed the object's identity or returned invalid metadata.
+    """
     if not isinstance(given, dict):
         raise _Unusable("it is no object")
     if given.get("apiVersion") != api_version:

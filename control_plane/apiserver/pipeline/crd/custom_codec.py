@@ -1,10 +1,10 @@
-"""The stored objects of one custom resource, in whatever version they were written, and their forms in the others.
+"""Decode the stored objects of one custom resource, and convert them between its versions.
 
-An object in the store keeps the version that it was written in. On its way out it is pruned and defaulted by the
-schema of that version (so that new defaults show on old objects), and converted: by setting apiVersion (strategy
-None), or by a webhook, which is asked beforehand (`prepare`), for what is served from the cache is served without
-waiting. What the other version's schema does not have goes, on its way in as on its way out. Upstream:
-`pkg/apiserver/customresource_handler.go` (schemaCoercingDecoder), `pkg/apiserver/conversion`.
+An object stays in etcd in the version in which it was written. When read, it is pruned and defaulted, so that new
+defaults appear on old objects, and converted either by setting apiVersion (strategy None) or by a webhook. Serving
+from the cache is synchronous, so the webhook is called in advance (`prepare`). Fields that the target version's
+schema lacks are pruned on both reads and writes. Upstream: `pkg/apiserver/customresource_handler.go`
+(schemaCoercingDecoder) and `pkg/apiserver/conversion`.
 """
 
 from __future__ import annotations
@@ -22,11 +22,11 @@ from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 
 Convert = Callable[[Sequence[JsonObject], str], Awaitable[list[JsonObject]]]
-"""(objects, wanted apiVersion) to the converted objects, in order. Raises ApiError."""
+"""A function that converts objects to an apiVersion, preserving their order. It raises ApiError on failure."""
 
 
 class CustomEntry(Entry):
-    """An entry whose forms a `CustomCodec` makes."""
+    """A cache entry for a custom resource, whose other versions a `CustomCodec` produces."""
 
     __slots__ = ("_owner",)
 
@@ -59,18 +59,18 @@ class CustomEntry(Entry):
 
 
 class CustomCodec:
-    """`nodes` are the schemas by apiVersion, `storage` the apiVersion that is written."""
+    """The codec of one custom resource. `nodes` has the schemas by apiVersion; `storage` is the stored one."""
 
     def __init__(self, kind: str, nodes: dict[str, Node], storage: str, convert: Convert | None = None) -> None:
         self.kind = kind
         self.nodes = nodes
         self.storage = storage
         self.terminating = False
-        """Its definition is being deleted: no new objects."""
+        """Whether the CRD is being deleted, in which case creates are rejected."""
         self._convert = convert
 
     def coerce(self, obj: JsonObject) -> bool:
-        """Prune and default a private object by the schema of its own version, in place; whether that changed it."""
+        """Prune and default an unshared object in place by its version's schema. Return whether it changed."""
         node = self.nodes.get(str(obj.get("apiVersion", "")))
         if node is None:
             return False
@@ -78,7 +78,7 @@ class CustomCodec:
         return shape.default(obj, node) or pruned
 
     def decode(self, key: str, value: bytes, revision: int) -> Entry:
-        """From stored bytes. Raises ValueError."""
+        """Decode a value from etcd into a cache entry. Raises ValueError if it is malformed."""
         raw = codec.splice(value, revision)
         obj = orjson.loads(raw)
         if not isinstance(obj, dict) or not isinstance(obj.get("metadata"), dict):
@@ -91,20 +91,20 @@ class CustomCodec:
         return CustomEntry(key, revision, obj, raw, self)
 
     def converted(self, obj: JsonObject, api_version: str) -> JsonObject:
-        """Without a webhook. Raises ApiError 500 where one should have been asked."""
+        """Convert an object without a webhook. Raises ApiError 500 if the CRD requires one."""
         if self._convert is not None:
             raise errors.internal(f"{self.kind} was not converted to {api_version} in time")
         return self._prune({**meta.copy_object(obj), "apiVersion": api_version})
 
     def _prune(self, obj: JsonObject) -> JsonObject:
-        """The same private object without what its version does not have; its defaults are for who writes in it."""
+        """Prune an unshared object in place and return it. A version's defaults apply only to writes in it."""
         node = self.nodes.get(str(obj.get("apiVersion", "")))
         if node is not None:
             shape.prune(obj, node)
         return obj
 
     async def shown(self, obj: JsonObject, api_version: str) -> JsonObject:
-        """An object in another version; may be `obj` itself. Raises ApiError."""
+        """Return the object in `api_version`, which may be `obj` itself. Raises ApiError if conversion fails."""
         if obj.get("apiVersion") == api_version:
             return obj
         if self._convert is None:
@@ -113,7 +113,7 @@ class CustomCodec:
         return self._prune(result)
 
     async def prepare(self, entries: Iterable[Entry], api_version: str) -> None:
-        """Make the forms that `entries` lack, by one call of the webhook. Raises ApiError."""
+        """Batch-convert and cache the entries that lack `api_version`. Raises ApiError if the webhook fails."""
         if self._convert is None:
             return
         lacking = [each for each in entries if isinstance(each, CustomEntry) and not each.known(api_version)]
@@ -124,15 +124,15 @@ class CustomCodec:
             entry.keep(self._prune(form))
 
     async def view(self, entry: Entry, api_version: str) -> Entry:
-        """The entry as one of a version: what an update starts from."""
+        """Return the entry converted to `api_version`, as the starting point of an update."""
         await self.prepare((entry,), api_version)
         obj, raw = entry.form(None, api_version)
         return Entry(entry.key, entry.revision, obj, raw)
 
     async def to_storage(self, obj: JsonObject) -> JsonObject:
-        """An object of any version as it is to be written; may be `obj` itself. Raises ApiError.
+        """Return the object in the storage version, which may be `obj` itself. Raises ApiError if conversion fails.
 
-        With the stored version's defaults, which it would get at the latest when it is next read from the store.
+        A converted object gets the storage version's defaults now, since the next read would apply them anyway.
         """
         if obj.get("apiVersion") == self.storage:
             return obj
@@ -144,5 +144,5 @@ class CustomCodec:
         return result
 
     def entry(self, key: str, revision: int, stored: JsonObject, raw: bytes) -> Entry:
-        """The entry of an object that was just written so."""
+        """Return the cache entry for an object that has just been written."""
         return CustomEntry(key, revision, stored, raw, self)

@@ -1,7 +1,7 @@
-"""OpenAPI definitions of custom resources, in a catalogue on top of that of the built-in kinds.
+"""Build the OpenAPI definitions of custom resources, in a catalog that extends the built-in one.
 
-Upstream: apiextensions-apiserver `pkg/controller/openapi/builder`, and for v2 `pkg/controller/openapi/v2`: an older
-document that cannot say everything says less.
+OpenAPI v2 omits whatever it cannot express. Upstream: apiextensions-apiserver `pkg/controller/openapi/builder` and
+`pkg/controller/openapi/v2`.
 """
 
 from __future__ import annotations
@@ -24,10 +24,10 @@ _NOT_IN_V2: Final = ("anyOf", "oneOf", "allOf", "not", "default", "nullable", "e
 
 
 class CustomCatalog(Catalog):
-    """The definitions of `base`, and those of custom resources."""
+    """A catalog with the definitions of `base` and those of the custom resources."""
 
     def __init__(self, base: Catalog, versions: Sequence[CustomVersion], *, old: bool) -> None:
-        """`old`: as OpenAPI v2 has them."""
+        """Build the catalog. `old` selects the OpenAPI v2 form."""
         self.custom = definitions(versions, old=old)
         super().__init__({**base.definitions, **self.custom}, base.version)
         self._base = base
@@ -42,7 +42,7 @@ class CustomCatalog(Catalog):
 
 
 def fingerprint(versions: Sequence[CustomVersion]) -> bytes:
-    """Of all that the documents say of them."""
+    """Return a hash of everything that the OpenAPI documents publish about these versions."""
     digest = hashlib.sha256()
     for version in versions:
         kind = version.kind
@@ -52,12 +52,12 @@ def fingerprint(versions: Sequence[CustomVersion]) -> bytes:
 
 
 def definition_name(group: str, version: str, kind: str) -> str:
-    """`com.example.stable.v1.CronTab`."""
+    """Return the OpenAPI definition name of a kind, such as `com.example.stable.v1.CronTab`."""
     return ".".join((*reversed(group.split(".")), version, kind))
 
 
 def definitions(versions: Sequence[CustomVersion], *, old: bool) -> dict[str, JsonObject]:
-    """By name; each with its list's."""
+    """Return the definitions of each version's kind and list kind, by name."""
     found: dict[str, JsonObject] = {}
     for version in versions:
         kind = version.kind
@@ -75,13 +75,13 @@ def _definition(version: CustomVersion, old: bool) -> JsonObject:
     kind, schema = version.kind, version.node.schema
     named: JsonObject = {"type": "object", GVK: _gvk(kind.group, kind.version, kind.kind)}
     if old and version.node.preserve:
-        return named  # kubectl would refuse whatever fields are not listed
+        return named  # Omit the properties, or kubectl would reject unlisted fields.
     found = _publish(_old(schema) if old else schema, old)
     return {**_resource(found), **named}
 
 
 def _resource(schema: JsonObject) -> JsonObject:
-    """A schema of whole objects, with what all objects have."""
+    """Return the schema with the standard apiVersion, kind and metadata properties."""
     own = {name: child for name, child in (schema.get("properties") or {}).items() if name not in META_FIELDS}
     properties: JsonObject = {
         "apiVersion": {"description": _API_VERSION, "type": "string"},
@@ -93,7 +93,7 @@ def _resource(schema: JsonObject) -> JsonObject:
 
 
 def _publish(schema: Any, old: bool) -> Any:
-    """A schema that says what its extensions mean: embedded resources, numbers or strings."""
+    """Return the schema with the embedded-resource and int-or-string extensions expanded to plain OpenAPI."""
     if isinstance(schema, list):
         return [_publish(item, old) for item in schema]
     if not isinstance(schema, dict):
@@ -106,7 +106,7 @@ def _publish(schema: Any, old: bool) -> Any:
     if found.get("x-kubernetes-embedded-resource") is not True:
         return found
     if old and found.get("x-kubernetes-preserve-unknown-fields") is True:
-        return found  # as at the root
+        return found  # As at the root, listing properties would make kubectl reject unlisted fields.
     required = [name for name in ("kind", "apiVersion") if name not in (found.get("required") or ())]
     return _resource({**found, "required": [*(found.get("required") or ()), *required]})
 
@@ -135,7 +135,7 @@ def _list(version: CustomVersion, item: str) -> JsonObject:
 
 
 def _old(schema: Any) -> Any:
-    """A schema as v2 can say it and kubectl read it: one that it cannot read spoils the document for all kinds."""
+    """Reduce a schema to what OpenAPI v2 and kubectl support. One unreadable schema breaks the whole document."""
     if not isinstance(schema, dict):
         return schema
     found = {key: value for key, value in schema.items() if key not in _NOT_IN_V2}
@@ -159,7 +159,7 @@ def _old(schema: Any) -> Any:
 
 
 def _require_no_nullable(found: JsonObject, properties: JsonObject) -> None:
-    """kubectl takes a null for a field that is not there."""
+    """Remove nullable fields from `required`, because kubectl treats a null as a missing field."""
     required = found.get("required")
     if not isinstance(required, list):
         return

@@ -1,4 +1,4 @@
-"""Which names a CustomResourceDefinition gets: its own as far as no other of its group has them; pure.
+"""Compute a CRD's accepted names: the requested ones that no other CRD in its group uses. This does no I/O.
 
 Upstream: apiextensions-apiserver `pkg/controller/status/naming_controller.go`.
 """
@@ -19,7 +19,7 @@ INSTALLING: Final = "the initial names have been accepted"
 
 
 def _names_in_use(others: Iterable[JsonObject]) -> tuple[set[str], set[str]]:
-    """(resource names, kinds) of the group's other definitions."""
+    """Return the resource names and the kinds that the group's other CRDs have been granted."""
     resources: set[str] = set()
     kinds: set[str] = set()
     for other in others:
@@ -31,7 +31,7 @@ def _names_in_use(others: Iterable[JsonObject]) -> tuple[set[str], set[str]]:
 
 
 def names_status(crd: JsonObject, others: Iterable[JsonObject], now: str) -> JsonObject:
-    """The status that follows: acceptedNames, NamesAccepted, Established as far as names decide it."""
+    """Return the CRD's status with updated acceptedNames and the conditions that depend on them."""
     resources, kinds = _names_in_use(others)
     wanted = meta.spec(crd).get("names") or {}
     status = meta.status(crd)
@@ -79,7 +79,7 @@ def _conditions(crd: JsonObject, conflict: tuple[str, str] | None, now: str) -> 
 
 
 def _approval(crd: JsonObject, now: str) -> JsonObject | None:
-    """What the annotation of a definition in one of Kubernetes' own groups says (KEP-1111)."""
+    """Return the API approval condition for a CRD in a protected group (KEP-1111), otherwise None."""
     given = meta.annotations(crd).get(APPROVAL, "")
     if not is_protected(str(meta.spec(crd).get("group", ""))):
         return None
@@ -89,12 +89,12 @@ def _approval(crd: JsonObject, now: str) -> JsonObject | None:
 
 
 def is_protected(group: str) -> bool:
-    """One of Kubernetes' own groups."""
+    """Return whether the group belongs to Kubernetes itself: k8s.io, kubernetes.io or a subdomain."""
     return any(group == name or group.endswith(f".{name}") for name in PROTECTED)
 
 
 def needs_names(crd: JsonObject) -> bool:
-    """Whether names are to be looked at: what was asked for is not what it has."""
+    """Return whether the CRD's names have never been checked or differ from the accepted ones."""
     accepted_names = meta.status(crd).get("acceptedNames") or {}
     wanted = {key: value for key, value in (meta.spec(crd).get("names") or {}).items() if value}
     return accepted_names != wanted or conditions.get(crd, NAMES_ACCEPTED) is None

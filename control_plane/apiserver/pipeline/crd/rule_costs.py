@@ -1,7 +1,7 @@
-"""Whether the CEL rules of a schema may cost too much: each for itself, and all of them together.
+"""Check the estimated cost of a schema's CEL rules against the per-rule and per-schema limits.
 
-What a rule costs counts as often as an object can have what it stands at. Upstream: apiextensions-apiserver
-`pkg/apis/apiextensions/validation/validation.go`, `…/cel_validation.go`.
+A rule's cost is multiplied by how often its field can occur in an object. Upstream: apiextensions-apiserver
+`pkg/apis/apiextensions/validation/validation.go` and `…/cel_validation.go`.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _HINT: Final = (
 
 
 def repeats_below(node: Node, repeats: int | None) -> int | None:
-    """How often an object can have what is directly in a level that it has `repeats` times; None without a bound."""
+    """Return how often a node's children can occur if it occurs `repeats` times, or None if that is unbounded."""
     if node.type == "array":
         bound = node.schema.get("maxItems")
     elif node.type == "object" and node.schema.get("additionalProperties") is not None:
@@ -37,7 +37,7 @@ def repeats_below(node: Node, repeats: int | None) -> int | None:
 
 
 class RuleCosts:
-    """Of one schema, whose levels come one after the other."""
+    """The running total of the estimated rule costs of one schema."""
 
     def __init__(self, types: Types, path: str) -> None:
         self._data_types = DataTypes()
@@ -60,7 +60,7 @@ class RuleCosts:
             self._expensive = sorted([*self._expensive, (cost, path)], key=lambda each: -each[0])[:_MOST_EXPENSIVE]
 
     def total(self) -> list[FieldError]:
-        """What is wrong with all of them together."""
+        """Return errors if the total exceeds the schema limit, naming the most expensive rules."""
         if self._total <= SCHEMA_LIMIT:
             return []
         detail = "contributed to estimated rule cost total exceeding cost limit for entire OpenAPIv3 schema"
@@ -70,7 +70,7 @@ class RuleCosts:
 
 
 class LevelCost:
-    """Of the rules at one level."""
+    """The cost checker for the rules of one schema node."""
 
     def __init__(self, costs: RuleCosts, estimator: Estimator, repeats: int) -> None:
         self._costs = costs
@@ -82,7 +82,7 @@ class LevelCost:
         return self._check("estimated rule cost", min(cost * self._repeats, LARGEST), path)
 
     def of_message(self, expression: Expression, path: str, *, optional_old: bool) -> list[FieldError]:
-        """Evaluated once, after the first failure."""
+        """Check a messageExpression's cost. It counts only once, because it is evaluated only after a failure."""
         cost = self._estimator.estimate(expression.syntax_tree(), optional_old=optional_old).high
         return self._check("estimated messageExpression cost", cost, path)
 

@@ -1,8 +1,8 @@
-"""The CEL rules of a schema on an object: which fail, and what is said then.
+"""Evaluate a schema's CEL validation rules against an object and report the failures.
 
-Transition rules (oldSelf) only hold for what can be found in the old object; other rules' failures on what did not
-change are let pass (ratcheting). What rules may cost for one object is bounded: by the values they are given here,
-and by the library's bound on loops. Upstream: apiextensions-apiserver `pkg/apiserver/schema/cel/validation.go`.
+Transition rules (oldSelf) apply only to values that can be correlated with the old object. Other rules' failures are
+ignored for unchanged values (ratcheting). The cost per object is bounded by a budget on input sizes here, and by the
+CEL library's iteration limit. Upstream: apiextensions-apiserver `pkg/apiserver/schema/cel/validation.go`.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ _REASONS: Final = {
 
 
 class Evaluator:
-    """Of one schema; compiles a node's rules when they are first needed."""
+    """The rule evaluator for one schema. It compiles each node's rules on first use."""
 
     def __init__(self, root: Node) -> None:
         self._root = root
@@ -38,7 +38,7 @@ class Evaluator:
         self._conversions: dict[int, bool] = {}
 
     def validate(self, new: Any, old: Any = None) -> list[FieldError]:
-        """`old` is None for a new object."""
+        """Return the rule violations of `new`. `old` is None on create."""
         run = _Run(self)
         try:
             run.walk(new, self._root, "", MISSING if old is None else old, resource=True)
@@ -68,7 +68,11 @@ class _Run:
     def walk(
         self, value: Any, node: Node, path: str, old: Any, *, resource: bool = False, kept: bool = False
     ) -> None:
-        """`kept`: it lies in a list that did not change, though its items cannot be told from one another."""
+        """Evaluate the rules for a value and its children.
+
+        `kept` means that the value is inside an unchanged list, so ratcheting applies even if items cannot be
+        correlated.
+        """
         if value is None or not node.has_rules:
             return
         if node.rules:
@@ -146,7 +150,7 @@ class _Run:
         self.failures.append(_failure(rule, where or "<nil>", value, self._message(rule, data)))
 
     def _value(self, rule: CelRule, data: dict[str, Any]) -> Any:
-        """Raises CelError."""
+        """Evaluate a rule, retrying in parts if it hits the iteration limit. Raises CelError on failure."""
         try:
             return rule.expression.evaluate(data)
         except CelError as error:

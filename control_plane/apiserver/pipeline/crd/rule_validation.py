@@ -1,4 +1,4 @@
-"""The form of CEL rules in a schema: texts, messages, reasons, paths; `cel_rules` compiles the expressions."""
+"""Validate the plain fields of CEL rules, such as message, reason and fieldPath. `cel_rules` compiles them."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from argosy.objects.types import JsonObject
 VALIDATIONS: Final = "x-kubernetes-validations"
 REASONS: Final = ("FieldValueDuplicate", "FieldValueForbidden", "FieldValueInvalid", "FieldValueRequired")
 MAX_RULES: Final = 1000
-"""Of one level; upstream bounds them by their cost."""
+"""The limit per schema node. Upstream limits rules only by their cost."""
 _LINES: Final = re.compile(r"[\n\r]")
 
 
 def rule_forms(schema: JsonObject, path: str) -> list[FieldError]:
-    """Of one level."""
+    """Return the errors in the plain fields of one schema node's rules."""
     given = schema.get(VALIDATIONS)
     if not given:
         return []

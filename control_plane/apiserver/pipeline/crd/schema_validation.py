@@ -1,6 +1,6 @@
-"""What a schema must be to define a custom resource: structural, without what is not supported, with sound defaults.
+"""Validate a CRD schema: it must be structural, use only supported features and have valid defaults.
 
-Upstream: apiextensions-apiserver `pkg/apiserver/schema/validation.go` (structural), `…/defaulting/validation.go`,
+Upstream: apiextensions-apiserver `pkg/apiserver/schema/validation.go` (structural), `…/defaulting/validation.go` and
 `pkg/apis/apiextensions/validation/validation.go` (ValidateCustomResourceDefinitionOpenAPISchema).
 """
 
@@ -55,14 +55,14 @@ _AT_ROOT: Final = frozenset(
         "x-kubernetes-validations",
     )
 )
-"""What a schema with a status subresource may have at its root, for status to stand on its own."""
+"""The keywords allowed at the root with a status subresource, so that status can be validated on its own."""
 
 
 def check_version(version: JsonObject, path: str, old: JsonObject | None = None) -> list[FieldError]:
-    """Of one version of a definition. What the rules of the `old` schema cost is let pass."""
+    """Return the schema errors of one CRD version. Cost limits are skipped if the schema equals that of `old`."""
     schema = (version.get("schema") or {}).get("openAPIV3Schema")
     if not isinstance(schema, dict):
-        return []  # said already
+        return []  # The kind's validation reports a missing schema.
     where = f"{path}.schema.openAPIV3Schema"
     found = _check_root(schema, where, (version.get("subresources") or {}).get("status") is not None)
     if found:
@@ -100,7 +100,7 @@ def _check_root(schema: JsonObject, path: str, status: bool) -> list[FieldError]
 
 
 class _Structural:
-    """That every level says what it is, and that combinations only restrict it."""
+    """The structural schema check: every node has a type, and allOf, anyOf, oneOf and not only constrain values."""
 
     def __init__(self) -> None:
         self.found: list[FieldError] = []
@@ -213,7 +213,10 @@ class _Structural:
             self.found.append(required(f"{path}.properties", detail))
 
     def _metadata(self, schema: JsonObject, path: str, level: str) -> None:
-        """Of resources: kind and apiVersion are texts, metadata an object that says no more than names."""
+        """Check a resource's standard fields: kind and apiVersion must be strings, and metadata an object.
+
+        At the root, metadata may constrain only name and generateName.
+        """
         resource = level == "root" or schema.get("x-kubernetes-embedded-resource")
         properties = schema.get("properties") or {}
         if not resource:
@@ -238,7 +241,7 @@ class _Structural:
 
 
 class _Supported:
-    """Everything else that upstream asks of each level."""
+    """The remaining checks that upstream applies to each schema node."""
 
     def __init__(self) -> None:
         self.found: list[FieldError] = []
@@ -301,7 +304,7 @@ class _Supported:
 
 
 def _check_defaults(node: Node, path: str) -> list[FieldError]:
-    """Each default is what its schema allows, without unknown fields."""
+    """Return errors for defaults that violate their schema or contain unknown fields."""
     if not node.has_defaults:
         return []
     found: list[FieldError] = []

@@ -1,4 +1,4 @@
-"""From a CustomResourceDefinition to its kinds: one `Kind` per version, with the rules of its schema."""
+"""Build one `Kind` for each version of a CRD, with validation and defaulting from its schema."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ class CustomVersion:
 
 
 def versions_of(crd: JsonObject) -> list[CustomVersion]:
-    """Every version, in the order of the definition."""
+    """Return all versions of the CRD, in the order of its spec."""
     return [_version(crd, version) for version in meta.spec(crd).get("versions") or ()]
 
 
@@ -94,7 +94,7 @@ def _defaulting(node: Node) -> Default:
 
 
 def _without_status(node: Node) -> Default:
-    """Nobody creates an object's status, but for the one that the schema gives it."""
+    """Return a create hook that drops the submitted status and applies the schema's default status."""
 
     def prepare(obj: JsonObject) -> None:
         drop_status(obj)
@@ -135,7 +135,7 @@ def _getter(names: tuple[str, ...]) -> Callable[[JsonObject], str]:
 
 
 class CustomObjectRules:
-    """What an object of one version must be."""
+    """The validation of custom objects in one version: schema, embedded resources, scale paths and CEL rules."""
 
     def __init__(self, node: Node, scale: JsonObject) -> None:
         self._node = node

@@ -1,1 +1,1 @@
-"""Subresources that are more than a part of their object: scale, binding, eviction, token, approval, and others."""
+"""Subresources that need their own handler, such as scale, binding, eviction, token and approval."""

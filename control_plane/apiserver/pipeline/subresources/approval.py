@@ -1,4 +1,4 @@
-"""certificatesigningrequests/approval: the only way to approve or deny a request for a certificate."""
+"""The certificatesigningrequests/approval subresource, the only way to approve or deny a CSR."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from argosy.objects.types import JsonObject
 
 
 async def approval(context: Context, request: Request) -> ObjectAnswer:
-    """certificatesigningrequests/approval. Raises ApiError."""
+    """Serve a request for a CSR's approval subresource. Raises ApiError if it fails."""
     return await change(context, request, _approve)
 
 
 def _approve(context: Context, sent: JsonObject, old: JsonObject) -> JsonObject:
-    """Conditions, of which Approved and Denied come here only. Metadata may change too."""
+    """Return the old CSR with the submitted metadata and conditions. Only this path can set Approved or Denied."""
     new = {**meta.copy_object(old), "metadata": meta.copy(sent["metadata"])}
     now = rfc3339(context.host.clock.now())
     stamped = []

@@ -1,4 +1,4 @@
-"""Binding: the scheduler's decision, written to the pod once and for good (pkg/registry/core/pod/storage)."""
+"""The pods/binding subresource, which permanently assigns a pod to a node (pkg/registry/core/pod/storage)."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ EXPECTED = body.ExpectedKind("", "v1", "Binding")
 
 
 async def bind(context: Context, request: Request) -> ObjectAnswer:
-    """POST pods/NAME/binding. Raises ApiError."""
+    """Handle POST pods/NAME/binding. Raises ApiError if the Binding is invalid or the pod cannot be bound."""
     binding = await body.read(request, context.schemas, EXPECTED)
     name = binding["metadata"].get("name") or request.name
     if name != request.name:
@@ -49,7 +49,7 @@ async def _bind(context: Context, request: Request, binding: JsonObject, old: En
         raise errors.conflict("", "pods/binding", name, f'pod {name} is already assigned to node "{bound}"')
     if meta.spec(pod).get("schedulingGates"):
         raise errors.conflict("", "pods", name, f"pod {name} has non-empty .spec.schedulingGates")
-    # What stays as it is, the versions share: none is changed once it is stored.
+    # The new object shares its unchanged parts with the old one, since stored objects are never mutated.
     new = {**pod, "metadata": dict(pod["metadata"]), "spec": {**pod["spec"], "nodeName": node}}
     for field in ("annotations", "labels"):
         given = binding["metadata"].get(field)
@@ -60,20 +60,20 @@ async def _bind(context: Context, request: Request, binding: JsonObject, old: En
     scheduled = conditions.make("PodScheduled", True, now)
     scheduled["lastProbeTime"] = None
     status["conditions"] = conditions.with_condition(status.get("conditions") or (), scheduled)
-    # It is where it is now; where it was to be has no meaning any more (KEP-5278).
+    # The nomination is meaningless once the pod is bound (KEP-5278).
     status.pop("nominatedNodeName", None)
     return new
 
 
 class Bindings:
-    """POST namespaces/NS/bindings: the older way to say the same."""
+    """The handler of POST namespaces/NS/bindings, the legacy form of pods/binding."""
 
     def __init__(self, context: Context, resources: Resources) -> None:
         self._context = context
         self._pods = resources.require("", "pods")
 
     async def create(self, request: Request, binding: JsonObject) -> JsonObject:
-        """Raises ApiError."""
+        """Bind the pod that the Binding names. Raises ApiError if that fails."""
         name = binding["metadata"].get("name") or ""
         if not name:
             raise errors.bad_request("the name of the pod is missing")

@@ -1,4 +1,4 @@
-"""Which handler answers which subresource; what is not here goes to the verbs as it is (status)."""
+"""Dispatch subresource requests to their handlers. The status subresource goes to the regular verb handlers."""
 
 from __future__ import annotations
 
@@ -15,13 +15,16 @@ STREAMING = ("log", "exec", "attach", "portforward", "proxy")
 
 
 class Subresources:
-    """Handlers by (group, plural, subresource); `*` for group and plural means every resource that has it."""
+    """Handlers by (group, plural, subresource). A group and plural of `*` match any resource with the subresource."""
 
     def __init__(self, handlers: Mapping[tuple[str, str, str], Handler]) -> None:
         self._handlers = dict(handlers)
 
     async def call(self, context: Context, request: Request) -> Result | None:
-        """None: the verbs themselves know what to do. Raises ApiError."""
+        """Run the subresource's handler, or return None for status, which the regular verb handlers serve.
+
+        Raises ApiError 501 for subresources without a handler here, such as exec and log.
+        """
         kind, name = request.served.kind, request.subresource
         if name == "status":
             return None

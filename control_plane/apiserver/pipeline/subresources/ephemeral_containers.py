@@ -1,4 +1,4 @@
-"""pods/ephemeralcontainers: adds debug containers to a pod that runs (KEP-277)."""
+"""The pods/ephemeralcontainers subresource, which adds debug containers to a running pod (KEP-277)."""
 
 from __future__ import annotations
 
@@ -11,16 +11,16 @@ from argosy.objects.types import JsonObject
 
 
 async def ephemeral_containers(context: Context, request: Request) -> ObjectAnswer:
-    """pods/ephemeralcontainers. Raises ApiError."""
+    """Serve a request for a pod's ephemeralcontainers subresource. Raises ApiError if it fails."""
     return await change(context, request, _add_ephemeral)
 
 
 def _add_ephemeral(context: Context, sent: JsonObject, old: JsonObject) -> JsonObject:
-    """Debug containers may be added to a pod, never changed or removed."""
+    """Return the old pod with the submitted ephemeral containers. Existing ones cannot be changed or removed."""
     new = meta.copy_object(old)
     given = meta.copy(meta.spec(sent).get("ephemeralContainers") or [])
     for item in given:
-        pod_default.default_container(item)  # some clients leave out what is empty
+        pod_default.default_container(item)  # Some clients omit empty fields.
     present = meta.spec(old).get("ephemeralContainers") or []
     by_name = {item.get("name"): item for item in given}
     for item in present:

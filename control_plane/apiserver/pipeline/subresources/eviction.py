@@ -1,4 +1,7 @@
-"""Eviction: a deletion that PodDisruptionBudgets may refuse (pkg/registry/core/pod/storage/eviction.go)."""
+"""The pods/eviction subresource, which deletes a pod if its PDB allows it.
+
+Upstream: pkg/registry/core/pod/storage/eviction.go.
+"""
 
 from __future__ import annotations
 
@@ -20,11 +23,11 @@ from argosy.objects.types import JsonObject
 
 MAX_DISRUPTED: Final = 2000
 EXPECTED: Final = body.ExpectedKind("policy", "v1", "Eviction", also=("policy/v1beta1",))
-"""Clients of old send v1beta1, which upstream takes here to this day."""
+"""Old clients send policy/v1beta1, which upstream still accepts for this subresource."""
 
 
 async def evict(context: Context, request: Request) -> ObjectAnswer:
-    """POST pods/NAME/eviction. Raises ApiError, 429 when a budget does not allow it now."""
+    """Handle POST pods/NAME/eviction. Raises ApiError on failure, with code 429 if a PDB blocks the eviction."""
     eviction = await body.read(request, context.schemas, EXPECTED)
     name = eviction["metadata"].get("name") or request.name
     if name != request.name:
@@ -46,7 +49,10 @@ async def evict(context: Context, request: Request) -> ObjectAnswer:
 
 
 async def _mark(context: Context, request: Request, options: DeleteOptions) -> DeleteOptions:
-    """Say on the pod why it goes, for whoever judges its end (KEP-3329); gives the options to delete it with now."""
+    """Add the DisruptionTarget condition to the pod, so that controllers know why it ended (KEP-3329).
+
+    Return the delete options, with any resourceVersion precondition advanced past this write.
+    """
     writing = replace(
         request, verb="update", subresource="status", body=b"", write=WriteOptions(field_manager="eviction")
     )
@@ -54,7 +60,7 @@ async def _mark(context: Context, request: Request, options: DeleteOptions) -> D
     marked = conditions.make("DisruptionTarget", True, now, "EvictionByEvictionAPI", "Eviction API: evicting")
 
     async def build(old: Entry) -> JsonObject:
-        # Another pod than was meant is left for the deletion to refuse.
+        # If a precondition fails, leave the pod unchanged and let the delete reject the request.
         if options.uid not in ("", meta.uid(old.obj)):
             return old.obj
         if options.resource_version not in ("", str(old.revision)):
@@ -71,7 +77,7 @@ async def _mark(context: Context, request: Request, options: DeleteOptions) -> D
 
 
 def _free(pod: JsonObject) -> bool:
-    """Pods that serve nobody, or are going already, need no budget."""
+    """Return whether the pod can be evicted regardless of PDBs because it is pending, finished or terminating."""
     return meta.status(pod).get("phase") in ("Succeeded", "Failed", "Pending") or meta.is_deleting(pod)
 
 
@@ -102,7 +108,7 @@ def _budget(context: Context, pod: JsonObject, request: Request) -> Entry | None
 
 
 async def _spend(context: Context, request: Request, budget: Entry, pod: JsonObject) -> None:
-    """Take one disruption from the budget, so that two evictions at once do not share it."""
+    """Decrement the PDB's allowed disruptions, so that concurrent evictions cannot use the same one."""
     served = context.resources.require("policy", "poddisruptionbudgets")
     spending = replace(
         request,
@@ -139,7 +145,7 @@ def _why_none_is_allowed(budget: JsonObject) -> str:
     condition = conditions.get(budget, "DisruptionAllowed") or {}
     said = condition.get("message") if condition.get("status") == "False" else ""
     refusal = f"{subject} does not allow evicting pods currently"
-    # After a failed sync the counts are old ones.
+    # After a failed sync the counts are stale.
     if said and condition.get("reason") == "SyncFailed":
         return f"{refusal} because it failed sync: {said}"
     if healthy <= needed:

@@ -1,4 +1,4 @@
-"""namespaces/finalize: takes finalizers from the specification of a namespace that ends."""
+"""The namespaces/finalize subresource, which removes spec.finalizers from a terminating namespace."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from argosy.objects.types import JsonObject
 
 
 async def finalize(context: Context, request: Request) -> ObjectAnswer:
-    """namespaces/finalize. Raises ApiError."""
+    """Serve a request for a namespace's finalize subresource. Raises ApiError if it fails."""
     return await change(context, request, _finalize)
 
 
 def _finalize(context: Context, sent: JsonObject, old: JsonObject) -> JsonObject:
-    """spec.finalizers of a namespace, and its metadata."""
+    """Return the old namespace with the submitted spec.finalizers and metadata."""
     new = {**meta.copy_object(old), "metadata": meta.copy(sent["metadata"])}
     new["spec"] = {**meta.spec(old), "finalizers": list(meta.spec(sent).get("finalizers") or ())}
     if not new["spec"]["finalizers"]:

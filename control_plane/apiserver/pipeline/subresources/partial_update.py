@@ -1,6 +1,7 @@
-"""Subresources that write a part of their object, which the object's own path leaves as it is.
+"""Shared handling of subresources that write fields which a normal update cannot change.
 
-`change` is the way of all of them: `approval`, `finalize`, `ephemeral_containers` and `resize` say what is taken.
+`approval`, `finalize`, `ephemeral_containers` and `resize` each call `change` with a function that selects those
+fields.
 """
 
 from __future__ import annotations
@@ -22,11 +23,11 @@ from argosy.control_plane.apiserver.types.patch.patches import parse_patch
 from argosy.objects.types import JsonObject
 
 Merge = Callable[[Context, JsonObject, JsonObject], JsonObject]
-"""(context, sent, old) to the new object, with the allowed part of what was sent."""
+"""A function (context, sent, old) that returns the new object, taking only the allowed fields from `sent`."""
 
 
 async def change(context: Context, request: Request, merge: Merge) -> ObjectAnswer:
-    """get, update, patch or apply of an object of which `merge` takes the allowed part."""
+    """Serve a get, update, patch or apply of a subresource whose writable fields `merge` selects."""
     served = request.served
     if request.verb == "get":
         return await answer(served, await context.newest(request))

@@ -1,4 +1,4 @@
-"""pods/resize: other resources for the containers of a pod that runs (KEP-1287)."""
+"""The pods/resize subresource, which changes the resources of a running pod's containers (KEP-1287)."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from argosy.objects.types import JsonObject
 
 
 async def resize(context: Context, request: Request) -> ObjectAnswer:
-    """pods/resize. Raises ApiError."""
+    """Serve a request for a pod's resize subresource. Raises ApiError if it fails."""
     return await change(context, request, _resize)
 
 
 def _resize(context: Context, sent: JsonObject, old: JsonObject) -> JsonObject:
-    """Resources of a pod's containers; which changes are allowed is the kind's `validate_subresources`."""
+    """Return the old pod with the submitted resources. The kind's `validate_subresources` checks the change."""
     return pod_resize.apply_resize(sent, old)

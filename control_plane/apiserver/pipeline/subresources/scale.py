@@ -1,6 +1,6 @@
-"""The scale subresource: replicas of any workload through one small kind (autoscaling/v1 Scale).
+"""The scale subresource, which exposes the replica count of any workload as an autoscaling/v1 Scale.
 
-Server-side apply of a Scale owns the parent's replicas, in its managedFields (apimachinery
+A server-side apply of a Scale takes ownership of the replicas field in the parent's managedFields (apimachinery
 `pkg/util/managedfields/scalehandler.go`).
 """
 
@@ -30,7 +30,7 @@ EXPECTED = body.ExpectedKind("autoscaling", "v1", "Scale")
 
 
 async def scale(context: Context, request: Request) -> ObjectAnswer:
-    """get, update, patch, apply. Raises ApiError."""
+    """Serve a get, update, patch or apply of the scale subresource. Raises ApiError if it fails."""
     kind = request.served.kind
     if request.verb == "get":
         return _answer(scale_of((await view(request.served, await context.newest(request))).obj, kind))
@@ -66,14 +66,14 @@ async def _scale(context: Context, request: Request, sent: JsonObject, old: Entr
     set_replicas(new, request.served.kind, replicas)
     new = await finish(context, request, new, old)
     if not replicas and (owners := new["metadata"].get("managedFields")):
-        # A Scale does not write none at all, so that nobody owns it: whoever applies the workload may start it again.
+        # A Scale omits zero replicas, so no manager owns the field, and applying the workload can scale it up again.
         path = tuple(f"f:{name}" for name in path_of_replicas(request.served.kind))
         new["metadata"]["managedFields"] = [left for entry in owners if (left := without_field(entry, path))]
     return new
 
 
 async def _apply(context: Context, request: Request, applied: JsonObject, old: Entry) -> JsonObject:
-    """The configuration of a Scale as one of its parent, of which it owns the replicas."""
+    """Apply a Scale as a configuration of its parent that sets, and so owns, only the replicas."""
     check_preconditions(request, applied, old)
     served = request.served
     compiled = context.schemas.for_kind(served.group, served.version, served.kind.kind)

@@ -1,4 +1,7 @@
-"""TokenRequest: a bound token for a service account (pkg/registry/core/serviceaccount/storage/token.go)."""
+"""The serviceaccounts/token subresource (TokenRequest), which issues bound ServiceAccount tokens.
+
+Upstream: pkg/registry/core/serviceaccount/storage/token.go.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,7 @@ class TokenRequests:
         self._tokens = tokens
 
     async def create(self, context: Context, request: Request) -> ObjectAnswer:
-        """POST serviceaccounts/NAME/token. Raises ApiError."""
+        """Handle POST serviceaccounts/NAME/token. Raises ApiError if the request is invalid or forbidden."""
         if self._tokens is None:
             raise errors.status_error(501, "NotImplemented", "tokens need the flag --service-account-key")
         sent = await body.read(request, context.schemas, EXPECTED)
@@ -105,7 +108,7 @@ class TokenRequests:
 
 
 def _restrict_nodes(context: Context, request: Request, sent: JsonObject) -> None:
-    """A node gets tokens only that are bound to pods of its own (NodeRestriction, admitServiceAccount)."""
+    """Allow a node to request only tokens that are bound to its own pods (NodeRestriction's admitServiceAccount)."""
     if not is_node(request.user):
         return
     node, spec = node_name(request.user), sent.get("spec") or {}
@@ -134,7 +137,7 @@ def _restrict_nodes(context: Context, request: Request, sent: JsonObject) -> Non
 
 
 def _check_audience(context: Context, request: Request, audience: str) -> None:
-    """Whom no volume of the pod names is for nodes that a role allows to ask for them. Raises ApiError 403."""
+    """Authorize a node to request an audience that none of the pod's volumes uses. Raises ApiError 403 if denied."""
     verb = "request-serviceaccounts-token-audience"
     action = Action(request.user, verb, resource=audience, namespace=request.namespace, name=request.name)
     if not context.authorization.decide(action).allowed:
@@ -143,7 +146,7 @@ def _check_audience(context: Context, request: Request, audience: str) -> None:
 
 
 def _audiences(pod: JsonObject) -> set[str]:
-    """Whom the tokens are for that a pod has mounted (ServiceAccountNodeAudienceRestriction)."""
+    """Return the audiences of the pod's projected tokens (ServiceAccountNodeAudienceRestriction)."""
     volumes = meta.spec(pod).get("volumes") or ()
     sources = [source for volume in volumes for source in (volume.get("projected") or {}).get("sources") or ()]
     return {str((source.get("serviceAccountToken") or {}).get("audience", "")) for source in sources}

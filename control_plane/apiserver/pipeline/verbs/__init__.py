@@ -1,1 +1,1 @@
-"""The verbs of the API on stored kinds, one file each; `pipeline.py` calls them after authorisation."""
+"""The handlers of the API verbs for stored resources. `pipeline.py` calls them after authorization."""

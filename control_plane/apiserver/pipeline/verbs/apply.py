@@ -1,4 +1,4 @@
-"""Server-side apply: create or merge by field ownership (KEP-555); the merging itself is `managed_fields.applier`."""
+"""Server-side apply (KEP-555), which creates or updates an object. `managed_fields.applier` does the merge."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from argosy.objects.types import JsonObject
 
 
 async def apply(context: Context, request: Request) -> ObjectAnswer:
-    """Raises ApiError."""
+    """Merge the configuration into the object, or create it if it is missing. Raises ApiError on failure."""
     served = request.served
     compiled = context.schemas.for_kind(served.group, served.version, served.kind.kind)
     applied = await offload.run(request.size, lambda: configuration(request, served.kind.kind))
@@ -47,7 +47,7 @@ async def apply(context: Context, request: Request) -> ObjectAnswer:
 
 
 def configuration(request: Request, kind: str) -> JsonObject:
-    """The applied configuration: YAML, of which JSON is a part."""
+    """Decode the apply configuration from the YAML or JSON body, and check its name and namespace."""
     decoded = decode(request.body, "application/apply-patch+yaml", expected=kind)
     applied = decoded.obj
     if decoded.duplicates:

@@ -1,4 +1,4 @@
-"""A request's body as an object of its kind: decoded, checked, converted to the stored version, defaulted."""
+"""Decode a request body into an object, and check its kind, its fields and the request's write options."""
 
 from __future__ import annotations
 
@@ -31,13 +31,13 @@ _OPTION_KINDS = {"update": "UpdateOptions", "patch": "PatchOptions"}
 
 @dataclass(frozen=True)
 class ExpectedKind:
-    """The kind that a path takes, which for subresources is not the resource's own."""
+    """The kind that a request body must have. For a subresource it can differ from the resource's kind."""
 
     group: str
     version: str
     kind: str
     also: tuple[str, ...] = ()
-    """Further apiVersions of the same form that are taken."""
+    """Other accepted apiVersions that have the same format."""
 
     @cached_property
     def api_version(self) -> str:
@@ -54,7 +54,7 @@ def _expected(group: str, version: str, kind: str) -> ExpectedKind:
 
 
 def check_options(request: Request) -> None:
-    """Raises ApiError 422 for options that mean nothing (apimachinery `meta/v1/validation`)."""
+    """Validate the write options (apimachinery `meta/v1/validation`). Raises ApiError 422 if they are invalid."""
     write = request.write
     failures: list[FieldError] = []
     if request.patch_type is PatchType.APPLY:
@@ -78,7 +78,7 @@ def check_options(request: Request) -> None:
 
 
 async def read(request: Request, schemas: Schemas, expected: ExpectedKind) -> JsonObject:
-    """The body's object in the version of the path. Raises ApiError 400, 415, 422."""
+    """Decode the body in the API version of the request. Raises ApiError 400, 415 or 422 if it is invalid."""
     return await offload.run(request.size, lambda: _read(request, schemas, expected))
 
 
@@ -102,7 +102,7 @@ def _read(request: Request, schemas: Schemas, expected: ExpectedKind) -> JsonObj
 
 
 def agree(obj: JsonObject, expected: ExpectedKind) -> None:
-    """apiVersion and kind may be left out, but not be another's. Raises ApiError 400."""
+    """Fill in the expected apiVersion and kind. Raises ApiError 400 if the object specifies different ones."""
     given_version, given_kind = obj.get("apiVersion") or "", obj.get("kind") or ""
     if given_version in expected.also:
         given_version = expected.api_version
@@ -119,7 +119,10 @@ def agree(obj: JsonObject, expected: ExpectedKind) -> None:
 
 
 def check_namespace(request: Request, obj: JsonObject) -> None:
-    """The path's namespace is the object's; one that cluster scope has no use for is dropped. Raises ApiError 400."""
+    """Set the object's namespace from the request, or remove it if the resource is cluster-scoped.
+
+    Raises ApiError 400 if a namespaced object specifies a different namespace.
+    """
     data = obj["metadata"]
     given = data.get("namespace") or ""
     if given and request.served.kind.namespaced and given != request.namespace:
@@ -133,7 +136,7 @@ def check_namespace(request: Request, obj: JsonObject) -> None:
 
 
 def report(request: Request, compiled: CompiledSchema, problems: list[str]) -> None:
-    """Unknown and duplicate fields, as fieldValidation asks. Raises ApiError 400 when strict."""
+    """Report unknown and duplicate fields according to fieldValidation. Strict raises ApiError 400."""
     mode = request.write.field_validation
     if not problems or mode == IGNORE:
         return

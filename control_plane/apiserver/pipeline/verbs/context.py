@@ -1,4 +1,4 @@
-"""What every verb works with: the store, the caches, the schemas, admission and the machine's seams."""
+"""The dependencies that all verb handlers share, and helpers for reading, writing and returning objects."""
 
 from __future__ import annotations
 
@@ -35,16 +35,16 @@ class Context:
     authorization: Authorization
 
     def check_may_create(self, request: Request) -> None:
-        """A write that finds nothing to change and makes the object is a create too. Raises ApiError 403."""
+        """Authorize "create" for an update or apply that creates its object. Raises ApiError 403 if it is denied."""
         self.authorization.check(action_of(request, "create"))
 
     async def newest(self, request: Request) -> Entry:
-        """The object that a request names, as every acknowledged write left it. Raises ApiError 404."""
+        """Return the requested object, reflecting every acknowledged write. Raises ApiError 404 if it is missing."""
         await self.feeder.consistent()
         return self.find_cached(request)
 
     def find_cached(self, request: Request) -> Entry:
-        """The object that a request names, as the cache has it. Raises ApiError 404, 500."""
+        """Return the requested object from the cache. Raises ApiError 404 if missing, or 500 if unreadable."""
         cache, key = request.served.cache, request.served.cache_key(request.namespace, request.name)
         if key in cache.unread:
             raise unreadable(cache.prefix + key, cache.unread[key])
@@ -55,27 +55,27 @@ class Context:
 
 
 async def prepare(served: ServedResource, entries: Iterable[Entry]) -> None:
-    """Make the forms of entries that the answer is of; only a conversion webhook takes time for it."""
+    """Convert entries to the served version in advance. Only a conversion webhook makes this necessary."""
     if served.custom is not None:
         await served.custom.prepare(entries, served.api_version)
 
 
 async def view(served: ServedResource, entry: Entry) -> Entry:
-    """What verbs work on: the stored form, or for custom resources the version that was asked for."""
+    """Return the entry that handlers work on: the storage version, or for custom resources the requested one."""
     return entry if served.custom is None else await served.custom.view(entry, served.api_version)
 
 
 class Encoding(NamedTuple):
     obj: JsonObject
-    """As verbs worked on it."""
+    """The object in the version that the handler worked on."""
     stored: JsonObject
-    """In the version that is stored; may be `obj` itself."""
+    """The object in the storage version, which may be `obj` itself."""
     value: bytes
-    """`stored`, as the store has it."""
+    """`stored`, encoded for etcd."""
 
 
 async def encode_for_storage(served: ServedResource, obj: JsonObject) -> Encoding:
-    """Raises ApiError when no webhook converts it."""
+    """Convert and encode an object for etcd. Raises ApiError if a conversion webhook fails."""
     stored = obj if served.custom is None else await served.custom.to_storage(obj)
     return Encoding(obj, stored, codec.encode(stored))
 
@@ -83,8 +83,10 @@ async def encode_for_storage(served: ServedResource, obj: JsonObject) -> Encodin
 async def put(
     served: ServedResource, encoding: Encoding, write: Callable[[bytes], Awaitable[int]]
 ) -> tuple[int, Encoding]:
-    """Write an object, without its managedFields where it is too large with them; gives its revision and what was
-    written. Raises what `write` does."""
+    """Write an object and return its revision and the encoding that was written.
+
+    If it is too large, retry without managedFields. Other errors from `write` propagate.
+    """
     try:
         return await write(encoding.value), encoding
     except RequestTooLarge:
@@ -95,7 +97,7 @@ async def put(
 
 
 def entry_after_write(served: ServedResource, key: str, revision: int, encoding: Encoding) -> Entry:
-    """The entry of an object at its new revision; 0 for one that was not written, which has no resourceVersion."""
+    """Return the cache entry of a written object. Revision 0 means a dry run, which sets no resourceVersion."""
     stored, raw = encoding.stored, encoding.value
     if revision:
         raw = codec.splice(raw, revision)
@@ -110,7 +112,10 @@ def not_found(served: ServedResource, name: str) -> errors.ApiError:
 
 
 async def answer(served: ServedResource, entry: Entry, code: int = 200) -> ObjectAnswer:
-    """In the version asked for, after a write too: what a conversion loses is lost at once. Raises ApiError."""
+    """Return the response for an entry in the requested version. Raises ApiError if conversion fails.
+
+    Responses to writes are also converted from the stored object, so a lossy conversion is visible immediately.
+    """
     if served.is_stored_form:
         return ObjectAnswer(entry.obj, entry.raw, code)
     await prepare(served, (entry,))

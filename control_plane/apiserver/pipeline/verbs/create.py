@@ -1,4 +1,4 @@
-"""Create: from a body to a stored object, or the 4xx that says why not."""
+"""The create verb: decode, default, admit, validate and store a new object."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ CLAIM_ATTEMPTS: Final = 16
 
 
 async def create(context: Context, request: Request) -> ObjectAnswer:
-    """Raises ApiError."""
+    """Create the object in the request body. Raises ApiError if it is rejected or already exists."""
     return await create_object(context, request, await _read(context, request), partial(_read, context, request))
 
 
@@ -51,9 +51,10 @@ async def create_object(
     *,
     record: bool = True,
 ) -> ObjectAnswer:
-    """Store a checked object, in the stored version; the caller gives it away. Raises ApiError.
+    """Admit, validate and store a decoded object in the storage version. This takes ownership of `obj`.
 
-    `again` gives the same anew, for the rare case that a generated name is taken: that spares all others a copy.
+    `again` returns a fresh copy in the rare case that a generated name is taken, which saves every other create a
+    copy. Raises ApiError if the object is rejected or already exists.
     """
     if request.served.custom is not None and request.served.custom.terminating:
         message = "create not allowed while custom resource definition is terminating"
@@ -81,7 +82,7 @@ async def create_object(
 
 
 def _is_going(served: ServedResource, request: Request, name: str, taken: Changed) -> bool:
-    """Whether who has the name is marked for deletion, so that it is worth to wait."""
+    """Return whether the existing object with this name is being deleted, so that a later retry may succeed."""
     key = served.cache_key(request.namespace, name)
     present = taken.current
     entry = served.cache.get(key) if present is None else served.cache.decode(key, present.value, present.revision)
@@ -89,7 +90,7 @@ def _is_going(served: ServedResource, request: Request, name: str, taken: Change
 
 
 async def _attempt(context: Context, request: Request, obj: JsonObject, record: bool) -> Entry:
-    """Raises Changed when the name is taken."""
+    """Make one attempt to admit, validate and store the object. Raises Changed if the name is taken."""
     served, version = request.served, obj["metadata"].get("resourceVersion")
     await offload.run(request.size, lambda: _prepare(context, request, obj, record))
     attributes = Attributes(Operation.CREATE, request, obj, None)
@@ -98,7 +99,7 @@ async def _attempt(context: Context, request: Request, obj: JsonObject, record: 
         raise await context.admission.refusal(attributes, failures)
     await context.admission.validate(attributes)
     if version and request.verb == "create" and not request.write.dry_run and _is_version(version):
-        # Upstream's store refuses it, so that all others speak first.
+        # Upstream rejects this in its storage layer, so all other errors take precedence.
         raise errors.bad_request("resourceVersion should not be set on objects to be created")
     wanted = meta.copy(obj.get("spec")) if is_service(request) else None
     for attempt in range(CLAIM_ATTEMPTS):
@@ -124,12 +125,12 @@ async def _attempt(context: Context, request: Request, obj: JsonObject, record: 
 
 
 def _is_version(given: object) -> bool:
-    """Whether it names a state; what is no number, or 0, names none."""
+    """Return whether a resourceVersion is a positive number. Any other value counts as unset."""
     return str(given).isdecimal() and int(str(given)) > 0
 
 
 def _prepare(context: Context, request: Request, obj: JsonObject, record: bool) -> None:
-    """What the object is before admission sees it, in place."""
+    """Set the metadata, defaults and managedFields in place, before admission."""
     kind = request.served.kind
     metadata.prepare_create(obj, kind, request.namespace, context.host)
     repeated = metadata.drop_repeated_owners(obj, patched=False)
@@ -141,7 +142,7 @@ def _prepare(context: Context, request: Request, obj: JsonObject, record: bool) 
 
 
 def _complete(request: Request, obj: JsonObject) -> list[FieldError]:
-    """After admission, in place; what its kind has against it."""
+    """Apply the kind's create strategy in place after mutating admission, and return the validation errors."""
     kind = request.served.kind
     kind.prepare_create(obj)
     drop_unreleased(kind, obj)

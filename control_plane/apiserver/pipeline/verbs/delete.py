@@ -1,6 +1,6 @@
-"""Delete and deletecollection: preconditions, grace periods, finalizers, propagation.
+"""The delete and deletecollection verbs, with preconditions, grace periods, finalizers and propagation policies.
 
-Rules: k8s.io/apiserver `registry/rest/delete.go` and `registry/generic/registry/store.go`.
+Upstream: k8s.io/apiserver `registry/rest/delete.go` and `registry/generic/registry/store.go`.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ class DeleteOptions:
 
 
 def parse_options(request: Request) -> DeleteOptions:
-    """The options of the query, with the body's over them. Raises ApiError 400, 422."""
+    """Parse DeleteOptions from the query and the body, which wins. Raises ApiError 400 or 422 if invalid."""
     options: JsonObject = dict(request.delete_options or {})
     if request.body.strip():
         sent = decode(request.body, request.content_type, expected="DeleteOptions").obj
@@ -112,14 +112,14 @@ def parse_options(request: Request) -> DeleteOptions:
 
 
 def _check_kind(request: Request, sent: JsonObject) -> None:
-    """The meta group's options, or any group's own name for them. Raises ApiError 400."""
+    """Raise ApiError 400 unless the body is DeleteOptions in v1, meta.k8s.io/v1 or the resource's own version."""
     kind, version = sent.get("kind") or "DeleteOptions", sent.get("apiVersion") or "v1"
     if kind != "DeleteOptions" or version not in ("v1", "meta.k8s.io/v1", request.served.api_version):
         raise errors.bad_request(f'no kind "{kind}" is registered for version "{version}"')
 
 
 async def delete(context: Context, request: Request) -> ObjectAnswer:
-    """Raises ApiError."""
+    """Delete an object and return it or a success Status. Raises ApiError if the request fails."""
     options = parse_options(request)
     entry, removed = await delete_object(context, request, options)
     if not removed or request.served.kind.delete_returns_object:
@@ -146,10 +146,11 @@ def _success(request: Request, entry: Entry) -> ObjectAnswer:
 async def delete_object(
     context: Context, request: Request, options: DeleteOptions, *, admit: bool = True
 ) -> tuple[Entry, bool]:
-    """(last or present state, whether it is gone). Not `admit`: admission has had its say. Raises ApiError.
+    """Delete an object or mark it for deletion. Return its latest state and whether it is gone.
 
-    Tried on the cached state first, and again on what the store has when that was refused or has changed. An object
-    that somebody has to end is written as marked, and removed by whoever takes its last finalizer or its time away.
+    The first attempt uses the cached object; if that is rejected or stale, it is retried with the one in etcd. An
+    object with finalizers or a grace period is only marked, and is removed by the write that clears the last of them.
+    Pass `admit=False` if admission has already run. Raises ApiError if the request fails.
     """
     served = request.served
     short = served.cache_key(request.namespace, request.name)
@@ -190,7 +191,7 @@ async def delete_object(
         try:
             return await _remove(context, served.kind, key, marked, options), True
         except Changed:
-            return marked, True  # every other write of what is so marked removes it, too
+            return marked, True  # Any concurrent write to an object marked this way also removes it.
     raise errors.conflict(served.group, served.plural, request.name)
 
 
@@ -201,7 +202,8 @@ def _check_preconditions(request: Request, options: DeleteOptions, entry: Entry)
             f"the UID in the precondition ({options.uid}) does not match the UID in record ({meta.uid(entry.obj)}). "
             "The object might have been deleted and then recreated"
         )
-        raise errors.conflict(served.group, served.kind.kind, request.name, detail)  # of the kind, as upstream
+        # Upstream names the kind here, not the resource.
+        raise errors.conflict(served.group, served.kind.kind, request.name, detail)
     if options.resource_version and options.resource_version != str(entry.revision):
         detail = (
             f"the ResourceVersion in the precondition ({options.resource_version}) does not match the "
@@ -211,7 +213,7 @@ def _check_preconditions(request: Request, options: DeleteOptions, entry: Entry)
 
 
 async def _remove(context: Context, kind: Kind, key: str, entry: Entry, options: DeleteOptions) -> Entry:
-    """The last state, at the revision of the deletion where that is told."""
+    """Remove the object and return its last state, at the deletion's revision if the kind returns the object."""
     if options.dry_run:
         return entry
     revision = await context.store.remove(key, entry.revision, context.allocator.plan_delete(entry.obj))
@@ -228,9 +230,10 @@ async def _write_mark(
 
 
 def _mark(context: Context, request: Request, options: DeleteOptions, entry: Entry) -> JsonObject | None:
-    """The object as marked for deletion; the same object when nothing changes; None when it can go as it is.
+    """Return the object marked for deletion, the same object if nothing changes, or None to remove it directly.
 
-    What may take time to end is marked even if it has none: who ends it sees that in its watch before it is gone.
+    Kinds with graceful deletion are marked even with a grace period of 0, so that the component that terminates the
+    object sees the mark in its watch before the removal.
     """
     kind, now_s = request.served.kind, context.host.clock.now()
     old = entry.obj
@@ -265,9 +268,10 @@ def _grace_s(old: JsonObject) -> int:
 
 
 def _end(kind: Kind, options: DeleteOptions, old: JsonObject, now_s: float) -> tuple[float, int] | None:
-    """When the object has to be gone, and the seconds that it has for that; None when that stays as it was told.
+    """Return the deletion deadline and the grace period in seconds, or None if they do not change.
 
-    A later deletion can only leave less time. Where that has passed already, a second is left to end in order.
+    A repeated delete can only shorten the grace period. If the new deadline has already passed, up to one second is
+    left for an orderly shutdown.
     """
     wanted_s = options.grace_period_s
     if not meta.is_deleting(old):
@@ -280,7 +284,10 @@ def _end(kind: Kind, options: DeleteOptions, old: JsonObject, now_s: float) -> t
 
 
 def _finalizers(kind: Kind, policy: str, old: JsonObject) -> list[str]:
-    """The object's finalizers with that of the propagation policy put in: the named, the object's own, the kind's."""
+    """Return the object's finalizers, adjusted for the propagation policy.
+
+    The request's policy takes precedence, then the object's existing finalizers, then the kind's default.
+    """
     present = meta.finalizers(old)
     if not policy and kind.dependents is Dependents.ORPHANED and FOREGROUND not in present:
         policy = "Orphan"
@@ -297,7 +304,7 @@ def _finalizers(kind: Kind, policy: str, old: JsonObject) -> list[str]:
 
 
 async def delete_collection(context: Context, request: Request) -> ListAnswer:
-    """Delete what the selectors choose; gives the list of it. Raises ApiError."""
+    """Delete all objects that match the selectors and return them as a list. Raises ApiError on failure."""
     options = parse_options(request)
     listed = await reads.list_stored(context, request)
     gate = asyncio.Semaphore(COLLECTION_WORKERS)

@@ -1,4 +1,4 @@
-"""metadata.managedFields on every write, by `managed_fields.recorder`."""
+"""Update metadata.managedFields on each write, using `managed_fields.recorder`."""
 
 from __future__ import annotations
 
@@ -20,21 +20,21 @@ DEFAULT_MANAGER: Final = "unknown"
 
 
 def manager_of(request: Request) -> str:
-    """The field manager: as asked, or the client program's name."""
+    """Return the request's fieldManager, which defaults to the program name in its User-Agent."""
     if request.write.field_manager:
         return request.write.field_manager
     return (request.user_agent.partition("/")[0] or DEFAULT_MANAGER)[:MANAGER_MAX]
 
 
 class _Forms:
-    """What a write makes of an object, in any built-in version of its kind."""
+    """The old and new objects of a write, convertible to any version of their built-in kind."""
 
     def __init__(self, schemas: Schemas, kind: Kind, new: JsonObject, old: JsonObject | None) -> None:
         self._schemas, self._kind = schemas, kind
         self._new, self._old = new, old
 
     def form(self, api_version: str) -> tuple[CompiledSchema, JsonObject, JsonObject | None] | None:
-        """(schema, new, old); None for a version that is not served."""
+        """Return the schema, the new object and the old object in a version, or None if it is not served."""
         kind = self._kind
         if api_version == kind.api_version:
             return self._schemas.for_kind(kind.group, kind.version, kind.kind), self._new, self._old
@@ -57,10 +57,10 @@ class _Forms:
 def record(
     request: Request, new: JsonObject, old: JsonObject | None, schemas: Schemas, now_s: float, subresource: str = ""
 ) -> None:
-    """Note in `new` which fields this request's manager set, compared with `old`, by their names in its version.
+    """Record in `new` the fields that this request changed from `old`, named as in the request's API version.
 
-    `new` is what was asked for, with defaults: what admission, allocation and the kind's own rules make of it
-    afterwards belongs to nobody (apiserver `endpoints/handlers/create.go`).
+    `new` is the submitted object with defaults applied. Later changes by admission, allocation and the kind's
+    strategy belong to no manager (apiserver `endpoints/handlers/create.go`).
     """
     served, kind = request.served, request.served.kind
     forms = _Forms(schemas, kind, new, old)
@@ -98,10 +98,10 @@ def _record(
 
 
 def _is_typed(new: JsonObject, before: JsonObject, compiled: CompiledSchema) -> bool:
-    """Whether what this write cannot change is of its type all the same.
+    """Return whether the fields that this write cannot change still match their schema types.
 
-    The strategy takes a custom resource's status back, so that nobody complains of it; but upstream, which reads the
-    object as it was sent, gives up on owners then (apimachinery `managedfields/internal/fieldmanager.go`).
+    The strategy resets a custom resource's status, so an invalid one causes no error. Upstream reads the object as it
+    was sent, however, and then drops managedFields (apimachinery `managedfields/internal/fieldmanager.go`).
     """
     return all(
         new[key] == before.get(key) or is_typed(new[key], compiled.type.fields[key].type)
@@ -111,7 +111,7 @@ def _is_typed(new: JsonObject, before: JsonObject, compiled: CompiledSchema) -> 
 
 
 async def admit(context: Context, attributes: Attributes) -> None:
-    """Mutating admission, which may write managedFields too, but no nonsense. Raises ApiError."""
+    """Run mutating admission, and restore managedFields if it left them invalid. Raises ApiError on rejection."""
     obj = attributes.obj
     assert obj is not None
     before = obj["metadata"].get("managedFields")

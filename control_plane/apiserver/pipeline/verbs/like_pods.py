@@ -1,6 +1,6 @@
-"""New pods that are like one in which the kind's rules found nothing to refuse and nothing to warn of.
+"""Let `create` skip validation for a pod that is equivalent to one that passed without errors or warnings.
 
-These rules take a fifth of a pod's create, and all pods of one template fare alike by them. `create` is the caller.
+Validation takes a fifth of the time of a pod create, and gives the same result for all pods of one template.
 """
 
 from __future__ import annotations
@@ -17,15 +17,16 @@ from argosy.objects.types import JsonObject
 
 MOST_BYTES: Final = 16 << 10
 FAULTLESS: Final = Memo[bytes, None](128)
-"""By `likeness`."""
+"""The `likeness` keys of pods that passed validation."""
 _OWN: Final = ("name", "uid", "creationTimestamp", "managedFields")
 _TOKEN_VOLUME: Final = re.compile(f'"{VOLUME_PREFIX}[{generate.ALPHABET}]{{{generate.SUFFIX_CHARS}}}"'.encode())
 
 
 def likeness(pod: JsonObject) -> bytes | None:
-    """All of a pod but what the server makes up for each; None where its name matters to the rules, or it is large.
+    """Return a cache key: the serialized pod without the values that the server generates for each pod.
 
-    A name matters if it is no host name, and as a part of the names of its ephemeral volumes' claims.
+    Return None if the pod is large or its name affects validation. The name does if it is not a valid host name, or
+    if it becomes part of the PVC names of ephemeral volumes.
     """
     metadata = pod["metadata"]
     if names.check_label(metadata.get("name") or ""):
@@ -37,4 +38,4 @@ def likeness(pod: JsonObject) -> bytes | None:
     if len(text) > MOST_BYTES or b'"ephemeral"' in text:
         return None
     volume = _TOKEN_VOLUME.search(text)
-    return text if volume is None else text.replace(volume[0], b"\0")  # which no JSON has
+    return text if volume is None else text.replace(volume[0], b"\0")  # NUL never occurs in JSON.

@@ -1,6 +1,7 @@
-"""What the options of a list or watch mean together, and the refusals of upstream's validation.
+"""Validate list and watch options, and encode and decode continue tokens.
 
-Rules: k8s.io/apimachinery `pkg/apis/meta/internalversion/validation`, and the table of resourceVersion semantics.
+The rules follow k8s.io/apimachinery `pkg/apis/meta/internalversion/validation` and the documented resourceVersion
+semantics.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ TOKEN_VERSION: Final = "meta.k8s.io/v1"  # noqa: S105  # a format's name
 
 
 def revision_of(text: str) -> int:
-    """A resourceVersion as a number; empty is 0. Raises ApiError 400."""
+    """Parse a resourceVersion, where "" means 0. Raises ApiError 400 if it is not a valid number."""
     if not text:
         return 0
     fault = "invalid syntax"
@@ -43,7 +44,7 @@ def _forbidden(field: str, detail: str) -> FieldError:
 
 
 def validate(options: ListOptions, *, watch: bool) -> None:
-    """Raises ApiError 400 or 422."""
+    """Raise ApiError 400 or 422 if the options are invalid or conflict with each other."""
     failures = _watch_failures(options) if watch else _list_failures(options)
     if failures:
         raise _invalid(failures)
@@ -87,13 +88,16 @@ def _watch_failures(options: ListOptions) -> list[FieldError]:
 
 
 def encode_token(revision: int, start: str) -> str:
-    """A continue token: go on at `start` (a cache key) at `revision`; -1 is the newest."""
+    """Return a continue token that resumes after the cache key `start` at `revision`, or the latest if -1."""
     body = orjson.dumps({"v": TOKEN_VERSION, "rv": revision, "start": start + "\0"})
     return base64.urlsafe_b64encode(body).rstrip(b"=").decode()
 
 
 def decode_token(token: str, namespace: str = "") -> tuple[int, str]:
-    """(revision, first key to give, inside `namespace` if one is listed). Raises ApiError 400."""
+    """Return a continue token's revision and start key, which must be inside `namespace` if that is set.
+
+    Raises ApiError 400 if the token is invalid.
+    """
     try:
         body = orjson.loads(base64.urlsafe_b64decode(token.encode() + b"=" * (-len(token) % 4)))
         version, revision, start = body["v"], body["rv"], body["start"]
@@ -110,7 +114,7 @@ def decode_token(token: str, namespace: str = "") -> tuple[int, str]:
     if not start:
         raise _bad_token(f"continue key is not valid: encoded start key empty (version {TOKEN_VERSION})")
     steps = start.split("/")
-    # A forged token must not lead out of the listed namespace.
+    # A forged token must not escape the listed namespace.
     if any(step in ("", ".", "..") for step in steps) or (namespace and not start.startswith(f"{namespace}/")):
         raise _bad_token(f"continue key is not valid: {start}")
     return revision, start
@@ -121,14 +125,14 @@ def _bad_token(detail: str) -> ApiError:
 
 
 def too_large(asked: int, current: int) -> ApiError:
-    """504: the revision lies in the future (apiserver `storage.NewTooLargeResourceVersionError`)."""
+    """Return the 504 error for a future revision (apiserver `storage.NewTooLargeResourceVersionError`)."""
     status = errors.timeout(f"Timeout: Too large resource version: {asked}, current: {current}").status
     status["details"]["causes"] = [{"reason": "ResourceVersionTooLarge", "message": "Too large resource version"}]
     return ApiError(status)
 
 
 def expired_token(start: str) -> ApiError:
-    """410 with a token that goes on inconsistently."""
+    """Return the 410 error for an expired continue token, with a new token that continues at the latest revision."""
     status = errors.expired(
         "The provided continue parameter is too old to display a consistent list result. You can start a new list "
         "without the continue parameter, or use the continue token in this response to retrieve the remainder of "

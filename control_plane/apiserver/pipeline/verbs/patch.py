@@ -1,4 +1,7 @@
-"""Patch: JSON, merge and strategic merge on the present state, retried while others write; and server-side apply."""
+"""The patch verb: apply a JSON, merge or strategic merge patch to the current object, retrying on conflicts.
+
+Server-side apply requests are passed on to `apply.py`.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,7 @@ from argosy.objects.types import JsonObject
 
 
 async def patch(context: Context, request: Request) -> ObjectAnswer:
-    """Raises ApiError."""
+    """Patch an object and return the result. Raises ApiError if the patch or the patched object is rejected."""
     body.check_options(request)
     served = request.served
     if request.patch_type is PatchType.APPLY:
@@ -50,7 +53,7 @@ async def _patch(
 
 
 def apply_patch(request: Request, parsed: Patch, compiled: CompiledSchema, present: JsonObject) -> JsonObject:
-    """A private, checked object. Raises ApiError 400, 422."""
+    """Return a patched, schema-checked copy of the object. Raises ApiError 400 or 422 if it is invalid."""
     patched = parsed.apply(_concerned(request, parsed, present))
     result = compiled.check(patched)
     if result.errors:
@@ -73,8 +76,11 @@ def apply_patch(request: Request, parsed: Patch, compiled: CompiledSchema, prese
 
 
 def _concerned(request: Request, parsed: Patch, present: JsonObject) -> JsonObject:
-    """The object without what `finish` takes from the old one anyway, where the patch does not name it:
-    managedFields, and beside a status the spec. That is most of a pod, and need not be copied or checked."""
+    """Return the object without the unpatched parts that `finish` restores from the old object anyway.
+
+    These are managedFields and, for a status patch, the spec. They make up most of a pod and need no copying or
+    checking.
+    """
     if parsed.merged is None or request.served.custom is not None or request.served.convert is not None:
         return present
     metadata = parsed.merged.get("metadata", {})

@@ -1,4 +1,7 @@
-"""Get and list: from the cache, at the age that the resourceVersion options allow; old pages from the store."""
+"""The get and list verbs. They read the cache at the freshness that the resourceVersion options require.
+
+Lists at a past revision that the cache cannot serve are read from etcd.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,10 @@ FUTURE_WAIT_S = 3.0
 
 
 async def fresh_enough(context: Context, resource_version: str) -> None:
-    """Wait until the cache may answer for `resource_version`. Raises ApiError 400, 504."""
+    """Wait until the cache has reached `resource_version`, or has caught up with etcd if it is empty.
+
+    Raises ApiError 400 if the version is malformed, and 504 if it is not reached in time.
+    """
     if not resource_version:
         await context.feeder.consistent()
         return
@@ -30,28 +36,31 @@ async def fresh_enough(context: Context, resource_version: str) -> None:
 
 
 async def get(context: Context, request: Request) -> ObjectAnswer:
-    """Raises ApiError 404, 504."""
+    """Return one object. Raises ApiError 404 if it is missing, or 504 if the resourceVersion is too new."""
     await fresh_enough(context, request.options.resource_version)
     entry = context.find_cached(request)
     return await answer(request.served, entry)
 
 
 async def list_(context: Context, request: Request) -> ListAnswer:
-    """Raises ApiError 400, 410, 422, 504."""
+    """Return the matching objects, ready to be served in the requested version.
+
+    Raises ApiError 400 or 422 for invalid options, 410 for an expired revision, and 504 for a future one.
+    """
     result = await list_stored(context, request)
     await prepare(request.served, result.entries)
     return result
 
 
 async def list_stored(context: Context, request: Request) -> ListAnswer:
-    """As they are stored: what is served of them may have to be made first. Raises ApiError."""
+    """List like `list_`, but without converting the entries to the requested version."""
     result = await _list(context, request)
     _check_readable(request)
     return result
 
 
 def _check_readable(request: Request) -> None:
-    """A list that would leave out what cannot be decrypted is refused, as by upstream. Raises ApiError 500."""
+    """Raise ApiError 500, as upstream does, if the list would omit an object that cannot be decrypted."""
     cache, space = request.served.cache, request.namespace
     for short, why in cache.unread.items():
         if not space or short.startswith(f"{space}/"):
@@ -79,7 +88,7 @@ async def _list(context: Context, request: Request) -> ListAnswer:
 
 
 async def _from_cache(request: Request, selection: Selection, revision: int, start: str, limit: int) -> ListAnswer:
-    """The cache's present state from `start` on, cut to the limits."""
+    """Return one page of the cache's current state, beginning at `start`."""
     found = await selections.select(request, selection, start)
     entries, following = _cut(request, found, limit)
     if following is None:
@@ -91,7 +100,7 @@ async def _from_cache(request: Request, selection: Selection, revision: int, sta
 
 
 def _cut(request: Request, found: Iterator[Entry], limit: int) -> tuple[list[Entry], Entry | None]:
-    """The first `limit`, or all if that is 0, and no more than fit the size that was asked for; and the next one."""
+    """Return the entries that fit within `limit` (0 is unlimited) and the byte limit, and the next entry if any."""
     limit_bytes = request.options.limit_bytes
     if not limit_bytes:
         return list(islice(found, limit) if limit > 0 else found), next(found, None)
@@ -112,11 +121,11 @@ def _size(request: Request, entry: Entry) -> int:
 async def _at_revision(
     context: Context, request: Request, selection: Selection, revision: int, start: str
 ) -> ListAnswer:
-    """The state at exactly `revision`, while the store has it; from the cache when nothing changed since."""
+    """List at exactly `revision`, unless it is compacted. The cache is used if nothing has changed since then."""
     if not await context.feeder.wait_for(revision, FUTURE_WAIT_S):
         raise list_options.too_large(revision, context.feeder.revision)
     try:
-        # The cache could answer for longer than the store, and tokens would expire for some lists only.
+        # Check etcd even if the cache could serve the list, so that tokens expire consistently for all lists.
         await context.store.check_kept(revision)
         cache = request.served.cache
         if cache.changed_revision > revision or revision < cache.oldest:
@@ -133,7 +142,7 @@ async def _at_revision(
 async def _from_store(
     context: Context, request: Request, selection: Selection, revision: int, start: str
 ) -> ListAnswer:
-    """One page of the past, read from the store; keys that do not match are passed over."""
+    """Read one page at a past revision from etcd, skipping objects that do not match."""
     cache = request.served.cache
     prefix = cache.prefix + (f"{selection.namespace}/" if selection.namespace else "")
     at = cache.prefix + start if start else prefix

@@ -1,4 +1,4 @@
-"""Label and field selectors of a request, as one test of objects plus what an index can use."""
+"""Parse a request's label and field selectors into predicates, and find matching objects using cache indexes."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ class Selection:
     labels: selectors.Selector
     fields: field_selectors.FieldSelector
     match: Callable[[JsonObject], bool] | None
-    """Of stored objects; None: everything matches."""
+    """The predicate on stored objects. None matches everything."""
     match_fields: Callable[[JsonObject], bool] | None
-    """The same without the labels."""
+    """Like `match`, but without the label selector."""
     match_shown: Callable[[JsonObject], bool] | None
-    """What else is asked of custom objects: their selectable fields are those of the version asked for."""
+    """An extra predicate on converted custom objects, whose selectable fields depend on the requested version."""
     name: str
-    """The only name that can match, where one is pinned."""
+    """The only name that can match, or "" if the name is not constrained."""
     namespace: str
 
     def value_of(self, field: str) -> str | None:
@@ -32,7 +32,7 @@ class Selection:
 
 
 def parse(request: Request) -> Selection:
-    """Raises ApiError 400."""
+    """Parse the request's selectors. Raises ApiError 400 if they are invalid."""
     options = request.options
     try:
         labels = selectors.parse(options.label_selector)
@@ -62,13 +62,14 @@ _UNKNOWN_FIELD: Final = {
     "Job": 'field label "{}" not supported for Job',
     "ResourceSlice": "field label not supported for resource.k8s.io/v1, Kind=ResourceSlice: {}",
 }
-"""Kinds that say it in words of their own."""
+"""The kinds for which upstream has its own message about an unsupported field selector."""
 
 
 def _name_fields(request: Request, text: str) -> str:
-    """Of a built-in kind that has no fields of its own, upstream names those that there are.
+    """Return upstream's special message for an unsupported field selector, or "" if the default applies.
 
-    A field with a domain is Argosy's, for its own parts.
+    For a built-in kind without selectable fields of its own, upstream lists the common ones. Fields with a domain
+    prefix do not count, because they are Argosy's additions for its own components.
     """
     served = request.served
     words = _UNKNOWN_FIELD.get(served.kind.kind, "")
@@ -101,14 +102,16 @@ def _combine(
 
 
 async def select(request: Request, selection: Selection, start: str = "") -> Iterator[Entry]:
-    """The objects that are in the cache when this is called, in key order from `start` on. To be used up before
-    anything is waited for. Raises ApiError."""
+    """Return an iterator over the matching cached objects, in key order from `start`.
+
+    Consume it before the next await. Raises ApiError if a conversion webhook fails.
+    """
     found = candidates(request, selection, start)
     return found if selection.match_shown is None else iter(await fitting(request, selection, list(found)))
 
 
 async def fitting(request: Request, selection: Selection, found: list[Entry]) -> list[Entry]:
-    """Those of `found` that fit as they are shown. Raises ApiError where a conversion webhook fails."""
+    """Return the entries that match in the requested version. Raises ApiError if a conversion webhook fails."""
     if selection.match_shown is None:
         return found
     served = request.served
@@ -118,7 +121,7 @@ async def fitting(request: Request, selection: Selection, found: list[Entry]) ->
 
 
 def candidates(request: Request, selection: Selection, start: str = "") -> Iterator[Entry]:
-    """The cached objects that `selection.match` lets pass, in key order, through the narrowest index."""
+    """Return the cached objects that satisfy `selection.match`, in key order, using the narrowest index."""
     cache, match = request.served.cache, selection.match
     indexed = next((term for term in selection.fields.terms if not term.negated and cache.indexes(term.field)), None)
     found: Iterator[Entry]

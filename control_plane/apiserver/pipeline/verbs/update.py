@@ -1,7 +1,7 @@
-"""Update: read, build the new object, write at the read revision, and again when another was faster.
+"""The update verb, and the read-modify-write loop that retries on conflicts.
 
-Every changing verb but create goes through `guaranteed_update`: PUT, all patches, status and other subresources. The
-store compares the revision that was read, so nothing is locked and no write is lost.
+PUT, all patches, and writes to status and other subresources go through `guaranteed_update`. etcd compares the
+revision that was read, so no locks are needed and no write is lost.
 """
 
 from __future__ import annotations
@@ -38,19 +38,19 @@ from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
 MAX_ATTEMPTS: Final = 64
-"""Upstream retries for ever; a client's time-out ends it long before this."""
+"""Upstream retries without limit. A client times out long before this many attempts."""
 
 Build = Callable[[Entry], Awaitable[JsonObject]]
-"""From the present state to the new object in the stored version, validated; its maker gives it away."""
+"""A function from the current entry to the validated new object in the storage version. The caller owns that."""
 
 
 async def update(context: Context, request: Request) -> ObjectAnswer:
-    """PUT of the whole object, or of its status. Raises ApiError."""
+    """Handle a PUT of an object or its status. Raises ApiError if the request fails."""
     served = request.served
     first = [await _read_object(context, request)]
 
     async def replace(old: Entry) -> JsonObject:
-        # Later attempts, which are rare, read the body again: that spares each a copy.
+        # The rare retry decodes the body again, which saves the common case a copy.
         new = first.pop() if first else await _read_object(context, request)
         check_preconditions(request, new, old)
         return await finish(context, request, new, old)
@@ -70,14 +70,14 @@ async def update(context: Context, request: Request) -> ObjectAnswer:
 
 
 async def _read_object(context: Context, request: Request) -> JsonObject:
-    """The body's object in the stored version; the caller's own. Raises ApiError."""
+    """Decode the body into a new object in the storage version. Raises ApiError if it is invalid."""
     obj = await body.read(request, context.schemas, body.expected_of(request.served))
     check_identity(request, obj)
     return request.served.to_storage(obj)
 
 
 def check_identity(request: Request, obj: JsonObject) -> None:
-    """The object is the one that the path names. Raises ApiError 400."""
+    """Raise ApiError 400 unless the object's name and namespace match the request's."""
     data, name = obj["metadata"], request.name
     body.check_namespace(request, obj)
     given = data.get("name") or ""
@@ -90,10 +90,10 @@ def check_identity(request: Request, obj: JsonObject) -> None:
 
 
 def check_preconditions(request: Request, new: JsonObject, old: Entry) -> None:
-    """A resourceVersion in the new object must be the old one's, and some kinds need it; so must the uid of a PUT.
+    """Check the new object's resourceVersion, and for a PUT its UID, against the stored object.
 
-    A patch's uid is judged as every field that cannot change. Raises ApiError 409, 422 (apiserver
-    `registry/generic/registry/store.go`, Update).
+    A patch's UID is validated like any other immutable field. Raises ApiError 409 on a mismatch, and 422 if the kind
+    requires a resourceVersion and none is given (Update in apiserver `registry/generic/registry/store.go`).
     """
     data = new["metadata"]
     served = request.served
@@ -105,13 +105,14 @@ def check_preconditions(request: Request, new: JsonObject, old: Entry) -> None:
         needed = request.patch_type is not PatchType.APPLY and request.subresource in ("", "status")
         if needed and not served.kind.unconditional_update:
             failure = errors.invalid_value("metadata.resourceVersion", 0, "must be specified for an update")
-            raise errors.invalid(served.group, served.plural, request.name, [failure])  # of the resource, as upstream
+            # Upstream names the resource here, not the kind.
+            raise errors.invalid(served.group, served.plural, request.name, [failure])
     elif version != str(old.revision):
         raise errors.conflict(served.group, served.plural, request.name)
 
 
 def uid_conflict(request: Request, wanted: str, present: str) -> errors.ApiError:
-    """409: the object is not, or no longer, the one that is meant."""
+    """Return the 409 error for a failed UID precondition."""
     text = f"Precondition failed: UID in precondition: {wanted}, UID in object meta: {present}"
     return errors.conflict(request.served.group, request.served.plural, request.name, text)
 
@@ -119,7 +120,7 @@ def uid_conflict(request: Request, wanted: str, present: str) -> errors.ApiError
 async def finish(
     context: Context, request: Request, new: JsonObject, old: Entry, *, record: bool = True
 ) -> JsonObject:
-    """What every update has in common, once the new object is built: defaults, admission, rules, bookkeeping."""
+    """Run the steps that all updates share on the new object: defaulting, managedFields, admission, validation."""
     kind = request.served.kind
     body.check_namespace(request, new)
     if request.subresource == "status":
@@ -128,7 +129,7 @@ async def finish(
     attributes = Attributes(Operation.UPDATE, request, new, old.obj)
     await field_managers.admit(context, attributes)
     if request.subresource == "status":
-        if attributes.wants_again:  # a webhook or policy may have changed more than the status
+        if attributes.wants_again:  # A webhook or policy may have changed more than the status.
             _keep_but_status(new, old.obj, kind)
         kind.prepare_status_update(new, old.obj, rfc3339(context.host.clock.now()))
     if failures := await offload.run(request.size, lambda: _complete(request, new, old.obj)):
@@ -138,7 +139,7 @@ async def finish(
 
 
 def _prepare(context: Context, request: Request, new: JsonObject, old: JsonObject, record: bool) -> None:
-    """What the object is before admission sees it, in place."""
+    """Set the metadata, defaults and managedFields in place, before admission."""
     kind = request.served.kind
     new["metadata"].pop("resourceVersion", None)
     metadata.prepare_update(new, old)
@@ -156,11 +157,11 @@ def _recorded_subresource(request: Request) -> str:
 
 
 OWN_RULES: Final = ("approval", "ephemeralcontainers", "finalize", "resize")
-"""Subresources that exist to change what an update may not; they say themselves what is allowed."""
+"""Subresources that change fields which a normal update may not, and so replace the kind's update validation."""
 
 
 def _keep_but_status(new: JsonObject, old: JsonObject, kind: Kind) -> None:
-    """Make `new` the old object with the new status, and with the new metadata that the kind's strategy lets by."""
+    """Reset `new` to the old object, keeping only its status and the metadata that the kind's strategy allows."""
     written = {key: new[key] for key in ("metadata", "status") if key in new}
     rest = {key: value for key, value in old.items() if key not in ("metadata", "status")}
     new.clear()
@@ -173,7 +174,7 @@ def _keep_but_status(new: JsonObject, old: JsonObject, kind: Kind) -> None:
 
 
 def _complete(request: Request, new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """After admission, in place; what its kind has against it."""
+    """Apply the kind's update strategy in place after mutating admission, and return the validation errors."""
     kind = request.served.kind
     if not request.subresource:
         kind.prepare_update(new, old)
@@ -184,7 +185,7 @@ def _complete(request: Request, new: JsonObject, old: JsonObject) -> list[FieldE
     if request.subresource == "status":
         failures += kind.validate_status_update(new, old)
     else:
-        if not kind.custom:  # the rules of a custom kind compare with the old object: all are in validate_update
+        if not kind.custom:  # A custom kind's rules need the old object, so they all run in validate_update.
             failures += _new_failures(kind, new, old)
         if request.subresource not in OWN_RULES:
             failures += kind.validate_update(new, old)
@@ -193,7 +194,7 @@ def _complete(request: Request, new: JsonObject, old: JsonObject) -> list[FieldE
         if request.served.convert is not None:
             failures += request.served.convert.validate_update(new, old)
     if failures or request.subresource or kind is POD:
-        return failures  # of pods' updates nobody is warned, as upstream: controllers make them, and often
+        return failures  # As in upstream, pod updates get no warnings, because controllers make them frequently.
     if kind.warns_always or meta.spec(new) != meta.spec(old):
         for text in kind.warnings(new):
             request.warn(text)
@@ -201,7 +202,10 @@ def _complete(request: Request, new: JsonObject, old: JsonObject) -> list[FieldE
 
 
 def _new_failures(kind: Kind, new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """What was stored before a rule was known can still be changed, and lose its finalizers: its faults stay."""
+    """Return only the validation errors that the old object did not already have.
+
+    An object stored before a rule existed can thus still be updated and have its finalizers removed.
+    """
     failures = kind.validate(new)
     if not failures or errors.are_enough(failures):
         return failures
@@ -210,11 +214,11 @@ def _new_failures(kind: Kind, new: JsonObject, old: JsonObject) -> list[FieldErr
 
 
 async def guaranteed_update(context: Context, request: Request, build: Build) -> Entry:
-    """Apply `build` to the present state and store the result; again when another write came between.
+    """Apply `build` to the current object and store the result, retrying if another write intervenes.
 
-    The first try starts from the cache, which spares a read and is nearly always the newest state. Where it is not,
-    the write fails, or `build` may refuse for a reason that is gone: so it is asked once more of the newest state.
-    Raises ApiError.
+    The first attempt uses the cache, which saves a read and is nearly always current. If it is stale, either the
+    write conflicts or `build` may fail for an outdated reason; both cases are retried with the latest object. Raises
+    ApiError if the object is missing, `build` rejects it, or conflicts persist.
     """
     served = request.served
     short = served.cache_key(request.namespace, request.name)
@@ -255,7 +259,7 @@ async def _read(context: Context, served: ServedResource, key: str, short: str) 
 
 
 async def _store(context: Context, request: Request, new: JsonObject, old: Entry) -> Entry:
-    """Write, or delete when the last finalizer went. Raises Changed, ClaimTaken."""
+    """Write the object, or delete it if its last finalizer is gone. Raises Changed or ClaimTaken on a conflict."""
     served = request.served
     key = served.cache.prefix + old.key
     claims = context.allocator.plan_update(request, new, old.obj)
@@ -279,7 +283,7 @@ async def _store(context: Context, request: Request, new: JsonObject, old: Entry
 async def write(
     context: Context, served: ServedResource, encoding: Encoding, old: Entry, claims: Claims = NO_CLAIMS
 ) -> Entry:
-    """Put an object in the place of `old`. Raises Changed, ClaimTaken."""
+    """Replace `old` in etcd. Raises Changed if it is stale, or ClaimTaken if an IP or port is already allocated."""
     key = served.cache.prefix + old.key
     replace = partial(context.store.replace, key, revision=old.revision, claims=claims)
     revision, encoding = await put(served, encoding, replace)
@@ -289,7 +293,7 @@ async def write(
 
 
 def may_go(obj: JsonObject, kind: Kind) -> bool:
-    """Whether a deleted object has nothing left to wait for."""
+    """Return whether an object is marked for deletion and nothing blocks its removal any longer."""
     data = obj["metadata"]
     if not data.get("deletionTimestamp") or data.get("finalizers") or data.get("deletionGracePeriodSeconds"):
         return False

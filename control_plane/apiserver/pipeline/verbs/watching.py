@@ -1,4 +1,4 @@
-"""Watch: the state or the changes since a resourceVersion, then what happens, until the client or its time ends."""
+"""The watch verb: send the initial state or the changes since a resourceVersion, then stream new events."""
 
 from __future__ import annotations
 
@@ -26,9 +26,9 @@ BOOKMARK_EVERY_S: Final = 60.0
 BOOKMARK_BEFORE_END_S: Final = 2.0
 BATCH_ITEMS: Final = 500
 BATCH_BYTES: Final = 4 << 20
-"""The state that a watch begins with is as large as the cache: it is sent in batches of these sizes."""
+"""A watch's initial state can be as large as the cache, so it is sent in batches limited to these sizes."""
 FEW_ITEMS: Final = 100
-"""A watch that begins with more waits for its user's turn before each batch."""
+"""A watch with more initial events than this waits for its user's turn before each batch, for fairness."""
 INITIAL_END: Final = "k8s.io/initial-events-end"
 
 
@@ -146,7 +146,10 @@ def _in_batches(items: Iterator[CachedEvent]) -> Iterator[Sequence[CachedEvent]]
 async def _client_view(
     request: Request, selection: Selection, items: Sequence[CachedEvent]
 ) -> tuple[list[WatchItem], bool]:
-    """What the client is told of `items`; True: a conversion webhook failed, its error is the last that is told."""
+    """Return the events to send to the client, and whether a conversion webhook failed.
+
+    After a failure the only event is the error, and the watch must end.
+    """
     try:
         if selection.match_shown is not None:
             items = await _fitting(request, selection, items)
@@ -157,7 +160,10 @@ async def _client_view(
 
 
 async def _fitting(request: Request, selection: Selection, items: Sequence[CachedEvent]) -> list[CachedEvent]:
-    """The items as seen by who selects by fields of a custom resource's version. Raises ApiError."""
+    """Filter events by a custom resource's selectable fields in the requested version.
+
+    Objects that start or stop matching become ADDED or DELETED. Raises ApiError if a conversion webhook fails.
+    """
     states: list[tuple[Entry | None, Entry | None]] = []
     for item in items:
         old = item.change.old if item.change is not None and item.type is not EventType.ADDED else None
@@ -175,7 +181,7 @@ async def _fitting(request: Request, selection: Selection, items: Sequence[Cache
 
 
 def _next_bookmark(now: float, ends: float) -> float:
-    """A minute on; the last one shortly before the end."""
+    """Return the time of the next bookmark: in a minute, or shortly before the watch ends if that is sooner."""
     before_end = ends - BOOKMARK_BEFORE_END_S
     return min(now + BOOKMARK_EVERY_S, before_end) if before_end > now + 0.5 else ends + 1.0
 
@@ -185,13 +191,16 @@ def _revision(item: CachedEvent) -> int:
 
 
 def _safe_revision(context: Context, watcher: Watcher, last: int) -> int:
-    """The caches' revision, unless events wait that this watcher has not sent, or it has one of which others are
-    still to come to the caches."""
+    """Return the revision that a bookmark can safely report.
+
+    This is the caches' revision, or `last` if events are still unsent or the caches have not yet completed that
+    revision.
+    """
     return last if watcher.pending else max(last, context.feeder.revision)
 
 
 def line(request: Request, item: WatchItem) -> tuple[EventType, JsonObject, bytes]:
-    """(type, object, its JSON) in the version that the request asked for."""
+    """Return an event's type, its object and the object's JSON, in the requested version."""
     import orjson
 
     if item.bookmark is not None:

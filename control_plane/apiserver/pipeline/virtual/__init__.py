@@ -1,1 +1,1 @@
-"""Kinds that are answered and never stored: reviews of access and tokens, component statuses."""
+"""Virtual resources, which are computed and never stored: access reviews, token reviews and ComponentStatuses."""

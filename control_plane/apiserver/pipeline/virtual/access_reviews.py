@@ -1,4 +1,4 @@
-"""The access reviews: may somebody do something, and what may I do (pkg/registry/authorization)."""
+"""The authorization.k8s.io reviews, which report what a user is allowed to do (pkg/registry/authorization)."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ class AccessReviews:
         self._rbac = rbac
 
     async def subject(self, request: Request, review: JsonObject) -> JsonObject:
-        """SubjectAccessReview: about anybody. LocalSubjectAccessReview: within one namespace. Raises ApiError 422."""
+        """Evaluate a SubjectAccessReview or LocalSubjectAccessReview. Raises ApiError 422 if it is invalid."""
         spec = review.get("spec") or {}
         extra = {key: tuple(values or ()) for key, values in (spec.get("extra") or {}).items()}
         user = User(spec.get("user", ""), tuple(spec.get("groups") or ()), spec.get("uid", ""), extra)
         return await self._review(request, review, user)
 
     async def own(self, request: Request, review: JsonObject) -> JsonObject:
-        """SelfSubjectAccessReview: about the caller. Raises ApiError 422."""
+        """Evaluate a SelfSubjectAccessReview for the caller. Raises ApiError 422 if it is invalid."""
         return await self._review(request, review, request.user)
 
     async def _review(self, request: Request, review: JsonObject, user: User) -> JsonObject:
@@ -41,7 +41,7 @@ class AccessReviews:
         return {**review, "status": status}
 
     async def rules(self, request: Request, review: JsonObject) -> JsonObject:
-        """SelfSubjectRulesReview: the caller's rules in a namespace."""
+        """Evaluate a SelfSubjectRulesReview, which lists the caller's RBAC rules in a namespace."""
         namespace = (review.get("spec") or {}).get("namespace", "")
         if not namespace:
             raise errors.bad_request("no namespace on request")
@@ -57,7 +57,10 @@ class AccessReviews:
 
 
 def _question(request: Request, review: JsonObject, user: User) -> tuple[JsonObject, Action, str]:
-    """(the review as it is answered, what it asks, what of that could not be made sense of). Raises ApiError 422."""
+    """Return the normalized review, the action to authorize, and any selector errors for evaluationError.
+
+    Raises ApiError 422 if the review is invalid.
+    """
     kind = request.served.kind
     metadata = {key: value for key, value in (review.get("metadata") or {}).items() if key != "namespace"}
     if kind.namespaced:

@@ -1,7 +1,7 @@
-"""What ComponentStatuses say: whether the scheduler, the controller manager and the store's members do their work.
+"""Compute ComponentStatuses: the health of the scheduler, the controller manager and the etcd members.
 
-Upstream asks the health ports of one machine; here a leader that renews its Lease is healthy, wherever it runs.
-Upstream: `pkg/registry/core/componentstatus`.
+Upstream (`pkg/registry/core/componentstatus`) probes the health ports of one machine. Here a component is healthy if
+its leader renews its Lease, wherever it runs.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
 
 LEADERS: Final = {"controller-manager": "kube-controller-manager", "scheduler": "kube-scheduler"}
-"""Components with the names of their Leases in kube-system."""
+"""The name of each component's Lease in kube-system."""
 
 
 class ComponentStatuses:
@@ -33,7 +33,7 @@ class ComponentStatuses:
         self._members = members
 
     async def read(self, request: Request) -> ObjectAnswer | ListAnswer:
-        """Raises ApiError 400, 404."""
+        """Get or list ComponentStatuses. Raises ApiError 400 for a bad selector, or 404 for an unknown name."""
         selection = selections.parse(request)
         found = [entry for entry in await self._all() if selection.match is None or selection.match(entry.obj)]
         if request.verb == "list":
@@ -50,7 +50,7 @@ class ComponentStatuses:
         return [_entry(name, fault) for name, fault in faults.items()]
 
     def _fault_of_leader(self, name: str) -> str:
-        """Why a component does not work; empty when it does."""
+        """Return why the component with this Lease is unhealthy, or "" if it is healthy."""
         entry = self._resources.require("coordination.k8s.io", "leases").cache.get(f"kube-system/{name}")
         spec = meta.spec(entry.obj) if entry is not None else {}
         if not spec.get("holderIdentity") or not spec.get("renewTime"):

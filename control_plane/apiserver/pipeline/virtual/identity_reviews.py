@@ -1,4 +1,4 @@
-"""Who am I (SelfSubjectReview), and who is the bearer of this token (TokenReview)."""
+"""SelfSubjectReview, which reports the caller's identity, and TokenReview, which authenticates a bearer token."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class IdentityReviews:
         return {**review, "metadata": metadata, "status": {"userInfo": user_info(request.user)}}
 
     async def token(self, request: Request, review: JsonObject) -> JsonObject:
-        """Raises ApiError 400 without a token."""
+        """Evaluate a TokenReview. Raises ApiError 400 if it contains no token."""
         spec = review.get("spec") or {}
         token = spec.get("token", "")
         if not token:

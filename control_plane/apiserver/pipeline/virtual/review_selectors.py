@@ -1,4 +1,4 @@
-"""The selectors of an access review: they narrow a list or watch, and some may only have a narrowed one.
+"""Validate and parse the selectors of an access review, since some users may list or watch only with a selector.
 
 Upstream: `pkg/apis/authorization/validation` and `pkg/registry/authorization/util`.
 """
@@ -18,7 +18,7 @@ _WITHOUT_VALUES: Final = ("Exists", "DoesNotExist")
 
 
 def validate(attributes: JsonObject) -> list[FieldError]:
-    """What is wrong with the selectors of `resourceAttributes`."""
+    """Return the errors in the selectors of `resourceAttributes`."""
     found: list[FieldError] = []
     for name in ("fieldSelector", "labelSelector"):
         selector, path = attributes.get(name), f"{PATH}.{name}"
@@ -48,8 +48,10 @@ def _check(requirement: JsonObject, path: str) -> list[FieldError]:
 
 
 def read(attributes: JsonObject) -> tuple[str, str]:
-    """(the field selector as authorisers read it, what could not be made sense of). To leave a part out only makes
-    the question wider."""
+    """Return the field selector to pass to the authorizers, and a message about any parts that were ignored.
+
+    Ignoring a part is safe, because it only broadens the access being checked.
+    """
     fields, field_fault = _fields(attributes.get("fieldSelector") or {})
     faults = {"fieldSelector": field_fault, "labelSelector": _label_fault(attributes.get("labelSelector") or {})}
     problems = [f"{PATH}.{name} {fault} due to parse error" for name, fault in faults.items() if fault]
@@ -72,7 +74,7 @@ def _fields(selector: JsonObject) -> tuple[str, str]:
 
 
 def _label_fault(selector: JsonObject) -> str:
-    """No authoriser reads labels; who asks hears all the same what is wrong with them."""
+    """Describe how much of a label selector is invalid. This is reported, though authorizers never see it."""
     if raw := selector.get("rawSelector"):
         try:
             selectors.parse(raw)

@@ -1,4 +1,4 @@
-"""Which handler answers which virtual kind."""
+"""Dispatch requests for virtual resources to their handlers."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from argosy.objects import errors
 from argosy.objects.types import JsonObject
 
 Handler = Callable[[Request, JsonObject], Awaitable[JsonObject]]
-"""(request, checked body) to the answer."""
+"""A function from a request and its decoded body to the response object."""
 Reader = Callable[[Request], Awaitable[ObjectAnswer | ListAnswer]]
 
 
@@ -21,19 +21,19 @@ class VirtualKinds:
     def __init__(
         self, schemas: Schemas, handlers: Mapping[str, Handler], readers: Mapping[str, Reader] | None = None
     ) -> None:
-        """`handlers` answer what is created, `readers` what is got and listed."""
+        """Register handlers by kind. `handlers` serve create, and `readers` serve get and list."""
         self._schemas = schemas
         self._handlers = dict(handlers)
         self._readers = dict(readers or {})
 
     async def call(self, request: Request) -> ObjectAnswer | ListAnswer:
-        """Raises ApiError."""
+        """Serve a get, list or create of a virtual resource. Raises ApiError if it fails."""
         if request.verb in ("get", "list"):
             return await self._readers[request.served.kind.kind](request)
         return await self._create(request)
 
     async def _create(self, request: Request) -> ObjectAnswer:
-        """Raises ApiError."""
+        """Decode the body and pass it to the kind's handler. Raises ApiError 501 if there is none."""
         kind = request.served.kind
         handler = self._handlers.get(kind.kind)
         if handler is None:

@@ -1,6 +1,6 @@
-"""Certificate requests carry the identity of who makes them, and are approved and signed by who may.
+"""Admission for CertificateSigningRequests: record the requester, and authorize approval and signing.
 
-Rules: plugin/pkg/admission/certificates, pkg/registry/certificates.
+Upstream: plugin/pkg/admission/certificates and pkg/registry/certificates.
 """
 
 from __future__ import annotations
@@ -23,9 +23,9 @@ CLIENT_SIGNER: Final = "kubernetes.io/kube-apiserver-client"
 
 
 class CertificateRequests(Plugin):
-    """The requester's identity is the server's to write, and nobody asks to be a master.
+    """The plugin that sets a CSR's requester and rejects client certificate requests for system:masters.
 
-    Approving and signing need permission for the signer.
+    Approving and signing require a permission for the signer.
     """
 
     name = "CertificateApproval"
@@ -73,7 +73,7 @@ class CertificateRequests(Plugin):
 
 
 def _signer_fields(obj: JsonObject) -> tuple[object, object]:
-    """What only a signer says of a request."""
+    """Return the status fields that only a signer may change."""
     status = meta.status(obj)
     return status.get("certificate") or "", status.get("conditions") or []
 
@@ -85,14 +85,14 @@ def _organizations(request: str) -> list[str]:
 
 
 def common_names(request: str) -> list[str]:
-    """In whose name a base64 PEM request is made."""
+    """Return the common names in the subject of a base64-encoded PEM CSR."""
     from cryptography.x509.oid import NameOID
 
     return _subject(request, NameOID.COMMON_NAME)
 
 
 def _subject(request: str, attribute: ObjectIdentifier) -> list[str]:
-    """Nothing of what is no request, which validation says better."""
+    """Return the values of a subject attribute, or [] for a malformed CSR, which validation reports instead."""
     from cryptography import x509
 
     try:

@@ -1,7 +1,7 @@
-"""The rules of CustomResourceDefinitions that need compiling: schemas, defaults, CEL; as an admission plug-in.
+"""The admission plugin for the CRD validation that needs compiling: schemas, defaults and CEL rules.
 
-Also decodes the schemas that stand where upstream's types are unions (`items`, `additionalProperties`…), which the
-catalogue's schema of this kind says nothing about.
+It also decodes the nested schemas in fields that are union types upstream (`items`, `additionalProperties` and
+others), which the catalog's schema for CRDs does not describe.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ class CustomResourceDefinitions(Plugin):
         self._schemas = schemas
 
     async def mutate(self, attributes: Attributes) -> None:
-        """Raises ApiError 400 for a schema that cannot be decoded."""
+        """Decode the CRD's nested schemas. Raises ApiError 400 if one is malformed."""
         if attributes.obj is None or not _concerned(attributes):
             return
         versions = meta.spec(attributes.obj).get("versions") or ()
@@ -51,7 +51,7 @@ class CustomResourceDefinitions(Plugin):
                 _decode_nested(schema, check, 0)
 
     async def validate(self, attributes: Attributes) -> None:
-        """Raises ApiError 422."""
+        """Validate the CRD's approval annotation and changed versions. Raises ApiError 422 if they are invalid."""
         if attributes.obj is None or attributes.operation is Operation.DELETE or not _concerned(attributes):
             return
         crd, old = attributes.obj, attributes.old
@@ -80,7 +80,7 @@ def _concerned(attributes: Attributes) -> bool:
 
 
 def _approval(crd: JsonObject) -> list[FieldError]:
-    """Kubernetes' own groups are guarded (KEP-1111)."""
+    """Validate the approval annotation that CRDs in Kubernetes' own API groups need (KEP-1111)."""
     group = str(meta.spec(crd).get("group", ""))
     if not is_protected(group):
         return []
@@ -102,7 +102,7 @@ def _approval(crd: JsonObject) -> list[FieldError]:
 
 
 def _decode_nested(schema: dict[str, Any], check: Check, depth: int) -> None:
-    """What the decoder of the whole object left alone, in place; the depth of bodies bounds it."""
+    """Decode in place the nested schemas that the object's decoder skipped. The body depth limit bounds this."""
     for name in ("items", "additionalProperties", "additionalItems", "dependencies"):
         for nested in _schemas_of(schema.get(name), name):
             found = check(nested)
@@ -124,7 +124,7 @@ def _schemas_of(value: Any, name: str) -> list[dict[str, Any]]:
 
 
 def _formats_in(crd: JsonObject) -> dict[str, None]:
-    """Those that are not recognized, each once."""
+    """Return the distinct unrecognized `format` values in the CRD's schemas."""
     schemas = (
         (version.get("schema") or {}).get("openAPIV3Schema") for version in meta.spec(crd).get("versions") or ()
     )

@@ -1,4 +1,4 @@
-"""DefaultIngressClass: an Ingress without a class gets the one that is marked as the default (KEP-1453)."""
+"""The DefaultIngressClass plugin, which assigns the default IngressClass to an Ingress without one (KEP-1453)."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class DefaultIngressClass(Plugin):
             entry.obj for entry in self._classes.entries() if meta.annotations(entry.obj).get(DEFAULT_CLASS) == "true"
         ]
         if marked:
-            # The newest of several, and the first by name among equally old ones, as upstream since 1.26.
+            # As upstream does since 1.26, choose the newest default and break ties by name.
             marked.sort(key=meta.name)
             newest = max(str(meta.metadata(item).get("creationTimestamp")) for item in marked)
             chosen = next(item for item in marked if meta.metadata(item).get("creationTimestamp") == newest)

@@ -1,4 +1,4 @@
-"""DefaultTolerationSeconds: pods stay a while on a node that is lost, unless they say otherwise."""
+"""The DefaultTolerationSeconds plugin, which lets pods tolerate not-ready and unreachable nodes for a while."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ class DefaultTolerations(Plugin):
         self._seconds = {NOT_READY: not_ready_s, UNREACHABLE: unreachable_s}
 
     async def mutate(self, attributes: Attributes) -> None:
-        """On updates too: who replaces the list may leave out what it did not write."""
+        """Add the missing tolerations. Updates need this too, since a client may replace the list without them."""
         if attributes.operation is Operation.DELETE or not attributes.is_for("", "pods"):
             return
         assert attributes.obj is not None

@@ -1,8 +1,8 @@
-"""Device classes, claims and slices: expressions must compile and be cheap, taints get their time; admin access and a
-claim's status are guarded.
+"""Admission for DRA objects: DeviceClasses, ResourceClaims, their templates, and ResourceSlices.
 
-Upstream: pkg/apis/resource (validation, defaults), pkg/registry/resource/utils.go and
-k8s.io/dynamic-resource-allocation `cel`.
+It checks that CEL selectors compile and stay within the cost limit, sets `timeAdded` on device taints, and authorizes
+admin access and changes to a claim's status. Upstream: pkg/apis/resource (validation, defaults),
+pkg/registry/resource/utils.go and k8s.io/dynamic-resource-allocation `cel`.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ _PROPERTIES: Final = {
     "type": "object",
     "additionalProperties": {"type": "object", "additionalProperties": {"x-kubernetes-int-or-string": True}},
 }
-"""By the domains of their names."""
+"""The schema of a device's attributes or capacity, keyed by domain and then by name."""
 _DEVICE: Final = {
     "type": "object",
     "properties": {
@@ -64,7 +64,7 @@ _SIZES: Final = DataType(
         "allowMultipleAllocations": DataType("bool"),
     },
 )
-"""The most that a device can have."""
+"""The maximum sizes of a device's fields, for cost estimation."""
 
 
 class Devices(FieldRules):
@@ -87,7 +87,7 @@ class Devices(FieldRules):
                     taint["timeAdded"] = now
 
     async def faults(self, attributes: Attributes) -> list[FieldError]:
-        """Of expressions that are new, and of admin access where nobody may have it."""
+        """Return errors for invalid new selectors, forbidden admin access and unauthorized status changes."""
         obj, old, plural = attributes.obj, attributes.old, attributes.kind.plural
         if obj is None or plural == SLICES:
             return []
@@ -98,7 +98,7 @@ class Devices(FieldRules):
                 self._authorization.decide, action_of(attributes.request), obj, old or {}
             )
         if plural == CLAIMS and old is not None:
-            return []  # what they ask for never changes
+            return []  # A claim's spec is immutable.
         before = {text for _, text in resource_claim_spec.selectors_of(old or {})}
         found = [
             fault
@@ -134,7 +134,10 @@ class Devices(FieldRules):
     async def _admin_access(
         self, attributes: Attributes, items: Sequence[JsonObject], path: str, old: JsonObject | None = None
     ) -> list[FieldError]:
-        """To devices that others use: only where the namespace allows it. Raises ApiError 404."""
+        """Return an error if admin access is newly requested in a namespace that is not labelled to allow it.
+
+        Admin access covers devices that other claims are using. Raises ApiError 404 if the namespace does not exist.
+        """
         index = next((index for index, item in enumerate(items) if item.get("adminAccess")), None)
         if index is None or any(item.get("adminAccess") for item in resource_claim_spec.results_of(old or {})):
             return []

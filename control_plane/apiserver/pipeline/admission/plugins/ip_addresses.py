@@ -1,4 +1,4 @@
-"""The IPAddress of a clusterIP goes with its Service, and not before: else the address could be given out twice."""
+"""Protect the IPAddress of a clusterIP from deletion while its Service exists, so that it is not allocated twice."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ class ServiceAddresses(Plugin):
         self._store = store
 
     async def validate(self, attributes: Attributes) -> None:
-        """Raises ApiError 403."""
+        """Reject with ApiError 403 the deletion of an IPAddress that its Service still uses."""
         plural = ip_address.IP_ADDRESS.plural
         if attributes.operation is not Operation.DELETE or not attributes.is_for(ip_address.GROUP, plural):
             return

@@ -1,7 +1,7 @@
-"""LimitRanger: a namespace's LimitRanges give containers defaults and hold them, pods and claims within bounds.
+"""The LimitRanger plugin, which defaults container resources and enforces bounds on containers, pods and PVCs.
 
-Rules: plugin/pkg/admission/limitranger. Several ranges in a namespace all hold; defaults come from the first that
-has them.
+All LimitRanges in a namespace apply, and each default comes from the first one that defines it. Upstream:
+plugin/pkg/admission/limitranger.
 """
 
 from __future__ import annotations
@@ -75,7 +75,7 @@ class LimitRanger(Plugin):
 
 
 def _fill(container: JsonObject, item: JsonObject, field: str) -> list[str]:
-    """Absent limits and requests from the range's defaults, in place; what was set."""
+    """Set the container's missing requests and limits from the defaults, and return a description of each change."""
     resources = container.setdefault("resources", {})
     notes: list[str] = []
     for name, part in (("requests", "defaultRequest"), ("limits", "default")):
@@ -90,12 +90,12 @@ def _fill(container: JsonObject, item: JsonObject, field: str) -> list[str]:
 
 
 def _total(pod: JsonObject, part: str) -> dict[str, str]:
-    """At the pod's peak."""
+    """Return the pod's total requests or limits at its peak usage."""
     return {key: str(value) for key, value in quota.pod_total(pod, part).items()}
 
 
 def _bounds(item: JsonObject, kind: str, requests: Mapping[str, str], limits: Mapping[str, str]) -> list[str]:
-    """The complaints of one range about one container, pod or claim."""
+    """Return the violations of one LimitRange item by a container, pod or PVC."""
     found: list[str] = []
     for key, least in (item.get("min") or {}).items():
         rule = f"minimum {key} usage per {kind} is {least}"

@@ -1,6 +1,7 @@
-"""NamespaceLifecycle: nothing new in a namespace that is missing or going, and the system's own stay.
+"""The NamespaceLifecycle plugin, which rejects creates in missing or terminating namespaces.
 
-Rules: k8s.io/apiserver `plugin/pkg/admission/namespace/lifecycle`.
+It also protects the system namespaces from deletion. Upstream: k8s.io/apiserver
+`pkg/admission/plugin/namespace/lifecycle`.
 """
 
 from __future__ import annotations
@@ -42,7 +43,7 @@ class NamespaceLifecycle(Plugin):
             raise errors.forbidden("", "namespaces", attributes.request.name, "this namespace may not be deleted")
 
     async def _find(self, name: str) -> JsonObject | None:
-        """From the cache; what it does not have is looked up, it may be new."""
+        """Return the Namespace from the cache, falling back to etcd in case it was just created."""
         entry = self._namespaces.cache.get(name)
         if entry is not None:
             return entry.obj

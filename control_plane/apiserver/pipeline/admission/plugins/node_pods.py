@@ -1,6 +1,6 @@
-"""What a node may do to pods: make mirrors of its static ones, tell how its own are, and take them away.
+"""The NodeRestriction rules for pods: a node may create mirror pods, and report on, delete or evict its own pods.
 
-Rules: plugin/pkg/admission/noderestriction.
+Upstream: plugin/pkg/admission/noderestriction.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ class NodePods:
         self._nodes = resources.require("", "nodes").cache
 
     def check(self, node: str, attributes: Attributes) -> None:
-        """Raises ApiError 403, 404."""
+        """Check a node's write to a pod. Raises ApiError 403 if forbidden, or 404 if the pod or Node is missing."""
         subresource, operation = attributes.subresource, attributes.operation
         if subresource == "status":
             self._status(node, attributes)
@@ -58,7 +58,7 @@ class NodePods:
             raise attributes.forbidden(f'node "{node}" can not create pods that reference {found}')
 
     def _owner(self, node: str, attributes: Attributes, owners: list[JsonObject]) -> None:
-        """So that mirrors go with their Node, and with nothing else."""
+        """Require the Node as a mirror pod's only owner, so that the pod is garbage collected with it alone."""
         if len(owners) > 1:
             raise attributes.forbidden(
                 f'node "{node}" can only create pods with a single owner reference set to itself'

@@ -1,7 +1,8 @@
-"""What node agents may write, and the taint of new nodes.
+"""The NodeRestriction and TaintNodesByCondition admission plugins.
 
-NodeRestriction follows plugin/pkg/admission/noderestriction: a kubelet changes its own Node and the pods bound to
-it, and nothing that would let it attract other pods. NodeTaint is TaintNodesByCondition: a new node is not ready.
+NodeRestriction (plugin/pkg/admission/noderestriction) limits a kubelet to its own Node and the pods bound to it, and
+forbids changes that could attract other pods. NodeTaint implements TaintNodesByCondition, which taints new nodes as
+not ready.
 """
 
 from __future__ import annotations
@@ -68,7 +69,7 @@ class NodeRestriction(Plugin):
             ("resource.k8s.io", "resourceslices"): _check_devices,
             ("certificates.k8s.io", "certificatesigningrequests"): _check_certificate,
         }
-        """Tokens are not here: who asks for one changes nothing (`subresources/token.py`)."""
+        """The checks by resource. Token requests modify no object and are checked in `subresources/token.py`."""
 
     async def validate(self, attributes: Attributes) -> None:
         if not is_node(attributes.user) or attributes.operation is Operation.CONNECT:
@@ -89,7 +90,7 @@ def _check_node(node: str, attributes: Attributes) -> None:
     if attributes.operation is Operation.CREATE:
         if source is not None:
             raise attributes.forbidden(f'node "{node}" is not allowed to create pods with a non-nil configSource')
-        # Upstream allows it; but here nodes have objects of their own, whose deletion would take the Node along.
+        # Upstream allows this. In Argosy a node can delete some objects, which would cascade to a Node they own.
         if _owners(new):
             raise attributes.forbidden(f'node "{node}" is not allowed to set ownerReferences')
         forbidden = [key for key in meta.labels(new) if not _may_label(key)]
@@ -102,7 +103,8 @@ def _check_node(node: str, attributes: Attributes) -> None:
             raise attributes.forbidden(detail)
         if (meta.spec(new).get("taints") or []) != (meta.spec(old).get("taints") or []):
             raise attributes.forbidden(f'node "{node}" is not allowed to modify taints')
-        # With an owner that is gone it would be collected, and could register without taints and labels.
+        # With a nonexistent owner the Node would be garbage collected and could register without its taints and
+        # labels.
         if _owners(new) != _owners(old):
             raise attributes.forbidden(f'node "{node}" is not allowed to modify ownerReferences')
         forbidden = [key for key in _changed_labels(meta.labels(old), meta.labels(new)) if not _may_label(key)]
@@ -126,7 +128,7 @@ def _check_drivers(node: str, attributes: Attributes) -> None:
 
 def _check_devices(node: str, attributes: Attributes) -> None:
     if attributes.operation is Operation.UPDATE:
-        return  # Whose it is cannot change, and the authoriser has looked at that.
+        return  # nodeName is immutable, and the Node authorizer has already checked it.
     verb = "create" if attributes.operation is Operation.CREATE else "delete"
     if meta.spec(attributes.obj or attributes.old or {}).get("nodeName") != node:
         detail = f"can only {verb} ResourceSlice with the same NodeName as the requesting node"
@@ -150,7 +152,7 @@ def _changed_labels(old: JsonObject, new: JsonObject) -> list[str]:
 
 
 def _may_label(key: str) -> bool:
-    """Labels of Kubernetes' own domains are not a kubelet's to set, but for its own."""
+    """Return whether a kubelet may set a label. In kubernetes.io and k8s.io, only kubelet labels are allowed."""
     domain = key.partition("/")[0] if "/" in key else ""
     if domain == "node-restriction.kubernetes.io" or domain.endswith(".node-restriction.kubernetes.io"):
         return False

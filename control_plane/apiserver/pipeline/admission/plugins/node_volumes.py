@@ -1,6 +1,6 @@
-"""What a node may do to volumes: make and remove those on its own disk, and tell how large a claim has become.
+"""The NodeRestriction rules for volumes: a node may manage PVs on its own disk and report a PVC's new size.
 
-The first is the business of `node_agent/volumes/local_path.py`, the second is plugin/pkg/admission/noderestriction.
+The PV rules exist for `node_agent/volumes/local_path.py`. The PVC rules follow plugin/pkg/admission/noderestriction.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ class NodeVolumes:
         self._classes = resources.require("storage.k8s.io", "storageclasses").cache
 
     def check_claim(self, node: str, attributes: Attributes) -> None:
-        """Raises ApiError 403."""
+        """Raise ApiError 403 unless the node changes only the resize fields of the PVC's status."""
         if attributes.subresource != "status":
             raise attributes.forbidden("may only update PVC status")
         if attributes.operation is not Operation.UPDATE:
@@ -31,7 +31,7 @@ class NodeVolumes:
             raise attributes.forbidden(detail)
 
     def check_volume(self, node: str, attributes: Attributes) -> None:
-        """A node makes volumes on its own disk, for claims that the scheduler sent there, and takes them away."""
+        """Let a node create local PVs for PVCs scheduled to it, remove their finalizers and delete them."""
         new, old = attributes.obj or {}, attributes.old or {}
         if attributes.operation is Operation.CREATE:
             problem = self._wrong_volume(node, new)
@@ -72,7 +72,7 @@ def _only_fewer_finalizers(new: JsonObject, old: JsonObject) -> bool:
 
 
 def _but_for_status(claim: JsonObject) -> JsonObject:
-    """A claim without what a node says of it, and without what follows from saying it."""
+    """Return the PVC without the status fields that a node may set and the metadata that any write changes."""
     metadata = {
         key: value
         for key, value in meta.metadata(claim).items()

@@ -1,7 +1,8 @@
-"""Who may change an object's owners: only who may delete the object, and hold an owner's deletion up only who may set
-finalizers on that. Runs on request (`--enable-admission-plugins`), as upstream.
+"""The OwnerReferencesPermissionEnforcement plugin, which authorizes changes to ownerReferences.
 
-Rules: plugin/pkg/admission/gc.
+Changing an object's owners requires permission to delete it, and setting blockOwnerDeletion requires permission to
+update the owner's finalizers. As upstream (plugin/pkg/admission/gc), it runs only if `--enable-admission-plugins`
+lists it.
 """
 
 from __future__ import annotations

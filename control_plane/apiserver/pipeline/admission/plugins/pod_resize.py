@@ -1,4 +1,7 @@
-"""PodResizeValidator: no bound pod is resized beyond what its node has (plugin/pkg/admission/podresize)."""
+"""The PodResizeValidator plugin, which rejects resizing a pod beyond its node's allocatable resources.
+
+Upstream: plugin/pkg/admission/podresize.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ from argosy.scheduling import resources as amounts
 
 OS_LABEL: Final = "kubernetes.io/os"
 NODE_CAPACITY: Final = "NodeCapacity"
-"""The cause by which clients (VPA) know that asking again is no use."""
+"""The status cause from which clients such as the VPA learn that retrying will not help."""
 UNSUPPORTED_PLATFORM: Final = "UnsupportedPlatform"
 
 
@@ -24,7 +27,7 @@ class PodResizeValidator(Plugin):
         self._nodes = resources.require("", "nodes").cache
 
     async def validate(self, attributes: Attributes) -> None:
-        """Raises ApiError 403."""
+        """Reject a resize with ApiError 403 if the pod's node is missing, too small or not running Linux."""
         if attributes.operation is not Operation.UPDATE or not attributes.is_for("", "pods", "resize"):
             return
         pod, old = attributes.obj or {}, attributes.old or {}

@@ -1,6 +1,6 @@
-"""PodTopologyLabels: pods bear their node's zone and region, for the downward API (KEP-4742).
+"""The PodTopologyLabels plugin, which copies a node's zone and region labels to its pods for the downward API.
 
-Rules: plugin/pkg/admission/podtopologylabels, on by default since 1.35.
+Upstream: KEP-4742 and plugin/pkg/admission/podtopologylabels, enabled by default since 1.35.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ class PodTopologyLabels(Plugin):
         self._nodes = resources.require("", "nodes").cache
 
     async def mutate(self, attributes: Attributes) -> None:
-        """Of pods that are created on a node, and of bindings, which give their labels to the pod."""
+        """Label a pod that is created with a nodeName, or a Binding, whose labels are then copied to the pod."""
         obj = attributes.obj
         if obj is None or attributes.operation is not Operation.CREATE:
             return

@@ -1,4 +1,7 @@
-"""Priority: a pod's class becomes a number; there is at most one default class (plugin/pkg/admission/priority)."""
+"""The Priority plugin, which resolves a pod's PriorityClass to a number and allows only one default class.
+
+Upstream: plugin/pkg/admission/priority.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""Nobody gives away what they do not have: who changes roles and bindings must hold all that these give.
+"""Prevent privilege escalation: a user who writes a role or binding must hold every permission that it grants.
 
-Rules: pkg/registry/rbac (escalation_check.go).
+Upstream: pkg/registry/rbac (escalation_check.go).
 """
 
 from __future__ import annotations
@@ -21,9 +21,9 @@ _BINDINGS: Final = ("rolebindings", "clusterrolebindings")
 
 
 class EscalationCheck(Plugin):
-    """Whoever changes a role or a binding in any way must hold all that it gives, or may `escalate` or `bind`.
+    """The plugin that requires the granted permissions, or `escalate` or `bind`, to change a role or binding.
 
-    Labels count as rules do, for they say which roles gather this one's.
+    Label changes are checked too, because labels determine which ClusterRoles aggregate a role's rules.
     """
 
     name = "RBACEscalation"
@@ -49,7 +49,7 @@ class EscalationCheck(Plugin):
         if self._may(attributes, "escalate", attributes.kind.plural, attributes.request.name):
             return
         self._check(attributes, obj.get("rules") or ())
-        # An aggregation can gather anything, and keeps a role from being narrowed.
+        # An aggregationRule can collect any permission, and it keeps a role from being narrowed.
         if (obj.get("aggregationRule") or old.get("aggregationRule")) and self._missing(attributes, EVERYTHING):
             raise attributes.forbidden("must have cluster-admin privileges to use the aggregationRule")
 
@@ -83,11 +83,11 @@ class EscalationCheck(Plugin):
 
 
 _COLLECTION: Final = ("ownerReferences", "finalizers", "managedFields", "resourceVersion")
-"""What the garbage collector changes, which holds no rules, and what follows from any change."""
+"""Exempt metadata: what the garbage collector edits without holding the rules, and what every write changes."""
 
 
 def _matters(obj: JsonObject) -> JsonObject:
-    """A role or binding without what may be changed by everybody who may write it (`IsOnlyMutatingGCFields`)."""
+    """Return a role or binding without the fields that any writer may change (`IsOnlyMutatingGCFields`)."""
     metadata = {key: value for key, value in meta.metadata(obj).items() if value and key not in _COLLECTION}
     return {**{key: value for key, value in obj.items() if value}, "metadata": metadata}
 
@@ -106,7 +106,7 @@ def _go_list(values: Iterable[str]) -> str:
 
 
 def _compact(rules: Iterable[JsonObject]) -> list[str]:
-    """Rules that differ in their verbs only as one, in the order and form of upstream's `CompactString`."""
+    """Merge rules that differ only in their verbs, and format and sort them like upstream's `CompactString`."""
     joined: dict[tuple[str, ...], JsonObject] = {}
     for rule in rules:
         key = tuple(_go_list(rule.get(name) or ()) for _, name in _SHOWN[:-1])

@@ -1,8 +1,8 @@
-"""ResourceQuota: a namespace's quotas are charged for what is created, and refuse what is too much.
+"""The ResourceQuota plugin, which charges new usage to a namespace's quotas and rejects requests that exceed them.
 
-The charge is written to the quota's status at the revision that was judged, so that two requests, on one server or
-on two, cannot both have the last piece. What was charged and not created after all, or is deleted, the quota
-controller gives back. Rules and messages: k8s.io/apiserver `pkg/admission/plugin/resourcequota`.
+The charge is written to the quota's status only if its revision is still the one that was checked, so two requests
+cannot both take the last unit, even on different servers. The quota controller releases the usage of deleted objects
+and failed creates. Rules and messages follow k8s.io/apiserver `pkg/admission/plugin/resourcequota`.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from argosy.scheduling.devices.quota_usage import Lookups
 MAX_ATTEMPTS: Final = 64
 REMEMBERED: Final = 1000
 ON_UPDATE: Final = (("services", ""), ("persistentvolumeclaims", ""), ("pods", "resize"))
-"""Core resources, and subresources, by which an object may come to use more."""
+"""The core resources and subresources whose updates can increase usage."""
 
 
 class ResourceQuotaAdmission(Plugin):
@@ -42,10 +42,10 @@ class ResourceQuotaAdmission(Plugin):
         self._clock = clock
         self._locks: OrderedDict[str, asyncio.Lock] = OrderedDict()
         self._written: OrderedDict[str, Entry] = OrderedDict()
-        """Own writes, which the cache may not show yet."""
+        """This server's recent quota writes, which the cache may not reflect yet."""
 
     async def validate(self, attributes: Attributes) -> None:
-        """Raises ApiError 403, and 409 when others are always faster."""
+        """Check and charge the quotas. Raises ApiError 403 if one is exceeded, or 409 after too many conflicts."""
         if not attributes.kind.namespaced or attributes.kind.virtual or not _concerns(attributes):
             return
         entries = self._quotas.cache.select(attributes.namespace)
@@ -57,9 +57,9 @@ class ResourceQuotaAdmission(Plugin):
                 await self._charge(attributes, entry, wanted)
 
     def _charged(self, attributes: Attributes, entries: Iterable[Entry]) -> list[tuple[Entry, Usage]]:
-        """The quotas that count the object, each with what it then uses more of what that quota is about.
+        """Return the quotas that track the object, each with the change in the usage that it tracks.
 
-        To a quota whose scopes the object was not in before, all of it is new.
+        If the object newly matches a quota's scopes, its entire usage counts.
         """
         group, plural, now_s = attributes.kind.group, attributes.kind.plural, self._clock.now()
         obj, old = attributes.obj, attributes.old
@@ -78,7 +78,7 @@ class ResourceQuotaAdmission(Plugin):
         return found
 
     def _check(self, attributes: Attributes, quota: JsonObject, delta: Usage) -> None:
-        """What can be said without writing. Raises ApiError 403."""
+        """Check the request against a cached quota without writing. Raises ApiError 403 if it is rejected."""
         group, plural, obj = attributes.kind.group, attributes.kind.plural, attributes.obj
         assert obj is not None
         names = _quota_keys(quota, group, plural)
@@ -92,7 +92,10 @@ class ResourceQuotaAdmission(Plugin):
         self._judge(attributes, quota, delta)
 
     def _judge(self, attributes: Attributes, quota: JsonObject, delta: Usage) -> Usage:
-        """What is used then. Raises ApiError 403 when it is too much, but for what a status says has happened."""
+        """Return the usage after the charge. Raises ApiError 403 if that exceeds the quota.
+
+        Status updates are never rejected, because they report what has already happened.
+        """
         new, exceeded = quotas.charge(quota, delta)
         if exceeded and attributes.subresource != "status":
             asked, used, limited = (
@@ -104,14 +107,17 @@ class ResourceQuotaAdmission(Plugin):
         return new
 
     async def _charge(self, attributes: Attributes, entry: Entry, delta: Usage) -> None:
-        """Write what is used then, from the newest state on. Raises ApiError."""
+        """Write the new usage to the quota's status, retrying on conflicts with the latest version.
+
+        Raises ApiError 403 if the quota is now exceeded, or 409 after MAX_ATTEMPTS conflicts.
+        """
         short = entry.key
         async with self._lock(short):
             latest = self._written.get(short)
             current: Entry | None = latest if latest is not None and latest.revision > entry.revision else entry
             for _ in range(MAX_ATTEMPTS):
                 if current is None:
-                    # The quota was deleted meanwhile.
+                    # The quota was deleted in the meantime.
                     return
                 used = self._judge(attributes, current.obj, delta)
                 if attributes.is_dry_run:
@@ -125,7 +131,7 @@ class ResourceQuotaAdmission(Plugin):
         raise errors.conflict("", "resourcequotas", meta.name(entry.obj))
 
     async def _write(self, entry: Entry, used: Usage) -> Entry:
-        """Raises Changed."""
+        """Store the usage in the quota's status. Raises Changed if the quota was modified after `entry` was read."""
         old = entry.obj
         listed = {**(meta.status(old).get("used") or {}), **{name: str(value) for name, value in used.items()}}
         metadata = {key: value for key, value in old["metadata"].items() if key != "resourceVersion"}
@@ -141,7 +147,7 @@ class ResourceQuotaAdmission(Plugin):
             self._written.popitem(last=False)
 
     def _lock(self, short: str) -> asyncio.Lock:
-        """One writer at a time in this process: the others' attempts would only fail."""
+        """Return the lock that serializes this process's writes to a quota, which would otherwise conflict."""
         lock = self._locks.setdefault(short, asyncio.Lock())
         self._locks.move_to_end(short)
         if len(self._locks) > REMEMBERED:
@@ -164,7 +170,7 @@ def _lookups(resources: Resources) -> Lookups:
 
 
 def _concerns(attributes: Attributes) -> bool:
-    """Whether an object comes to use more, or to be counted by other quotas."""
+    """Return whether the request can increase the object's usage or change which quotas track it."""
     kind, obj, old = attributes.kind, attributes.obj, attributes.old
     if obj is None:
         return False
@@ -178,7 +184,7 @@ def _concerns(attributes: Attributes) -> bool:
 
 
 def _quota_keys(quota: JsonObject, group: str, plural: str) -> list[str]:
-    """The names in a quota's status that are about a resource."""
+    """Return the names in a quota's `status.hard` that track the given resource."""
     return [name for name in meta.status(quota).get("hard") or () if quotas.is_tracked(name, group, plural)]
 
 

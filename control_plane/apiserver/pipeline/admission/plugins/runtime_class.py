@@ -1,4 +1,4 @@
-"""RuntimeClass: a pod takes over the overhead and the scheduling of its class (KEP-688, KEP-894)."""
+"""The RuntimeClass plugin, which applies a class's overhead and scheduling rules to its pods (KEP-688, KEP-894)."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""ServiceAccount: every pod runs as one, and gets its token by a projected volume.
+"""The ServiceAccount plugin, which assigns each pod a ServiceAccount and mounts its token.
 
-Rules: plugin/pkg/admission/serviceaccount: the volume `kube-api-access-XXXXX` with a token of 3607 s, the root
-certificate and the namespace, mounted where the containers have nothing.
+As in plugin/pkg/admission/serviceaccount, the projected volume `kube-api-access-XXXXX` holds a token valid for 3607
+s, the root CA certificate and the namespace. It is mounted in each container that has no mount at that path.
 """
 
 from __future__ import annotations
@@ -23,10 +23,10 @@ from argosy.objects.types import JsonObject
 MOUNT_PATH: Final = "/var/run/secrets/kubernetes.io/serviceaccount"
 VOLUME_PREFIX: Final = "kube-api-access-"
 TOKEN_S: Final = 3607
-"""An hour and 7 s, by which upstream tells its own from users' hour-long ones."""
+"""One hour and 7 s. Upstream uses this odd value to distinguish injected tokens from users' one-hour tokens."""
 DEFAULT: Final = "default"
 MOUNTABLE_ONLY: Final = "kubernetes.io/enforce-mountable-secrets"
-"""Annotation of an account whose pods may have no secrets but those that it names."""
+"""The annotation that restricts a ServiceAccount's pods to the Secrets that the account lists."""
 
 
 class ServiceAccountAdmission(Plugin):
@@ -61,7 +61,7 @@ class ServiceAccountAdmission(Plugin):
             await offload.run(attributes.request.size, lambda: self._mount(spec))
 
     async def validate(self, attributes: Attributes) -> None:
-        """A pod has no secrets beyond those of its account, where that asks for it."""
+        """Enforce the ServiceAccount's list of mountable Secrets, if enabled, and the limits on mirror pods."""
         pod = attributes.obj or {}
         creates = attributes.operation is Operation.CREATE and attributes.is_for("", "pods")
         if not creates and not attributes.is_for("", "pods", "ephemeralcontainers"):
@@ -77,7 +77,7 @@ class ServiceAccountAdmission(Plugin):
             raise attributes.forbidden(fault)
 
     def _check_mirror(self, attributes: Attributes, pod: JsonObject) -> None:
-        """A mirror pod runs as nobody, so it may not have what an account has."""
+        """Reject a mirror pod that references a ServiceAccount or Secrets, since it runs without an account."""
         if meta.spec(pod).get("serviceAccountName"):
             raise attributes.forbidden("a mirror pod may not reference service accounts")
         if any(references(pod, "secrets")):
@@ -110,7 +110,10 @@ class ServiceAccountAdmission(Plugin):
 
 
 def _beyond(account: JsonObject, spec: JsonObject, creates: bool) -> Iterator[str]:
-    """The secrets that an account does not name. Those that are projected count for nothing, as upstream has it."""
+    """Yield an error for each Secret that the pod uses but its ServiceAccount does not list.
+
+    As in upstream, Secrets in projected volumes are not checked.
+    """
     mountable = {item.get("name") for item in account.get("secrets") or ()}
     reason = f"is not allowed because service account {meta.name(account)} does not reference that"
     if not creates:

@@ -1,6 +1,7 @@
-"""Claims get the default class; claims and volumes in use are protected; claims grow only where their class allows.
+"""Storage admission plugins: default a PVC's StorageClass, add in-use protection finalizers, and check expansion.
 
-Rules: plugin/pkg/admission/storage (storageclass/setdefault, storageobjectinuseprotection, persistentvolume/resize).
+Upstream: plugin/pkg/admission/storage (storageclass/setdefault, storageobjectinuseprotection,
+persistentvolume/resize).
 """
 
 from __future__ import annotations

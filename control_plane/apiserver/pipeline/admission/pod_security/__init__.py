@@ -1,1 +1,1 @@
-"""PodSecurity: namespaces say by labels which pods they take."""
+"""Pod Security admission, which applies the Pod Security Standards that a namespace's labels select."""

@@ -1,6 +1,6 @@
-"""The baseline standard: nothing by which a pod is known to get out of its container.
+"""The checks of the baseline Pod Security Standard, which prevents known ways to escape a container.
 
-Rules, their releases and messages: k8s.io/pod-security-admission `policy`.
+The checks, their versions and their messages follow k8s.io/pod-security-admission `policy`.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ SELINUX_TYPES: Final = {
     "container_kvm_t": 0,
     "container_engine_t": 31,
 }
-"""With the minor release since which each is allowed, as below."""
+"""The allowed SELinux types, each with the minor release that first allowed it. SYSCTLS has the same form."""
 SYSCTLS: Final = {
     "kernel.shm_rmid_forced": 0,
     "net.ipv4.ip_local_port_range": 0,
@@ -64,11 +64,11 @@ SYSCTLS: Final = {
     "net.ipv4.tcp_keepalive_probes": 29,
 }
 OWN_USERS_SINCE: Final = 35
-"""Since then what only root outside could abuse is allowed to pods with users of their own."""
+"""The minor release that relaxed some checks for pods in a user namespace, which are not root on the host."""
 
 
 def outside(profile: JsonObject | None, allowed: Collection[str]) -> list[str]:
-    """The type of a profile that is given and not allowed."""
+    """Return a list with the profile's type if the profile is set and its type is not allowed, otherwise []."""
     kind = "" if profile is None else str(profile.get("type") or "")
     return [] if profile is None or kind in allowed else [kind]
 
@@ -148,7 +148,7 @@ def privileged(pod: Candidate) -> Breach | None:
 
 
 def proc_mount(pod: Candidate) -> Breach | None:
-    """For everybody: what `restricted` asks for."""
+    """Check procMount without exempting pods in a user namespace, as the restricted standard requires."""
 
     def faults(container: JsonObject) -> list[str]:
         kind = context(container).get("procMount")

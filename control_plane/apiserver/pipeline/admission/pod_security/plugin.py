@@ -1,6 +1,6 @@
-"""PodSecurity as an admission plug-in: which requests are judged, and what is answered.
+"""The PodSecurity plugin, which checks pods, pod templates and namespace labels, and rejects, warns or audits.
 
-Rules: k8s.io/pod-security-admission `admission`. Nobody is exempt.
+Upstream: k8s.io/pod-security-admission `admission`. There are no exemptions.
 """
 
 from __future__ import annotations
@@ -32,11 +32,11 @@ TEMPLATES: Final = {
     ("batch", "cronjobs"): ("spec", "jobTemplate", "spec", "template"),
     ("batch", "jobs"): ("spec", "template"),
 }
-"""Where kinds keep the pods they will make."""
+"""The path to the pod template in each resource that has one."""
 CHANGING: Final = ("", "ephemeralcontainers", "resize")
-"""The subresources of pods by which their spec changes."""
+"""The pod subresources that can change the spec. The empty string is the pod itself."""
 MOST_PODS: Final = 3000
-"""So many are looked at when a namespace becomes stricter."""
+"""The maximum number of existing pods that are checked when a namespace's enforce level is tightened."""
 
 
 class PodSecurity(Plugin):
@@ -48,7 +48,7 @@ class PodSecurity(Plugin):
         self._pods = resources.require("", "pods").cache
 
     async def validate(self, attributes: Attributes) -> None:
-        """Raises ApiError 403 for a pod, 422 for labels of a namespace."""
+        """Apply the namespace's policy. Raises ApiError 403 for a violating pod, or 422 for invalid labels."""
         obj, kind = attributes.obj, attributes.kind
         if obj is None or attributes.operation not in (Operation.CREATE, Operation.UPDATE):
             return
@@ -95,7 +95,7 @@ class PodSecurity(Plugin):
                 attributes.request.warn(text)
 
     def _existing(self, namespace: str, standard: Standard) -> Iterator[str]:
-        """What there is to say of the pods that a stricter namespace has already."""
+        """Yield warnings about the existing pods that violate a namespace's new enforce level."""
         entries = self._pods.select(namespace)
         pods_by_reasons: defaultdict[str, list[str]] = defaultdict(list)
         for entry in entries[:MOST_PODS]:
@@ -130,7 +130,7 @@ def _join_names(names: list[str]) -> str:
 
 
 def _is_news(pod: JsonObject, old: JsonObject | None) -> bool:
-    """Whether containers are new or have another image: nothing else that counts can change."""
+    """Return whether the pod is new or its containers or images changed. Other checked fields are immutable."""
     return old is None or _images(pod) != _images(old)
 
 

@@ -1,4 +1,4 @@
-"""What the rules of pod security look at, and the words for who breaks one."""
+"""The view of a pod that Pod Security checks use, and helpers for wording their violations."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from argosy.objects.types import JsonObject
 
 @dataclass(frozen=True, slots=True)
 class Breach:
-    """A rule that a pod does not keep, in upstream's words."""
+    """A violated check, in upstream's wording."""
 
     reason: str
     detail: str
@@ -22,13 +22,13 @@ class Breach:
 
 @dataclass(frozen=True, slots=True)
 class Candidate:
-    """A pod, or the pod of a template, and the release whose rules are asked for."""
+    """A pod or pod template to check, and the policy version to apply."""
 
     annotations: Mapping[str, str]
     spec: JsonObject
     containers: Sequence[JsonObject]
     minor: int
-    """Of Kubernetes 1.minor."""
+    """The policy version, as the minor number of a Kubernetes 1.x release."""
 
     @classmethod
     def of(cls, pod: JsonObject, minor: int) -> Candidate:
@@ -43,12 +43,12 @@ class Candidate:
 
     @property
     def has_own_users(self) -> bool:
-        """Root inside is nobody outside."""
+        """Whether the pod runs in a user namespace, where root is unprivileged on the host."""
         return self.spec.get("hostUsers") is False
 
 
 Faults = Callable[[JsonObject], Iterable[str]]
-"""The forbidden values in a container, or in a security context."""
+"""A function that returns the forbidden values in a container or a security context."""
 
 
 def context(holder: JsonObject) -> JsonObject:
@@ -56,7 +56,7 @@ def context(holder: JsonObject) -> JsonObject:
 
 
 def in_containers(pod: Candidate, faults: Faults) -> tuple[list[str], list[str]]:
-    """The names of the containers that have faults, and the faults."""
+    """Return the names of the containers that have forbidden values, and those values sorted."""
     names: list[str] = []
     found: set[str] = set()
     for container in pod.containers:
@@ -68,7 +68,7 @@ def in_containers(pod: Candidate, faults: Faults) -> tuple[list[str], list[str]]
 
 
 def in_contexts(pod: Candidate, faults: Faults) -> tuple[str, list[str]]:
-    """Whose security context has faults ("pod and container "c""), and the faults."""
+    """Return a phrase naming the offending security contexts (`pod and container "c"`), and the forbidden values."""
     own = set(faults(context(pod.spec)))
     names, found = in_containers(pod, lambda container: faults(context(container)))
     who = ["pod"] if own else []
@@ -90,5 +90,5 @@ def pluralise(noun: str, names: Sequence[str]) -> str:
 
 
 def using(noun: str, names: Sequence[str]) -> str:
-    """containers "a", "b" use"""
+    """Return a phrase such as `containers "a", "b" use`."""
     return f"{pluralise(noun, names)} {'uses' if len(names) == 1 else 'use'}"

@@ -1,6 +1,6 @@
-"""The restricted standard: pods ask for as little as they can; it comes on top of the baseline.
+"""The checks of the restricted Pod Security Standard, which adds least-privilege requirements to the baseline.
 
-Rules, their releases and messages: k8s.io/pod-security-admission `policy`.
+The checks, their versions and their messages follow k8s.io/pod-security-admission `policy`.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ VOLUMES: Final = frozenset(
     }
 )
 WINDOWS_SINCE: Final = 25
-"""Since then pods of Windows need not set what Windows does not know."""
+"""From this minor release on, Windows pods need not set Linux-only fields."""
 
 
 def _knows_no_linux(pod: Candidate) -> bool:

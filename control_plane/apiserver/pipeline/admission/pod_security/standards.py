@@ -1,4 +1,4 @@
-"""Which standard a namespace holds its pods to, and what it makes of one."""
+"""Parse a namespace's Pod Security labels, and run the checks of a level and version against a pod."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ from argosy.objects.types import JsonObject
 
 PREFIX: Final = "pod-security.kubernetes.io/"
 LATEST: Final = 1 << 30
-"""Later than every release."""
+"""The version "latest", represented as a number above every minor release."""
 VERSION: Final = re.compile(r"v1\.(0|[1-9][0-9]{0,8})")
 
 
 class SecurityLevel(IntEnum):
-    """Each holds more than the one before."""
+    """A Pod Security level. Higher values are stricter."""
 
     PRIVILEGED = 0
     BASELINE = 1
@@ -33,7 +33,7 @@ LEVELS: Final = {level.name.lower(): level for level in SecurityLevel}
 
 @dataclass(frozen=True, slots=True)
 class Standard:
-    """A level as Kubernetes 1.`minor` defined it."""
+    """A Pod Security level as defined in Kubernetes 1.`minor`."""
 
     level: SecurityLevel = SecurityLevel.PRIVILEGED
     minor: int = LATEST
@@ -45,11 +45,11 @@ class Standard:
 @dataclass(frozen=True, slots=True)
 class NamespacePolicy:
     enforce: Standard = Standard()
-    """Pods that break it are refused."""
+    """Pods that violate this standard are rejected."""
     audit: Standard = Standard()
-    """Whether pods, or templates of pods, break it is said in the audit log."""
+    """Pods and pod templates that violate this standard get an audit annotation."""
     warn: Standard = Standard()
-    """Who writes pods, or templates of pods, that break it is told so."""
+    """Pods and pod templates that violate this standard cause a warning to the client."""
     errors: Sequence[FieldError] = ()
 
 
@@ -57,7 +57,10 @@ OPEN: Final = NamespacePolicy()
 
 
 def policy_of(labels: Mapping[str, str]) -> NamespacePolicy:
-    """What the labels of a namespace ask for. An unknown level is the strictest when enforced, otherwise none."""
+    """Return the policy that a namespace's labels select.
+
+    An unknown level counts as restricted for enforce, and as privileged for audit and warn.
+    """
     if not any(key.startswith(PREFIX) for key in labels):
         return OPEN
     errors: list[FieldError] = []
@@ -97,9 +100,9 @@ Check = Callable[[Candidate], Breach | None]
 class VersionedCheck:
     check: Check
     since: int = 0
-    """The minor release."""
+    """The minor release that introduced the check."""
     instead_of: Check | None = None
-    """A baseline rule that this one includes."""
+    """The baseline check that this one supersedes."""
 
 
 BASELINE: Final = (
@@ -116,7 +119,7 @@ BASELINE: Final = (
     VersionedCheck(baseline.sysctls),
     VersionedCheck(baseline.host_process),
 )
-"""In the order in which upstream's messages name them, as below."""
+"""The baseline checks. Here and in RESTRICTED, the order is that of upstream's messages."""
 RESTRICTED: Final = (
     VersionedCheck(restricted.escalation, since=8),
     VersionedCheck(restricted.capabilities, since=22, instead_of=baseline.capabilities),
@@ -138,7 +141,7 @@ def _checks(standard: Standard) -> Sequence[Check]:
 
 
 def breaches(standard: Standard, pod: JsonObject) -> list[Breach]:
-    """What in a pod, or in the template of one, is against a standard."""
+    """Return the violations of a standard by a pod or pod template."""
     if standard.level is SecurityLevel.PRIVILEGED:
         return []
     judged = Candidate.of(pod, standard.minor)

@@ -1,1 +1,1 @@
-"""ValidatingAdmissionPolicies: which are in force for a request, with which parameters, and what they say to it."""
+"""Validating and mutating admission policies: match them to requests, find their parameters and evaluate them."""

@@ -1,6 +1,6 @@
-"""MutatingAdmissionPolicy: lets the policies in force for a request change its object, one after another.
+"""The MutatingAdmissionPolicy plugin, which applies the matching policies to the object one after another.
 
-Rules and messages: k8s.io/apiserver `pkg/admission/plugin/policy/{generic/policy_dispatcher.go,mutating}`.
+Rules and messages follow k8s.io/apiserver `pkg/admission/plugin/policy/{generic/policy_dispatcher.go,mutating}`.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ class MutatingPolicies(PolicyPlugin):
     plurals = (POLICIES, BINDINGS)
 
     async def mutate(self, attributes: Attributes) -> None:
-        """Raises ApiError: what the policies failed at."""
+        """Apply the matching policies. Raises ApiError listing the failures that no failurePolicy ignores."""
         if attributes.obj is None or attributes.operation not in (Operation.CREATE, Operation.UPDATE):
             return
         policies = self.policies_for(attributes)
@@ -56,7 +56,7 @@ class MutatingPolicies(PolicyPlugin):
                     faults.append((_failure_text(invocation, str(error)), "Invalid"))
                 continue
             if changed:
-                # Those before it have not seen what it made of the object.
+                # Earlier policies have not seen this change.
                 invoked.due = dict(invoked.eligible)
                 state.wanted = True
             if invocation.policy.spec.get("reinvocationPolicy") == "IfNeeded":
@@ -66,8 +66,10 @@ class MutatingPolicies(PolicyPlugin):
             raise _refusal(attributes, faults)
 
     async def _apply(self, invocation: Invocation, attributes: Attributes) -> bool:
-        """Whether the object is another now. Raises CelError, BudgetExhausted; ApiError for one that nobody could
-        store."""
+        """Apply one policy's mutations and return whether the object changed.
+
+        Raises CelError or BudgetExhausted if evaluation fails, and ApiError if the result is not a valid object.
+        """
         policy, served = invocation.policy, invocation.served
         changed = False
         for index, mutation in enumerate(policy.spec.get("mutations") or ()):
@@ -92,7 +94,7 @@ class MutatingPolicies(PolicyPlugin):
         return changed
 
     def _merge_apply(self, shown: JsonObject, applied: JsonObject) -> JsonObject:
-        """An object with an apply configuration laid over it. Raises CelError."""
+        """Return the object with an apply configuration merged in. Raises CelError if that is invalid."""
         group, _, version = str(shown["apiVersion"]).rpartition("/")
         root = self.forms.type_of(group, version, str(shown["kind"]))
         applied = {**applied, "apiVersion": shown["apiVersion"], "kind": shown["kind"]}
@@ -106,7 +108,7 @@ class MutatingPolicies(PolicyPlugin):
 
 
 def _apply_patch(shown: JsonObject, operations: list[JsonObject]) -> JsonObject:
-    """A patch whose test fails changes nothing. Raises CelError."""
+    """Apply a JSON Patch. A failed `test` leaves the object unchanged; other failures raise CelError."""
     try:
         return json_patch.apply(shown, json_patch.parse(operations))
     except ApiError as error:
@@ -117,7 +119,7 @@ def _apply_patch(shown: JsonObject, operations: list[JsonObject]) -> JsonObject:
 
 
 def _atomics(value: Any, wanted: Type, leaf: bool, path: tuple[str, ...]) -> list[str]:
-    """Lists and maps that an apply configuration would replace as a whole, and with them what it does not name."""
+    """Return the paths of atomic lists and maps in an apply configuration. Merging would drop their other entries."""
     found = [path_text(path)] if leaf and isinstance(value, dict | list) and path else []
     if isinstance(value, dict) and wanted.shape in (Shape.STRUCT, Shape.MAP):
         for key, item in value.items():
@@ -142,7 +144,7 @@ def _failure_text(invocation: Invocation, fault: str) -> str:
 
 
 def _refusal(attributes: Attributes, faults: list[tuple[str, str]]) -> ApiError:
-    """In the words of the first."""
+    """Build the error for failed policies, with the first failure as its message and all of them as causes."""
     served = attributes.request.served
     status = errors.forbidden(served.group, served.plural, attributes.name, "").status
     status |= {"message": faults[0][0], "reason": faults[0][1]}

@@ -1,6 +1,7 @@
-"""The parameters that a binding gives a policy: objects of any kind, by name or by labels.
+"""Find the parameter objects that a policy binding selects by name or by labels. They can be of any kind.
 
-Rules and messages: k8s.io/apiserver `pkg/admission/plugin/policy/generic/policy_dispatcher.go` (CollectParams).
+Rules and messages follow CollectParams in k8s.io/apiserver
+`pkg/admission/plugin/policy/generic/policy_dispatcher.go`.
 """
 
 from __future__ import annotations
@@ -13,17 +14,17 @@ from argosy.objects.types import JsonObject
 
 
 class Misconfigured(Exception):
-    """A policy or binding that cannot be applied as it is: the failurePolicy decides."""
+    """A policy or binding cannot be applied as configured. The failurePolicy decides the outcome."""
 
 
 def served_as(kind: JsonObject, resources: Resources) -> ServedResource | None:
-    """The resource that a paramKind names."""
+    """Return the resource that a paramKind refers to, or None if it is not served."""
     group, _, version = str(kind.get("apiVersion")).rpartition("/")
     return resources.by_kind(group, version, str(kind.get("kind")))
 
 
 def shown_kind(kind: JsonObject) -> str:
-    """As Go prints a GroupVersionKind."""
+    """Format a paramKind as Go prints a GroupVersionKind."""
     group, _, version = str(kind.get("apiVersion")).rpartition("/")
     return f"{group}/{version}, Kind={kind.get('kind')}"
 
@@ -34,7 +35,7 @@ class Parameters:
         self._store = store
 
     def param_resource(self, policy: JsonObject) -> ServedResource | None:
-        """Where a policy's parameters are; None for one without. Raises Misconfigured."""
+        """Return the resource of a policy's paramKind, if it has one. Raises Misconfigured if that is not served."""
         kind = policy.get("paramKind")
         if kind is None:
             return None
@@ -46,7 +47,10 @@ class Parameters:
     async def collect(
         self, served: ServedResource | None, reference: JsonObject | None, namespace: str
     ) -> list[JsonObject | None]:
-        """The parameters of a request in `namespace`, one evaluation for each. Raises Misconfigured, ApiError."""
+        """Return the parameters for a request in `namespace`, one per evaluation, or [None] if none are used.
+
+        Raises Misconfigured if the paramRef cannot be resolved, and ApiError if reading or converting fails.
+        """
         if served is None or reference is None:
             return [None]
         space = self._space(served, reference, namespace)
@@ -74,7 +78,7 @@ class Parameters:
         return given or namespace
 
     async def _by_name(self, served: ServedResource, namespace: str, name: str) -> list[JsonObject]:
-        """From the cache; what it does not have is looked up, it may be new."""
+        """Return the named object from the cache, falling back to etcd in case it was just created."""
         entry = served.cache.get(served.cache_key(namespace, name))
         if entry is None:
             stored = await self._store.read(served.store_key(namespace, name))

@@ -1,6 +1,7 @@
-"""What one policy with one parameter says to a request. Pure, but for the authorisers that expressions may ask.
+"""Evaluate one policy with one parameter object against a request.
 
-Rules and messages: k8s.io/apiserver `pkg/admission/plugin/policy/validating/validator.go`.
+This is pure, except that expressions can call the authorizers. Rules and messages follow k8s.io/apiserver
+`pkg/admission/plugin/policy/validating/validator.go`.
 """
 
 from __future__ import annotations
@@ -25,15 +26,15 @@ class Failure:
     message: str
     reason: str = ""
     index: int = 0
-    """Of the validation."""
+    """The index of the failed validation in the policy."""
     of_annotation: bool = False
-    """No binding can do without these: the request is refused."""
+    """Whether an audit annotation failed. That rejects the request regardless of the binding's actions."""
     ignored: bool = False
-    """An expression failed, and the policy lets such requests pass."""
+    """Whether this is an evaluation error that the policy's failurePolicy ignores."""
 
 
 class Evaluation:
-    """`size` is how many values `data` has."""
+    """One evaluation of a policy. `size` is the number of values in `data`, which is charged as cost."""
 
     def __init__(self, expressions: Expressions, policy: AdmissionPolicy, data: Data, size: int) -> None:
         self._expressions = expressions
@@ -43,10 +44,10 @@ class Evaluation:
         self._budget = Budget()
         self._conditions = Account(CONDITIONS_BUDGET)
         self.annotations: list[tuple[str, str]] = []
-        """What the policy has to say in the audit log, once `failures` was asked."""
+        """The policy's audit annotations, which `failures` fills in."""
 
     def failures(self) -> list[Failure]:
-        """Nothing for a policy that is content, or whose match conditions are not met."""
+        """Evaluate the policy and return its failures, or [] if it passes or its match conditions are not met."""
         try:
             return [*self._validations(), *self._annotations()] if self.meant() else []
         except (CelError, BudgetExhausted) as error:
@@ -54,15 +55,15 @@ class Evaluation:
             return [Failure(str(error), ignored=self._policy.ignores_failures)]
 
     def meant(self) -> bool:
-        """Whether the match conditions are met. Raises CelError, BudgetExhausted."""
+        """Return whether the match conditions are met. Raises CelError or BudgetExhausted if evaluation fails."""
         return conditions_hold(self._policy.spec.get("matchConditions") or (), self._condition)
 
     def evaluate_mutation(self, text: str, values: Mapping[str, Any]) -> Any:
-        """What the expression of a mutation makes of the same values. Raises CelError, BudgetExhausted."""
+        """Evaluate a mutation expression against `values`. Raises CelError or BudgetExhausted if that fails."""
         return self._result(text, self._policy.variables, Account(POLICY_BUDGET), values)
 
     def _evaluate(self, text: str, account: Account) -> Any:
-        """Raises CelError, BudgetExhausted."""
+        """Evaluate an expression with the policy's variables. Raises CelError or BudgetExhausted if that fails."""
         return self._result(text, self._policy.variables, account)
 
     def _condition(self, text: str) -> Any:
@@ -83,7 +84,7 @@ class Evaluation:
             raise evaluation_failed(text, self._explain(text, error)) from None
 
     def _explain(self, text: str, error: CelError) -> CelError:
-        """An error that comes from a variable names it."""
+        """Return the error, naming the variable that caused it if there is one."""
         variables = self._policy.variables
         for name in variables_in(text, variables):
             self._budget.spend(self._cost)
@@ -113,8 +114,10 @@ class Evaluation:
                     yield Failure(f"failed messageExpression: {error}", index=index, ignored=ignores)
 
     def _message(self, validation: JsonObject, account: Account) -> str:
-        """Of its expression, where that gives one line of a sensible length; else as written. Raises
-        BudgetExhausted."""
+        """Return the message of a failed validation. Raises BudgetExhausted if the cost budget runs out.
+
+        The messageExpression is used if it yields one line of acceptable length; otherwise the static message is.
+        """
         written = str(validation.get("messageExpression") or "")
         if written:
             with contextlib.suppress(CelError):
@@ -124,7 +127,7 @@ class Evaluation:
         return str(validation.get("message") or "").strip() or f"failed expression: {expression}"
 
     def _annotations(self) -> Iterator[Failure]:
-        """One whose value cannot be had is a failure, also where there is no audit log."""
+        """Collect the audit annotations and yield their evaluation failures, even if there is no audit log."""
         account = Account(POLICY_BUDGET)
         for annotation in self._policy.spec.get("auditAnnotations") or ():
             try:

@@ -1,4 +1,4 @@
-"""Which policies a request has to pass, with which parameters, and what their expressions are shown of it."""
+"""The base of both policy plugins: find the policies, bindings, parameters and CEL variables for a request."""
 
 from __future__ import annotations
 
@@ -29,19 +29,19 @@ log = logs.get("apiserver.pipeline.admission.policies.policy_plugin")
 
 @dataclass(frozen=True)
 class Invocation:
-    """One policy for one request, with one parameter; or why it cannot be applied, which is its failure."""
+    """One policy to evaluate with one binding and parameter, or a configuration error in `fault`."""
 
     policy: AdmissionPolicy
     binding: PolicyBinding | None
-    """None where the policy itself is misconfigured."""
+    """None if the policy itself is misconfigured."""
     served: ServedResource
-    """The version in which the policy wants the object."""
+    """The version in which the policy sees the object."""
     params: JsonObject | None = None
     fault: str = ""
 
 
 class PolicyPlugin(Plugin):
-    """What both kinds of policies have in common; `plurals` are theirs and their bindings'."""
+    """The base class of both policy plugins. `plurals` names the policy resource and the binding resource."""
 
     plurals = ("", "")
 
@@ -55,11 +55,14 @@ class PolicyPlugin(Plugin):
         self._parameters = Parameters(resources, store)
 
     def policies_for(self, attributes: Attributes) -> list[AdmissionPolicy]:
-        """The policies in force that may be about a request; mostly none."""
+        """Return the bound policies that might match the request. Usually there are none."""
         return self._policies.candidates(attributes)
 
     async def invocations(self, policies: list[AdmissionPolicy], attributes: Attributes) -> AsyncIterator[Invocation]:
-        """In the order of the policies' names, and their bindings'. Raises ApiError."""
+        """Yield the invocations for a request, ordered by policy name and then by binding name.
+
+        Raises ApiError if the namespace or the parameters cannot be read.
+        """
         namespace = await self._namespaces.labels(attributes)
         for policy in policies:
             served = policy.matching.matching_version(attributes, namespace, self._resources)
@@ -83,7 +86,7 @@ class PolicyPlugin(Plugin):
                     yield Invocation(policy, binding, served, params)
 
     async def values(self, attributes: Attributes, served: ServedResource) -> dict[str, Any]:
-        """The variables of expressions, `params` aside. Raises ApiError."""
+        """Return all CEL variables except `params`. Raises ApiError if a conversion or the namespace lookup fails."""
         obj = await self.forms.in_version(attributes, served, attributes.obj)
         old = await self.forms.in_version(attributes, served, attributes.old)
         request = reviews.review(attributes, served, obj, old, "", "v1")["request"]
@@ -93,7 +96,7 @@ class PolicyPlugin(Plugin):
 
 
 def ignored(invocation: Invocation, fault: object) -> bool:
-    """Whether the policy lets requests pass that it cannot judge."""
+    """Return whether the policy's failurePolicy ignores errors, and log `fault` if so."""
     if not invocation.policy.ignores_failures:
         return False
     log.warning("a policy failed, failing open", policy=invocation.policy.name, error=fault)

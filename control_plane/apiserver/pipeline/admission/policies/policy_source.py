@@ -1,7 +1,7 @@
-"""The policies that bindings have put into force, by the resources that they are about.
+"""Index the policies that have a binding by the resources that they match.
 
-Made anew when a policy or binding has changed, and per resource when a request for it comes: a request that no policy
-is about costs one look-up (upstream: k8s.io/apiserver `pkg/admission/plugin/policy/generic/policy_source.go`).
+The index is reset when a policy or binding changes and filled per resource on demand, so a request that matches no
+policy costs one lookup (upstream: k8s.io/apiserver `pkg/admission/plugin/policy/generic/policy_source.go`).
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from argosy.objects.types import JsonObject
 
 @dataclass(frozen=True)
 class Matching:
-    """MatchResources."""
+    """A MatchResources with its selectors parsed."""
 
     spec: JsonObject
     namespaces: Selector
@@ -35,7 +35,7 @@ class Matching:
     def matching_version(
         self, attributes: Attributes, namespace: Mapping[str, str] | None, resources: Resources
     ) -> ServedResource | None:
-        """The version in which a request is meant. `namespace` holds the labels of its namespace."""
+        """Return the version in which the request matches, or None. `namespace` is its namespace's labels."""
         if namespace is not None and not self.namespaces.matches(namespace):
             return None
         if not matching.selects(self.objects, attributes):
@@ -75,7 +75,7 @@ class AdmissionPolicy:
 
 
 class PolicySource:
-    """The policies of one kind; `plurals` are theirs and their bindings'."""
+    """The validating or the mutating policies. `plurals` names the policy resource and the binding resource."""
 
     def __init__(self, resources: Resources, plurals: tuple[str, str]) -> None:
         policies, bindings = (resources.storage_resource(GROUP, plural) for plural in plurals)
@@ -87,7 +87,7 @@ class PolicySource:
         self._by_resource: dict[tuple[str, str], list[AdmissionPolicy]] = {}
 
     def candidates(self, attributes: Attributes) -> list[AdmissionPolicy]:
-        """Those in force with a rule that names the resource, in whatever version, in the order of their names."""
+        """Return the bound policies with a rule for the request's resource in any version, sorted by name."""
         if self._caches is None or not all(map(len, self._caches)):
             return []
         policies, bindings = self._caches
@@ -129,6 +129,6 @@ def _policy(obj: JsonObject, bindings: list[PolicyBinding]) -> AdmissionPolicy:
 
 
 def variables_of(spec: JsonObject) -> dict[str, str]:
-    """Those that have an expression."""
+    """Return the policy's variables that have a non-empty expression, by name."""
     written = ((str(each.get("name")), str(each.get("expression") or "")) for each in spec.get("variables") or ())
     return {name: text for name, text in written if text.strip()}

@@ -1,6 +1,8 @@
-"""Policies and bindings as they are written: expressions must compile, and parameters be readable to their author.
+"""Validate admission policies and bindings when they are written.
 
-Rules and messages: k8s.io/kubernetes `pkg/apis/admissionregistration/validation/validation.go`,
+Expressions must compile, and the author must be allowed to read the parameters.
+
+Rules and messages follow k8s.io/kubernetes `pkg/apis/admissionregistration/validation/validation.go` and
 `pkg/registry/admissionregistration/validatingadmissionpolicy{,binding}/authz.go`.
 """
 
@@ -39,7 +41,7 @@ from argosy.objects.errors import FieldError
 from argosy.objects.types import JsonObject
 
 NO_AUDIT_LOG: Final = "there is no audit log, what is meant for it is recorded nowhere"
-"""Where the API server runs without `--audit-policy-file` and `--audit-log-path`."""
+"""The warning for when the API server runs without `--audit-policy-file` and `--audit-log-path`."""
 
 
 class PolicyValidation(FieldRules):
@@ -54,13 +56,13 @@ class PolicyValidation(FieldRules):
         self._audited = audited
 
     async def faults(self, attributes: Attributes) -> list[FieldError]:
-        """Of a policy's expressions."""
+        """Return the compilation errors of a policy's expressions."""
         if attributes.obj is None or attributes.subresource or not _is_policy(attributes):
             return []
         return _faults(meta.spec(attributes.obj), self._expressions)
 
     async def validate(self, attributes: Attributes) -> None:
-        """Raises ApiError 422."""
+        """Reject with ApiError 422 an invalid expression, or parameters that the user may not read."""
         obj, kind = attributes.obj, attributes.kind
         if obj is None or kind.group != GROUP or attributes.operation is Operation.DELETE or attributes.subresource:
             return
@@ -111,7 +113,7 @@ class PolicyValidation(FieldRules):
         return [errors.forbidden_field("spec.paramRef", detail)]
 
     def _may(self, user: User, verb: str, kind: JsonObject | None, namespace: str, name: str) -> bool:
-        """Whether somebody may read parameters; of whatever kind, where it is not known."""
+        """Return whether the user may read the parameters, or all resources if their kind is unknown."""
         if MASTERS in user.groups:
             return True
         group, resource = "*", "*"
@@ -127,15 +129,15 @@ def _is_policy(attributes: Attributes) -> bool:
 
 
 def _format_user(user: User) -> str:
-    """As Go prints a user."""
+    """Format a user as Go prints it in upstream's messages."""
     extra = " ".join(f"{key}:[{' '.join(values)}]" for key, values in sorted(user.extra.items()))
     return f"&{{{user.name} {user.uid} [{' '.join(user.groups)}] map[{extra}]}}"
 
 
 def _faults(spec: JsonObject, expressions: Expressions) -> list[FieldError]:
-    """What is wrong with a policy's expressions, where they say `params` only with a paramKind.
+    """Return the errors in a policy's expressions. `params` is available only if the policy has a paramKind.
 
-    Where none is written, the rules of the kind have said so.
+    Empty expressions are skipped, because the kind's validation reports them.
     """
     found: list[FieldError] = []
     with_params, composed = spec.get("paramKind") is not None, bool(spec.get("variables") or spec.get("mutations"))
@@ -155,7 +157,7 @@ def _faults(spec: JsonObject, expressions: Expressions) -> list[FieldError]:
             return
         try:
             by.check(text, wanted, authorised=authorised)
-            if not found:  # else a variable that is wrong may be told again
+            if not found:  # Otherwise an invalid variable could be reported twice.
                 expressions.compile(text, None if by is plain else variables, makes=by.makes_patch)
         except CelError as error:
             found.append(errors.invalid_value(path, shown or text, str(error)))
@@ -192,9 +194,9 @@ def _faults(spec: JsonObject, expressions: Expressions) -> list[FieldError]:
 
 
 def _patch_checker(text: str, variables: Variables, with_params: bool) -> Checker:
-    """For the one expression, whose types are its own."""
+    """Return a Checker for one mutation expression, with the object types that it constructs."""
     checker = Checker(params=with_params, patch=text, composed=True)
     for name, expression in variables.items():
-        with contextlib.suppress(CelError):  # it was said of the variable
+        with contextlib.suppress(CelError):  # The error is already reported for the variable.
             checker.add(name, expression)
     return checker

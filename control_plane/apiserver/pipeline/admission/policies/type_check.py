@@ -1,6 +1,7 @@
-"""A policy's expressions against the schemas of what it is about: warnings for its status, never refusals.
+"""Type-check a policy's expressions against the schemas of the resources that it matches.
 
-Rules and texts: k8s.io/apiserver `pkg/admission/plugin/policy/validating/typechecking.go`.
+The results are warnings in the policy's status and never reject it. Rules and messages follow k8s.io/apiserver
+`pkg/admission/plugin/policy/validating/typechecking.go`.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ MAX_TYPES: Final = 10
 
 
 def warnings(spec: JsonObject, resources: Resources, schemas: Schemas) -> list[JsonObject]:
-    """ExpressionWarnings of a policy's validations, each with what every type had to say."""
+    """Return the ExpressionWarnings for a policy's validations, each listing the errors for all matched types."""
     nodes = _Nodes(schemas)
     kind = spec.get("paramKind")
     params = served_as(kind, resources) if kind is not None else None
@@ -59,7 +60,7 @@ def _fault(check: Callable[..., None], *arguments: object) -> str:
 
 
 def _types(spec: JsonObject, resources: Resources) -> list[ServedResource]:
-    """What the rules name without wildcards, subresources aside."""
+    """Return up to MAX_TYPES resources that the rules name without wildcards, ignoring subresources."""
     found: dict[tuple[str, str, str], ServedResource] = {}
     for rule in (spec.get("matchConstraints") or {}).get("resourceRules") or ():
         groups, versions = rule.get("apiGroups") or (), rule.get("apiVersions") or ()
@@ -74,14 +75,14 @@ def _types(spec: JsonObject, resources: Resources) -> list[ServedResource]:
 
 
 class _Nodes:
-    """Upstream's definitions as schemas for expressions; each is made once, for some contain themselves."""
+    """A converter from OpenAPI definitions to CEL schema nodes. Each is built once, because some are recursive."""
 
     def __init__(self, schemas: Schemas) -> None:
         self._schemas = schemas
         self._named: dict[str, Node] = {}
 
     def of(self, served: ServedResource) -> Node | None:
-        """None for a kind without a schema."""
+        """Return the schema node of a resource's kind, or None if it has no schema."""
         kind = served.kind.kind
         name = self._schemas.catalog.name_of(served.group, served.version, kind)
         if name is not None:

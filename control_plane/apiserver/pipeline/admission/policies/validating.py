@@ -1,6 +1,6 @@
-"""ValidatingAdmissionPolicy: asks the policies in force for a request, and does what their bindings say.
+"""The ValidatingAdmissionPolicy plugin, which evaluates the matching policies and applies their bindings' actions.
 
-Rules and messages: k8s.io/apiserver `pkg/admission/plugin/policy/validating/dispatcher.go`.
+Rules and messages follow k8s.io/apiserver `pkg/admission/plugin/policy/validating/dispatcher.go`.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ FAILURES: Final = "validation.policy.admission.k8s.io/validation_failure"
 MAX_FAILURES: Final = 50
 MAX_ANNOTATION: Final = 10 << 10
 BURST: Final = 20
-"""So many evaluations before others have their turn."""
+"""The number of evaluations after which the plugin yields to the event loop."""
 
 
 class ValidatingPolicies(PolicyPlugin):
@@ -50,7 +50,7 @@ class ValidatingPolicies(PolicyPlugin):
         self.metrics = metrics
 
     async def validate(self, attributes: Attributes) -> None:
-        """Raises ApiError: the first refusal."""
+        """Evaluate all matching policies, then raise the first denial, if any, as an ApiError."""
         policies = self.policies_for(attributes)
         if not policies:
             return
@@ -67,7 +67,7 @@ class ValidatingPolicies(PolicyPlugin):
 
 
 class _Case:
-    """One request before the policies: what they are shown of it, made once for each version, and the verdict."""
+    """The validation state of one request: its CEL input, cached per API version, and the outcome so far."""
 
     def __init__(self, plugin: ValidatingPolicies, attributes: Attributes) -> None:
         self._plugin = plugin
@@ -75,21 +75,21 @@ class _Case:
         self._values: dict[str, dict[str, Any]] = {}
         self._data: dict[str, tuple[Data, int]] = {}
         self._failures: list[JsonObject] = []
-        """Those that a binding wants in the audit log."""
+        """The failures whose binding has the Audit action."""
         self._annotations: dict[str, dict[str, None]] = {}
-        """The different values of each, as bindings have parameters of their own."""
+        """The distinct values of each audit annotation, which can differ between bindings and parameters."""
         self.refusal: ApiError | None = None
-        """The first."""
+        """The first denial, if any."""
 
     def publish(self) -> None:
-        """Tell the audit log."""
+        """Add the collected failures and annotations to the request's audit record."""
         if self._failures:
             self._attributes.note(FAILURES, orjson.dumps(self._failures[:MAX_FAILURES]).decode())
         for key, values in self._annotations.items():
             self._attributes.note(key, ", ".join(values))
 
     async def judge(self, invocation: Invocation) -> None:
-        """Raises ApiError."""
+        """Evaluate one invocation and record its outcome. Raises ApiError if its input cannot be built."""
         if invocation.fault:
             self._misconfigured(invocation, invocation.fault)
             return
@@ -112,7 +112,7 @@ class _Case:
             found[value[:MAX_ANNOTATION]] = None
 
     async def _params_data(self, served: ServedResource, params: JsonObject | None) -> tuple[Data, int]:
-        """And how many values it has. Raises ApiError, CelError."""
+        """Return the CEL input and the number of values in it. Raises ApiError or CelError if conversion fails."""
         version = served.api_version
         if params is None and version in self._data:
             return self._data[version]
@@ -130,7 +130,7 @@ class _Case:
             self._refuse(invocation, Failure(fault))
 
     def _count(self, invocation: Invocation, failure: Failure, seconds: float) -> None:
-        """`seconds` are those of all the policy's expressions."""
+        """Record metrics for a failure. `seconds` is the time taken by all of the policy's expressions."""
         assert invocation.binding is not None
         actions = invocation.binding.spec.get("validationActions") or ()
         names = invocation.policy.name, invocation.binding.name

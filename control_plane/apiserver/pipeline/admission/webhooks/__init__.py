@@ -1,1 +1,1 @@
-"""Admission webhooks: which are asked about a request, what they are sent, and what their answers do."""
+"""Admission webhooks: match them to requests, send them AdmissionReviews and apply their responses."""

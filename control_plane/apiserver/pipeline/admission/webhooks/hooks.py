@@ -1,7 +1,7 @@
-"""The webhooks of a cluster's configurations, by the resources that they want to hear of.
+"""Index the webhooks of all webhook configurations by the resources that they match.
 
-Made anew when a configuration has changed, and per resource when a request for it comes: a request that no webhook
-wants costs one look-up (upstream: k8s.io/apiserver `pkg/admission/configuration`, `webhook/predicates/rules`).
+The index is reset when a configuration changes and filled per resource on demand, so a request that matches no
+webhook costs one lookup (upstream: k8s.io/apiserver `pkg/admission/configuration`, `webhook/predicates/rules`).
 """
 
 from __future__ import annotations
@@ -26,12 +26,12 @@ NEVER_ASKED: Final = (
     "mutatingadmissionpolicies",
     "mutatingadmissionpolicybindings",
 )
-"""A webhook that could refuse these could not be taken away again."""
+"""Resources that are never sent to webhooks, because a webhook that rejected them could block its own removal."""
 
 
 @dataclass(frozen=True)
 class Hook:
-    """One webhook of a configuration."""
+    """One webhook in a webhook configuration."""
 
     configuration: str
     name: str
@@ -39,7 +39,7 @@ class Hook:
     namespaces: Selector
     objects: Selector
     index: int
-    """Among all of its kind."""
+    """The position among all mutating, or all validating, webhooks."""
 
     @property
     def uid(self) -> tuple[str, str]:
@@ -52,14 +52,14 @@ class Hook:
 
 @dataclass(frozen=True)
 class HookMatch:
-    """A hook that wants a request, and the version of the resource in which."""
+    """A webhook that matches a request, and the resource version in which it matches."""
 
     hook: Hook
     served: ServedResource
 
 
 class Hooks:
-    """The webhooks of one kind of configuration."""
+    """The webhooks of all mutating, or all validating, webhook configurations."""
 
     def __init__(self, resources: Resources, plural: str) -> None:
         served = resources.storage_resource(GROUP, plural)
@@ -71,7 +71,7 @@ class Hooks:
         self._by_resource: dict[tuple[str, str], list[Hook]] = {}
 
     def candidates(self, attributes: Attributes) -> list[Hook]:
-        """Those with a rule that names the resource, in whatever version, in order."""
+        """Return the webhooks with a rule for the request's resource in any version, in call order."""
         cache = self._cache
         if cache is None or not len(cache):
             return []
@@ -92,7 +92,10 @@ class Hooks:
         return found
 
     def match(self, hook: Hook, attributes: Attributes, namespace: Mapping[str, str] | None) -> HookMatch | None:
-        """Whether a hook wants a request, match conditions aside. `namespace` holds the labels of its namespace."""
+        """Match a webhook's rules and selectors, but not its match conditions, and return None if they fail.
+
+        `namespace` holds the labels of the request's namespace.
+        """
         if namespace is not None and not hook.namespaces.matches(namespace):
             return None
         if not matching.selects(hook.objects, attributes):

@@ -1,7 +1,7 @@
-"""The two admission plug-ins that ask webhooks: mutating ones one after another, validating ones all at once.
+"""The two webhook admission plugins. Mutating webhooks are called in sequence, validating ones concurrently.
 
-Rules and messages: k8s.io/apiserver `pkg/admission/plugin/webhook/{mutating,validating}/dispatcher.go`. Whatever a
-webhook does or fails to do ends in an answer to the client: a patch, a refusal, or what its failurePolicy says.
+Every call ends in a defined outcome: the request is allowed, patched or denied, or the failurePolicy applies. Rules
+and messages follow k8s.io/apiserver `pkg/admission/plugin/webhook/{mutating,validating}/dispatcher.go`.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ log = logs.get("apiserver.pipeline.admission.webhooks.plugins")
 
 
 class CallFailed(Exception):
-    """A webhook could not be asked, or answered nonsense: its failurePolicy decides."""
+    """A webhook could not be called or returned an invalid response. Its failurePolicy decides the outcome."""
 
     def __init__(self, text: str, code: int = 503) -> None:
         super().__init__(text)
@@ -51,7 +51,7 @@ class CallFailed(Exception):
 
 
 class Denied(Exception):
-    """A webhook answered no."""
+    """A webhook denied the request."""
 
     def __init__(self, refusal: ApiError) -> None:
         super().__init__(refusal.message)
@@ -59,7 +59,7 @@ class Denied(Exception):
 
 
 class _Asking(Plugin):
-    """What both have in common."""
+    """The base class of the mutating and validating webhook plugins."""
 
     plural = ""
     mutating = False
@@ -84,7 +84,10 @@ class _Asking(Plugin):
         self._metrics = metrics
 
     async def _review_for(self, wanted: HookMatch, attributes: Attributes) -> JsonObject | None:
-        """The review to send; None when a condition is not met. Raises ApiError, CallFailed."""
+        """Return the AdmissionReview to send, or None if the match conditions skip the webhook.
+
+        Raises ApiError if a conversion or a match condition fails, or if the webhook does not support this dry run.
+        """
         hook = wanted.hook
         obj = await self._forms.in_version(attributes, wanted.served, attributes.obj)
         old = await self._forms.in_version(attributes, wanted.served, attributes.old)
@@ -104,9 +107,10 @@ class _Asking(Plugin):
 
     @contextlib.contextmanager
     def _calling(self, hook: Hook, attributes: Attributes, call: str) -> Iterator[None]:
-        """Around a call and the use of its answer: counts it, and applies the failurePolicy. Raises ApiError.
+        """Wrap a webhook call and the handling of its response, to record metrics and apply the failurePolicy.
 
-        `call` is this call's name in the audit log. One that is cancelled is not counted.
+        `call` names the call in audit annotations. Cancelled calls are not counted. Raises ApiError if the webhook
+        denies the request or fails closed.
         """
         clock = self._metrics.clock
         begun_s, outcome = clock.monotonic(), None
@@ -137,7 +141,7 @@ class _Asking(Plugin):
                 attributes.request.audit.spends(part, seconds, side_by_side=not self.mutating)
 
     async def _ask(self, hook: Hook, body: JsonObject, attributes: Attributes) -> reviews.Response:
-        """An answer that allows. Raises CallFailed, Denied."""
+        """Call a webhook and return its response if it allows the request. Otherwise raise Denied or CallFailed."""
         response = await self._call(hook, body)
         for key, value in response.annotations.items():
             attributes.note(f"{hook.name}/{key}", value)
@@ -148,7 +152,7 @@ class _Asking(Plugin):
         return response
 
     async def _call(self, hook: Hook, body: JsonObject) -> reviews.Response:
-        """Raises CallFailed."""
+        """Send the review and parse the response. Raises CallFailed if either step fails."""
         timeout_s = float(hook.spec.get("timeoutSeconds") or 10)
         try:
             answer = await self._client.post(hook.spec["clientConfig"], body, timeout_s=timeout_s)
@@ -167,7 +171,7 @@ class MutatingWebhooks(_Asking):
     mutating = True
 
     async def mutate(self, attributes: Attributes) -> None:
-        """Raises ApiError."""
+        """Call the matching webhooks in order and apply their patches. Raises ApiError if one rejects the request."""
         hooks = self._hooks.candidates(attributes)
         if not hooks:
             return
@@ -183,7 +187,7 @@ class MutatingWebhooks(_Asking):
             if body is None:
                 continue
             if await self._changes(wanted, body, attributes):
-                # Those before it have not seen what it made of the object.
+                # Earlier webhooks have not seen this change.
                 invoked.due = dict(invoked.eligible)
                 state.wanted = True
             if hook.spec.get("reinvocationPolicy") == "IfNeeded":
@@ -191,7 +195,7 @@ class MutatingWebhooks(_Asking):
         invoked.end(attributes.obj)
 
     async def _changes(self, wanted: HookMatch, body: JsonObject, attributes: Attributes) -> bool:
-        """Ask a webhook; whether the object is another now. Raises ApiError."""
+        """Call a webhook, apply its patch and return whether the object changed. Raises ApiError on rejection."""
         hook, changed = wanted.hook, False
         call = f"round_{int(attributes.reinvocation.again)}_index_{hook.index}"
         annotation = {"configuration": hook.configuration, "webhook": hook.name}
@@ -210,7 +214,7 @@ class MutatingWebhooks(_Asking):
     async def _patch(
         self, wanted: HookMatch, body: JsonObject, response: reviews.Response, attributes: Attributes
     ) -> bool:
-        """Whether the object is another now. Raises ApiError 500 for a patch that makes no sense."""
+        """Apply the response's patch and return whether the object changed. Raises ApiError 500 if it is invalid."""
         if not response.patch:
             return False
         if attributes.obj is None or attributes.operation in (Operation.DELETE, Operation.CONNECT):
@@ -227,7 +231,7 @@ class ValidatingWebhooks(_Asking):
     plural = VALIDATING
 
     async def validate(self, attributes: Attributes) -> None:
-        """Raises ApiError: the first refusal, in the order of the webhooks."""
+        """Call the matching webhooks concurrently, and raise the first rejection in webhook order as an ApiError."""
         hooks = self._hooks.candidates(attributes)
         if not hooks:
             return
@@ -254,6 +258,6 @@ class ValidatingWebhooks(_Asking):
             await asyncio.gather(*tasks, return_exceptions=True)
 
     async def _consult(self, hook: Hook, body: JsonObject, attributes: Attributes, call: str) -> None:
-        """Raises ApiError."""
+        """Call one webhook. Raises ApiError if it denies the request or fails closed."""
         with self._calling(hook, attributes, call):
             await self._ask(hook, body, attributes)

@@ -1,6 +1,7 @@
-"""AdmissionReview: what a webhook is sent, and what its answer says. Pure.
+"""Build AdmissionReview requests and parse webhook responses. This module does no I/O.
 
-Shapes and messages: k8s.io/api `admission/v1`, k8s.io/apiserver `pkg/admission/plugin/webhook/{request,errors}`.
+Formats and messages follow k8s.io/api `admission/v1` and k8s.io/apiserver
+`pkg/admission/plugin/webhook/{request,errors}`.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ _OPTIONS: Final = {
 
 
 class BadResponse(Exception):
-    """An answer that cannot be used; the text says why."""
+    """A webhook's response is invalid."""
 
 
 @dataclass(frozen=True)
@@ -41,11 +42,11 @@ class Response:
     patch: list[JsonObject] = field(default_factory=list)
     has_patch: bool = False
     annotations: Mapping[str, str] = field(default_factory=dict)
-    """For the audit log."""
+    """The response's auditAnnotations."""
 
 
 def version_of(hook: JsonObject) -> str:
-    """The first version of AdmissionReview that the webhook and we speak."""
+    """Return the first of the webhook's admissionReviewVersions that this server supports."""
     return next(str(item) for item in hook.get("admissionReviewVersions") or () if item in REVIEW_VERSIONS)
 
 
@@ -57,7 +58,7 @@ def review(
     uid: str,
     version: str,
 ) -> JsonObject:
-    """The body of a request to a webhook that wants the resource as `served`."""
+    """Return the AdmissionReview for a webhook that matched the resource in the version `served`."""
     asked = attributes.request.served
     request: JsonObject = {
         "uid": uid,
@@ -81,7 +82,7 @@ def review(
 
 
 def _kind(served: ServedResource, obj: JsonObject | None, old: JsonObject | None) -> JsonObject:
-    """A subresource's object may be of a kind of its own."""
+    """Return the object's group, version and kind, which for a subresource can differ from the resource's."""
     shown = obj or old or {}
     kind = str(shown.get("kind") or served.kind.kind)
     if kind == served.kind.kind:
@@ -124,7 +125,7 @@ def _options(attributes: Attributes) -> JsonObject | None:
 
 
 def response_of(answer: JsonObject, uid: str, version: str, *, mutating: bool) -> Response:
-    """What an answer says. Raises BadResponse."""
+    """Parse the AdmissionReview that a webhook returned. Raises BadResponse if it is invalid."""
     response = answer.get("response")
     if not isinstance(response, dict):
         raise BadResponse("webhook response was absent")
@@ -178,7 +179,7 @@ def _patch(response: JsonObject, version: str, *, mutating: bool) -> tuple[list[
 
 
 def denial(name: str, result: JsonObject) -> ApiError:
-    """The error of a request that a webhook refused."""
+    """Return the error for a request that a webhook denied."""
     code, text = result.get("code"), result.get("message")
     reason = result.get("reason") if isinstance(result.get("reason"), str) else ""
     denied = f'admission webhook "{name}" denied the request'

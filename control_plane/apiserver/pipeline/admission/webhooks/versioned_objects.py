@@ -1,4 +1,4 @@
-"""Objects as webhooks see them, in the version that they asked for, and their patches on the way back."""
+"""Convert objects to the version that a webhook or policy matched, and convert mutated objects back."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ OURS: Final = (
     "generation",
     "selfLink",
 )
-"""Metadata that nobody but the server sets."""
+"""The metadata fields that only the API server sets."""
 
 
 class VersionedObjects:
@@ -29,13 +29,13 @@ class VersionedObjects:
         self._schemas = schemas
 
     def type_of(self, group: str, version: str, kind: str) -> Type:
-        """What an object is, for merging."""
+        """Return a kind's schema type, for merging apply configurations."""
         return self._schemas.for_kind(group, version, kind).type
 
     async def in_version(
         self, attributes: Attributes, served: ServedResource, obj: JsonObject | None
     ) -> JsonObject | None:
-        """An object of a request in the version of `served`. Raises ApiError."""
+        """Convert a request's object to the version of `served`. Raises ApiError if the conversion fails."""
         if obj is None or obj.get("kind") != served.kind.kind:
             return obj
         if attributes.subresource == "scale":
@@ -45,9 +45,9 @@ class VersionedObjects:
     async def patch(
         self, attributes: Attributes, served: ServedResource, shown: JsonObject, operations: list[JsonObject]
     ) -> bool:
-        """Patch `shown` and put the result in the place of the request's object. Whether it changed anything.
+        """Apply a JSON Patch to `shown`, make the result the request's object, and return whether it changed.
 
-        Raises ApiError.
+        Raises ApiError if the patch or its result is invalid.
         """
         return await self.replace(attributes, served, shown, json_patch.apply(shown, operations))
 
@@ -60,9 +60,9 @@ class VersionedObjects:
         *,
         strict: bool = False,
     ) -> bool:
-        """Put what was made of `shown` in the place of the request's object. Whether it changed anything.
+        """Replace the request's object with `patched`, the mutated form of `shown`, and return whether it changed.
 
-        `strict` refuses fields that a built-in kind does not have. Raises ApiError.
+        `strict` rejects unknown fields in built-in kinds. Raises ApiError if `patched` is invalid.
         """
         obj = attributes.obj
         assert obj is not None
@@ -94,7 +94,7 @@ class VersionedObjects:
 
 
 async def convert(obj: JsonObject, served: ServedResource) -> JsonObject:
-    """An object of the server's own version, or of one of a custom resource's, in that of `served`."""
+    """Convert a built-in object in its storage version, or a custom resource in any version, to that of `served`."""
     if served.custom is not None:
         if obj.get("apiVersion") == served.api_version:
             return obj
@@ -103,7 +103,7 @@ async def convert(obj: JsonObject, served: ServedResource) -> JsonObject:
 
 
 async def _to_request_version(attributes: Attributes, served: ServedResource, obj: JsonObject) -> JsonObject:
-    """Back in the version in which the request is worked on."""
+    """Convert an object back to the version in which the pipeline processes the request."""
     if served.custom is not None:
         wanted = attributes.request.served.api_version
         return obj if obj.get("apiVersion") == wanted else await served.custom.shown(obj, wanted)
@@ -111,7 +111,7 @@ async def _to_request_version(attributes: Attributes, served: ServedResource, ob
 
 
 def _keep(new: JsonObject, old: JsonObject) -> None:
-    """What only the server sets stays as it was, in place."""
+    """Restore the server-managed metadata of `old` in `new`."""
     for key in OURS:
         if key in old["metadata"]:
             new["metadata"][key] = meta.copy(old["metadata"][key])

@@ -1,6 +1,6 @@
-"""Match conditions of webhooks: CEL expressions, all of which must be true for a request to be sent.
+"""Webhook match conditions: CEL expressions that must all be true for the webhook to be called.
 
-Rules: k8s.io/apiserver `pkg/admission/plugin/webhook/matchconditions`.
+Upstream: k8s.io/apiserver `pkg/admission/plugin/webhook/matchconditions`.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from argosy.objects.types import JsonObject
 
 
 def match(expressions: Expressions, hook: JsonObject, request: JsonObject, attributes: Attributes) -> bool:
-    """Whether a review's request meets a webhook's conditions. Raises CelError."""
+    """Return whether a review's request meets the webhook's conditions. Raises CelError if evaluation fails."""
     conditions = hook.get("matchConditions")
     if not conditions:
         return True
@@ -45,7 +45,7 @@ def match(expressions: Expressions, hook: JsonObject, request: JsonObject, attri
 
 
 class WebhookConfigurations(FieldRules):
-    """Conditions are compiled when their configuration is written."""
+    """The plugin that compiles match conditions when a webhook configuration is written."""
 
     name = "WebhookConfigurations"
     about = frozenset({(GROUP, MUTATING), (GROUP, VALIDATING)})
@@ -54,7 +54,7 @@ class WebhookConfigurations(FieldRules):
         self._expressions = expressions
 
     async def faults(self, attributes: Attributes) -> list[errors.FieldError]:
-        """Of the conditions."""
+        """Return the compilation errors of the match conditions."""
         obj, found = attributes.obj, list[errors.FieldError]()
         if obj is None or attributes.operation is Operation.DELETE:
             return found
@@ -64,7 +64,7 @@ class WebhookConfigurations(FieldRules):
             for place, condition in enumerate(hook.get("matchConditions") or ()):
                 text = str(condition.get("expression") or "").strip()
                 if not text:
-                    continue  # the rules of the kind have said so
+                    continue  # The kind's validation reports empty expressions.
                 try:
                     self._expressions.check_condition(text)
                 except CelError as error:
