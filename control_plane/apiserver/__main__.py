@@ -1,4 +1,4 @@
-"""The API server as a process: `python -m control_plane.apiserver --etcd-servers … --listen …`."""
+"""Run the API server as a process: `python -m control_plane.apiserver --etcd-servers … --listen …`."""
 
 from __future__ import annotations
 
@@ -54,8 +54,12 @@ def main() -> None:
 
 
 def serve(config: Config, trusted: User | None = None, beside: Beside | None = None) -> None:
-    """Until told to end. For embedding, `trusted` is who asks by gRPC without a certificate, and `beside` runs in the
-    same process once the server answers. Raises OSError, ValueError."""
+    """Run the API server until it receives SIGTERM or SIGINT.
+
+    Two arguments are for embedding: `trusted` is the user assumed for gRPC clients without a certificate, and
+    `beside` runs in the same process once the server is ready. Raises OSError or ValueError if the server cannot
+    start.
+    """
     process_memory.search_seldom()
     uvloop.run(_serve(config, trusted, beside))
 

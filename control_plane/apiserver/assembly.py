@@ -1,4 +1,4 @@
-"""Which parts an API server has and how they hang together; the only place that knows all of them."""
+"""Build the components of an API server and wire them together. No other module knows all of them."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ EVENTS = ROOT + "events/"
 
 @dataclass(kw_only=True)
 class Parts:
-    """What the edges and the background tasks of one server work with."""
+    """The components that the HTTP and gRPC front ends and the background tasks of one server share."""
 
     encryption: Transformer
     store: Store
@@ -88,7 +88,7 @@ class Parts:
 
 
 def assemble(config: Config, host: Host, network: Network, http: PooledHttp, kinds: Iterable[Kind]) -> Parts:
-    """Raises OSError and ValueError for files that cannot be read."""
+    """Build all components. Raises OSError or ValueError if a configured file is unreadable or invalid."""
     listed = tuple(kinds)
     encryption = _encryption(config, host, network, listed)
     store = _store(config, host, network, encryption)

@@ -1,6 +1,7 @@
-"""`python -m control_plane.apiserver.audit FILE`: whether an audit policy is good; else says what is wrong.
+"""Validate an audit policy file and print its errors: `python -m control_plane.apiserver.audit FILE`.
 
-Users and `argosy up --audit-policy` run it by this name, so it stands here; the audit log itself is `access.audit`.
+Users and `argosy up --audit-policy` run the module by this name, so it lives here. The audit log itself is in
+`access.audit`.
 """
 
 from __future__ import annotations

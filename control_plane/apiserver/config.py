@@ -1,4 +1,4 @@
-"""The API server's flags."""
+"""The API server's command-line flags."""
 
 from __future__ import annotations
 
@@ -74,10 +74,10 @@ class Config:
 
     @property
     def audiences(self) -> tuple[str, ...]:
-        """The API's own."""
+        """The API server's own token audiences, which default to the issuer."""
         return self.api_audiences or (self.service_account_issuer,)
 
     @property
     def is_audited(self) -> bool:
-        """Whether there is an audit log: that takes both a policy and a place."""
+        """Whether audit logging is on, which requires both a policy file and a log path."""
         return bool(self.audit_policy_file and self.audit_log_path)

@@ -1,7 +1,7 @@
-"""The API server put together: store, caches, pipeline, bootstrap, and the edges that were asked for.
+"""Start and stop an API server: its etcd client, caches, pipeline, bootstrap, and REST and gRPC listeners.
 
-`__main__.py` runs it as a process; tests and the simulator run it in theirs, without REST (aiohttp is only loaded
-when REST listens). Several servers on one store are equals.
+`__main__.py` runs it as a process. Tests and the simulator embed it without REST, and aiohttp is imported only if
+REST is enabled. API servers that share an etcd cluster are equal peers.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ log = logs.get("apiserver.server")
 
 
 class ApiServer:
-    """`run` serves until it is cancelled or `stop` is called; `ready` is set once it answers."""
+    """One API server. `run` serves until it is cancelled or `stop` is called, and sets `ready` once it is serving."""
 
     def __init__(
         self,
@@ -59,10 +59,14 @@ class ApiServer:
         http: PooledHttp | None = None,
         part: Part | None = None,
     ) -> None:
-        """`tls` stands for the certificate files, for embedding. `trusted` is who gRPC callers without certificate
-        and token are: for the simulator only, no flag sets it. `http` asks
-        webhooks and aggregated API servers. `part` stands for `recording_part`, for who needs no socket to switch a
-        recording. Raises OSError, ValueError."""
+        """Assemble the server. Raises OSError or ValueError if the configuration or one of its files is invalid.
+
+        The keyword arguments are for embedding:
+        - `tls` replaces the certificate files.
+        - `trusted` is the user assumed for gRPC clients without a certificate or token. No flag sets it.
+        - `http` is the client for webhooks and aggregated API servers.
+        - `part` replaces `recording_part`, for callers that switch recording on and off without a socket.
+        """
         self.config = config
         self._host = host
         self._network = network
@@ -81,14 +85,14 @@ class ApiServer:
         self._rest: Rest | None = None
         self._keeper: kubernetes_service.EndpointReconciler | None = None
         self.rest_addresses: list[tuple[str, int]] = []
-        """Where REST listens, ports resolved."""
+        """The addresses on which REST listens, with the actual port numbers."""
 
     @property
     def grpc_addresses(self) -> list[str]:
         return [server.address for server in self._servers]
 
     def methods(self) -> Methods:
-        """The gRPC API, for a server that embeds this one."""
+        """Return the gRPC methods, for a server that embeds this one."""
         return self._grpc.methods()
 
     def stop(self) -> None:
@@ -134,7 +138,7 @@ class ApiServer:
             await self._shut_down(tasks)
 
     async def _until_stopped(self, awaitable: object, tasks: list[asyncio.Task[None]]) -> None:
-        """Wait for something, for `stop`, or for a task that must not end."""
+        """Wait until `awaitable` finishes, `stop` is called, or one of the long-running tasks ends."""
         waiting = asyncio.ensure_future(awaitable)  # type: ignore[call-overload]
         stopping = asyncio.create_task(self._stopping.wait())
         done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
@@ -160,7 +164,7 @@ class ApiServer:
             waiting.result()
 
     async def _bootstrap(self) -> None:
-        """Create what a new cluster has; again until the store lets us."""
+        """Create the initial objects of a cluster, retrying until the writes succeed."""
         while True:
             try:
                 await own_writes.ensure(self.pipeline, objects.namespaces())
@@ -179,7 +183,7 @@ class ApiServer:
                 await asyncio.sleep(START_RETRY_S)
 
     async def _offer_recording(self) -> None:
-        """Before any client is let in; the socket first, so that no start is missed."""
+        """Set up recording before clients can connect. The control socket opens first so that no start is missed."""
         if self._recorder is None:
             return
         if self.config.recording_part:
