@@ -1,4 +1,4 @@
-"""The controller manager's process: `python -m control_plane.controllers --api-servers …`."""
+"""The entry point of the controller manager: `python -m control_plane.controllers --api-servers …`."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ async def _run(options: Config, host: Host) -> None:
 
 
 def metrics(manager: ControllerManager) -> Iterator[Lines]:
-    """Of the controllers and their queues; none while another manager leads."""
+    """Yield the metrics of the controllers and their work queues. Only the leader has any."""
     controllers = manager.controllers
     yield from work_queue.families({each.name.removesuffix("-controller"): each.queue for each in controllers})
     for each in controllers:

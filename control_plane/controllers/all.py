@@ -1,4 +1,4 @@
-"""Every controller there is: a new one is its file and one line here."""
+"""The list of all controllers. To add a controller, write its module and add one line here."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ from argosy.control_plane.controllers.volume.in_use_protection import (
     VolumeProtection,
 )
 
-# The garbage collector comes last: it takes metadata from the others' informers where there are any.
+# The garbage collector comes last so that it can reuse the informers of the other controllers.
 ALL: tuple[type[Controller], ...] = (
     DeploymentController,
     ReplicaSetController,
@@ -88,7 +88,7 @@ ALL: tuple[type[Controller], ...] = (
 
 
 def with_snapshots() -> tuple[type[Controller], ...]:
-    """All, and those of the add-on `snapshots`, which other clusters need not load."""
+    """Return all controllers including those of the `snapshots` add-on, which are imported only when needed."""
     from argosy.control_plane.controllers.local_path.contents import LocalPathContents
     from argosy.control_plane.controllers.local_path.restores import LocalPathRestores
     from argosy.control_plane.controllers.snapshot.controller import SnapshotController

@@ -1,4 +1,4 @@
-"""The controller manager's controllers: the generic ones with its configuration, and the resources they name."""
+"""Binds the generic controller classes to the controller manager's Config and re-exports the shared indexes."""
 
 from __future__ import annotations
 
@@ -39,8 +39,11 @@ __all__ = (
 )
 
 PAUSE_S = 0.05
-"""Between two reconciles of a busy key by controllers that count pods: many that change at about the same time cost
-few writes of what is counted. Upstream's wait for their client's rate limit, as many requests a second."""
+"""The minimum interval between two reconciles of a busy key in controllers that count pods.
+
+It coalesces a burst of pod changes into a few status writes. Upstream gets the same effect from its client's rate
+limit, which allows the same number of requests per second.
+"""
 
 
 Context = controller.Context[Config]
@@ -49,6 +52,6 @@ Controller = controller.Controller[Config]
 
 @runtime_checkable
 class Measured(Protocol):
-    """A controller that has metrics beyond those of its queue."""
+    """A controller that exports metrics in addition to its work queue metrics."""
 
     def metrics(self) -> Iterator[Lines]: ...

@@ -1,4 +1,4 @@
-"""The controller manager's flags. Periods carry upstream's flag names and defaults; all are seconds."""
+"""The controller manager's flags. Durations are in seconds and use upstream's flag names and defaults."""
 
 from __future__ import annotations
 
@@ -92,7 +92,7 @@ class Config:
     pod_gc_quarantine: float = option(40.0, "seconds that a node must be missing before its pods are removed")
 
     def validate(self) -> None:
-        """Raises ValueError naming the flag."""
+        """Validate the flags. Raises ValueError with a message that names the invalid flag."""
         for name in ("node_monitor_period", "node_monitor_grace_period", "pod_gc_period"):
             if getattr(self, name) <= 0:
                 raise ValueError(f"--{name.replace('_', '-')} must be positive")

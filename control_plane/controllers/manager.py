@@ -1,7 +1,7 @@
-"""The controller manager: all controllers over shared informers, while this replica is the leader.
+"""The controller manager, which runs the controllers on shared informers while this replica is the leader.
 
-`control_plane.controllers.__main__` and the simulator run it. A fresh set of controllers and caches is made for each
-term: nothing that an old term believed outlives it.
+It is started by `control_plane.controllers.__main__` and by the simulator. Each leadership term gets new controllers
+and caches, so no stale state carries over from an earlier term.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ LEASE_NAME = "kube-controller-manager"
 
 class ControllerManager:
     def __init__(self, config: Config, host: Host, client: Client) -> None:
-        """Raises ValueError for a configuration that cannot work."""
+        """Validate the configuration and select the controllers. Raises ValueError if it is invalid."""
         config.validate()
         self._config = config
         self._host = host
@@ -29,10 +29,10 @@ class ControllerManager:
         self._selected = select(config.controllers, snapshots=config.volume_snapshots)
         self.elector: LeaderElector | None = None
         self.controllers: list[Controller] = []
-        """Those of the present term."""
+        """The running controllers of the current leadership term."""
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Run until cancelled. With leader election, run the controllers only while holding the lease."""
         config = self._config
         if not config.leader_elect:
             await self._lead()
@@ -60,7 +60,10 @@ class ControllerManager:
 
 
 def select(names: Sequence[str], *, snapshots: bool = False) -> list[type[Controller]]:
-    """The controllers of `--controllers`: names, `*` for all, `-NAME` to leave one out. Raises ValueError."""
+    """Return the controllers that `--controllers` selects: names, `*` for all, or `-NAME` to exclude one.
+
+    Raises ValueError for an unknown name.
+    """
     by_name = {kind.name: kind for kind in (with_snapshots() if snapshots else ALL)}
     for name in names:
         if name != "*" and name.removeprefix("-") not in by_name:

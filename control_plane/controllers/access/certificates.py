@@ -1,11 +1,13 @@
-"""CertificateSigningRequests: approves those of nodes for themselves, signs what is approved, removes old ones.
+"""Approves nodes' CertificateSigningRequests (CSRs), signs approved CSRs and deletes old ones.
 
-Upstream: `pkg/controller/certificates/{approver,signer,cleaner}`. Whether a client-certificate request may be
-approved is asked of the authoriser, so that bindings decide (who holds a bootstrap token, a node for itself).
+Upstream: `pkg/controller/certificates/{approver,signer,cleaner}`. A SubjectAccessReview decides whether a client
+certificate CSR is approved, so role bindings set the policy (for bootstrap token holders, and for a node that renews
+its own certificate).
 
-Serving certificates, which upstream leaves to people, are approved for the node that asks. Clients take whoever shows
-one for what it names, and a node chooses its name and writes its own addresses: so such a certificate says which node
-it is, and names nothing else but the address that the node was seen at. What people approve names all that is asked.
+Unlike upstream, a node's CSR for its own serving certificate is also approved automatically. Clients trust a
+certificate for every name in it, yet a node chooses its own name and reports its own addresses. An auto-approved
+certificate therefore has the node as its subject, and its only subject alternative name (SAN) is the address that the
+node connected from. A manually approved certificate gets all the requested SANs.
 """
 
 from __future__ import annotations
@@ -34,7 +36,7 @@ GROUP: Final = "certificates.k8s.io"
 ACCESS_REVIEWS: Final = ResourceName("authorization.k8s.io", "v1", "subjectaccessreviews")
 ASK_AGAIN_S: Final = 5.0
 AUTOMATIC: Final = "AutoApproved"
-"""The reason of approvals that no person gave."""
+"""The reason in the Approved condition of an automatically approved CSR."""
 PENDING_S: Final = 24 * 3600.0
 ANSWERED_S: Final = 3600.0
 
@@ -45,7 +47,7 @@ class CertificateController(Controller):
     writes = (CERTIFICATE_REQUESTS, ACCESS_REVIEWS)
 
     def __init__(self, context: Context) -> None:
-        """Raises OSError when the signing files cannot be read, ValueError for a range that is none."""
+        """Load the signing CA. Raises OSError if its files cannot be read, and ValueError for an invalid CIDR."""
         super().__init__(context)
         self._unproven = [ipaddress.ip_network(item) for item in self.config.unproven_addresses]
         self._certificate = read(self.config.cluster_signing_certificate)
@@ -72,7 +74,7 @@ class CertificateController(Controller):
     # Approval.
 
     async def _approve(self, obj: JsonObject) -> bool:
-        """False: it may be approvable later (its node is not known yet)."""
+        """Approve the CSR if it qualifies. Return False to retry later, e.g. if its node is not registered yet."""
         from argosy.control_plane.controllers.access import signing
 
         signer = meta.spec(obj).get("signerName")
@@ -171,7 +173,7 @@ class CertificateController(Controller):
         await self.writer(CERTIFICATE_REQUESTS).update_status({**obj, "status": status})
 
     async def _names(self, obj: JsonObject, request: CertificateRequest, signer: str) -> list[str] | None:
-        """What a node's serving certificate may name where no person approved it; None: all that is asked for."""
+        """Return the IPs allowed in an auto-approved serving certificate, or None to allow all requested SANs."""
         from argosy.control_plane.controllers.access import signing
 
         approval = conditions.get(obj, "Approved") or {}
@@ -190,7 +192,7 @@ def _says(obj: JsonObject, type_: str) -> bool:
 
 
 def lifetime_left_s(obj: JsonObject, now: float) -> float:
-    """Answered requests are kept for an hour, those that wait for people for a day."""
+    """Return the seconds until the CSR is deleted: an hour after approval, denial or failure, or a day if pending."""
     answered = [
         each.get("lastUpdateTime") or each.get("lastTransitionTime")
         for each in meta.status(obj).get("conditions") or ()

@@ -1,4 +1,4 @@
-"""ClusterRole aggregation: roles with an aggregationRule get the rules of all roles that it selects.
+"""ClusterRole aggregation: fills a role that has an aggregationRule with the rules of all the roles it selects.
 
 Upstream: `pkg/controller/clusterroleaggregation/clusterroleaggregation_controller.go`.
 """
@@ -36,7 +36,7 @@ class ClusterRoleController(Controller):
         self._changed(new)
 
     def _changed(self, role: JsonObject) -> None:
-        """Those that select it, and itself."""
+        """Enqueue the aggregated roles that select `role`, and `role` itself if it is aggregated."""
         labels = meta.labels(role)
         for each in self._roles.by_index(AGGREGATING_INDEX, ""):
             if meta.name(each) == meta.name(role) or any(item.matches(labels) for item in _selectors(each)):
@@ -63,7 +63,7 @@ def _selectors(role: JsonObject) -> list[selectors.Selector]:
 
 
 def aggregate_rules(role: JsonObject, roles: Iterable[JsonObject]) -> list[JsonObject]:
-    """The rules of all selected roles, selector by selector, roles by name, each rule once."""
+    """Return the rules of all selected roles without duplicates, ordered by selector and then by role name."""
     ordered = sorted(roles, key=meta.name)
     rules: dict[str, JsonObject] = {}
     for selector in _selectors(role):

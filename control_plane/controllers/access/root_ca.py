@@ -1,4 +1,4 @@
-"""Root CA: the ConfigMap `kube-root-ca.crt` in each namespace, by which pods trust the API server.
+"""Publishes the root CA as the ConfigMap `kube-root-ca.crt` in every namespace, so pods can verify the API server.
 
 Upstream: `pkg/controller/certificates/rootcacertpublisher/publisher.go`.
 """
@@ -20,14 +20,14 @@ PUBLISHED: Final = ResourceName("", "v1", "configmaps", f"metadata.name={NAME}")
 
 
 class RootCaController(Controller):
-    """Keys are namespaces."""
+    """Keeps the root CA ConfigMap up to date in each namespace. Queue keys are namespace names."""
 
     name = "root-ca-certificate-publisher-controller"
     watches = (NAMESPACES, PUBLISHED)
     writes = (PUBLISHED,)
 
     def __init__(self, context: Context) -> None:
-        """Raises OSError when --root-ca cannot be read."""
+        """Load the root CA and register the event handlers. Raises OSError if --root-ca cannot be read."""
         super().__init__(context)
         self._data = {"ca.crt": read(self.config.root_ca).decode()}
         self._namespaces = self.informer(NAMESPACES)

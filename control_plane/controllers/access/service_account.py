@@ -1,7 +1,8 @@
-"""ServiceAccounts: a `default` one in each namespace, and the token Secrets that are asked for by annotation.
+"""Creates the `default` ServiceAccount in each namespace and populates service account token Secrets.
 
-Upstream: `pkg/controller/serviceaccount/`. Tokens are asked of the API server, bound to their Secret, so that there
-is one signer and deleting the Secret ends the token; upstream's legacy tokens never expire, these are renewed.
+Upstream: `pkg/controller/serviceaccount/`. Tokens come from the API server's TokenRequest API and are bound to their
+Secret, so there is only one signer and deleting the Secret invalidates the token. Upstream's legacy tokens never
+expire; these do expire, and are renewed.
 """
 
 from __future__ import annotations
@@ -22,16 +23,16 @@ NAME_ANNOTATION: Final = "kubernetes.io/service-account.name"
 UID_ANNOTATION: Final = "kubernetes.io/service-account.uid"
 RENEW_ANNOTATION: Final = "argosy.dev/renew-token-at"
 TOKEN_LIFETIME_S: Final = 365 * 86400
-"""What is asked for; the API server may give less."""
+"""The requested token lifetime. The API server may grant less."""
 MIN_LIFETIME_S: Final = 600.0
 RENEW_AT: Final = 0.8
-"""Of its lifetime."""
+"""The fraction of a token's lifetime after which it is renewed."""
 TOKEN_SECRETS: Final = ResourceName("", "v1", "secrets", f"type={TOKEN_TYPE}")
 ACCOUNT_INDEX: Final = "service-account"
 
 
 class ServiceAccountController(Controller):
-    """Keys are namespaces."""
+    """Creates the `default` ServiceAccount in each namespace. Queue keys are namespace names."""
 
     name = "serviceaccount-controller"
     watches = (NAMESPACES, SERVICE_ACCOUNTS)
@@ -62,20 +63,20 @@ class ServiceAccountController(Controller):
 
 
 def by_account(secret: JsonObject) -> list[str]:
-    """`namespace/name` of the account whose token the Secret is to hold."""
+    """Index a token Secret by the `namespace/name` of its ServiceAccount."""
     name = meta.annotations(secret).get(NAME_ANNOTATION)
     return [f"{meta.namespace(secret)}/{name}"] if secret.get("type") == TOKEN_TYPE and name else []
 
 
 class TokenController(Controller):
-    """Keys are Secrets."""
+    """Populates and renews token Secrets, and deletes those whose ServiceAccount is gone. Queue keys are Secrets."""
 
     name = "serviceaccount-token-controller"
     watches = (TOKEN_SECRETS, SERVICE_ACCOUNTS)
     writes = (TOKEN_SECRETS, SERVICE_ACCOUNTS)
 
     def __init__(self, context: Context) -> None:
-        """Raises OSError when --root-ca cannot be read."""
+        """Load the root CA and register the event handlers. Raises OSError if --root-ca cannot be read."""
         super().__init__(context)
         self._root_ca = read(self.config.root_ca)
         self._secrets = self.informer(TOKEN_SECRETS)
@@ -113,7 +114,7 @@ class TokenController(Controller):
         return again_s
 
     async def _live_account(self, key: str) -> JsonObject | None:
-        """From the cache, or live before a Secret is given up for its account's absence."""
+        """Return the ServiceAccount, or None. Confirm a cache miss with the API server, since it deletes a Secret."""
         found = self._accounts.get(key)
         if found is not None:
             return found
@@ -126,7 +127,7 @@ class TokenController(Controller):
             raise
 
     async def _change(self, secret: JsonObject, account: JsonObject) -> tuple[JsonObject, float | None]:
-        """(merge patch, seconds until the token is renewed, if it is one of ours)."""
+        """Return the Secret's merge patch and the seconds until token renewal (None if we did not issue it)."""
         now = self.host.clock.now()
         data = secret.get("data") or {}
         annotations: JsonObject = {}
@@ -148,7 +149,7 @@ class TokenController(Controller):
         return {"data": new, "metadata": {"annotations": annotations}}, again_s
 
     async def _token(self, secret: JsonObject, account: JsonObject) -> tuple[str, float]:
-        """(base64 of the token, its end in Unix seconds)."""
+        """Request a token bound to the Secret. Return it in base64, with its expiry time in Unix seconds."""
         bound = {"apiVersion": "v1", "kind": "Secret", "name": meta.name(secret), "uid": meta.uid(secret)}
         request = {
             "apiVersion": "authentication.k8s.io/v1",
@@ -166,7 +167,7 @@ class TokenController(Controller):
 
 
 def read(path: str) -> bytes:
-    """A file's content; nothing for no path. Raises OSError."""
+    """Return the file's content, or no bytes if the path is empty. Raises OSError if the file cannot be read."""
     if not path:
         return b""
     with open(path, "rb") as file:

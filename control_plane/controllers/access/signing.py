@@ -1,7 +1,7 @@
-"""Certificate requests of cluster members: what each signer accepts, and the signing itself.
+"""Parses CertificateSigningRequests (CSRs), validates them against each signer's rules, and signs them.
 
-Upstream: `pkg/apis/certificates/helpers.go`, `pkg/controller/certificates/`. Uses the cryptography package, so it is
-imported when the first request comes, not when the process starts.
+Upstream: `pkg/apis/certificates/helpers.go`, `pkg/controller/certificates/`. This module needs the cryptography
+package, so it is imported when the first CSR arrives rather than at startup.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ _KEY_USAGES: Final = frozenset(("digital signature", "key encipherment"))
 
 
 class RequestError(Exception):
-    """The signer does not sign this; the message says why."""
+    """The signer rejects the CSR. The message explains why."""
 
 
 @dataclass(frozen=True)
@@ -48,20 +48,20 @@ class CertificateRequest:
     """A parsed certificate request."""
 
     common_name: str
-    """Empty when there are several: some servers take the first, others the last."""
+    """Empty if the subject has several common names, because servers disagree on whether the first or last counts."""
     organizations: tuple[str, ...]
     dns_names: tuple[str, ...]
     ip_addresses: tuple[str, ...]
     has_other_names: bool
-    """E-mail addresses or URIs."""
+    """Whether there are subject alternative names of other types, such as email addresses or URIs."""
     usages: tuple[str, ...]
     username: str
-    """Who asked, as the API server authenticated it."""
+    """The user that created the CSR, as authenticated by the API server."""
     pem: bytes
 
 
 def parse(obj: JsonObject) -> CertificateRequest:
-    """Raises RequestError for a body that is no well-signed request."""
+    """Parse a CSR object. Raises RequestError if spec.request is malformed or its signature is invalid."""
     spec = meta.spec(obj)
     try:
         pem = base64.b64decode(spec.get("request", ""), validate=True)
@@ -87,7 +87,7 @@ def parse(obj: JsonObject) -> CertificateRequest:
 
 
 def _names(csr: x509.CertificateSigningRequest) -> list[x509.GeneralName]:
-    """Raises ValueError."""
+    """Return the CSR's subject alternative names. Raises ValueError if its extensions are malformed."""
     try:
         return list(csr.extensions.get_extension_for_class(x509.SubjectAlternativeName).value)
     except x509.ExtensionNotFound:
@@ -104,7 +104,7 @@ def _only(name: x509.Name, oid: x509.ObjectIdentifier) -> str:
 
 
 def check(request: CertificateRequest, signer: str) -> None:
-    """Raises RequestError when the request is not what the signer signs."""
+    """Validate the request against the signer's rules. Raises RequestError if it breaks one."""
     if signer == CLIENT:
         _check_usages(request, {"client auth"}, {"digital signature", "key encipherment"})
         return
@@ -132,7 +132,7 @@ def _check_usages(request: CertificateRequest, required: set[str], allowed: set[
 
 
 def is_own_serving_request(request: CertificateRequest, node: JsonObject | None) -> bool:
-    """A node asks for its own serving certificate, and by no name that is not at least its own word."""
+    """Return whether the node requested the certificate itself, and only for its own name and reported addresses."""
     if node is None or request.username != request.common_name:
         return False
     if request.common_name != NODE_PREFIX + meta.name(node):
@@ -143,11 +143,11 @@ def is_own_serving_request(request: CertificateRequest, node: JsonObject | None)
 def proven_addresses(
     obj: JsonObject, request: CertificateRequest, nodes: Iterable[JsonObject], control_plane: Collection[str]
 ) -> list[str]:
-    """What a node's serving certificate may name without a person's word: the address that the API server saw it ask
-    from, if it asks for that.
+    """Return the IP addresses that a node's serving certificate may contain without manual approval.
 
-    Whoever forwards connections lends them his own address. So one that is an API server's too, or that of another
-    node that is alive, is no proof.
+    A requested address qualifies only if the API server saw the CSR come from it. A forwarded connection appears to
+    come from the forwarder, so a loopback address, an API server's address or another Ready node's address proves
+    nothing.
     """
     seen = (meta.spec(obj).get("extra") or {}).get(certificate_requests.ADDRESS) or ()
     others = [node for node in nodes if NODE_PREFIX + meta.name(node) != request.common_name]
@@ -164,7 +164,7 @@ def _addresses(node: JsonObject) -> set[str]:
 
 
 class Signer:
-    """A certificate authority that signs requests. Raises ValueError for files that are not one."""
+    """A CA that signs CSRs. The constructor raises ValueError if the certificate or key is unusable."""
 
     def __init__(self, certificate: bytes, key: bytes, host: Host) -> None:
         self._certificate = x509.load_pem_x509_certificate(certificate)
@@ -175,9 +175,10 @@ class Signer:
         self._host = host
 
     def sign(self, request: CertificateRequest, lifetime_s: float, addresses: Sequence[str] | None = None) -> bytes:
-        """The certificate, PEM; it ends no later than its authority's own. Raises RequestError.
+        """Return the signed certificate as PEM. It expires no later than the CA's certificate.
 
-        `addresses` are all that it names beside its subject, instead of what is asked for.
+        If `addresses` is given, it replaces the requested subject alternative names. Raises RequestError if the
+        public key is of an unsupported type or too short.
         """
         csr = x509.load_pem_x509_csr(request.pem)
         public = csr.public_key()
@@ -198,7 +199,7 @@ class Signer:
             .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
             .add_extension(x509.ExtendedKeyUsage(_purposes(request.usages)), critical=False)
         )
-        if _KEY_USAGES & set(request.usages):  # one that allows nothing makes the certificate invalid
+        if _KEY_USAGES & set(request.usages):  # An empty KeyUsage extension makes the certificate invalid.
             builder = builder.add_extension(_usage(request.usages), critical=True)
         if names := _names(csr) if addresses is None else [_address(ip) for ip in addresses]:
             builder = builder.add_extension(x509.SubjectAlternativeName(names), critical=False)

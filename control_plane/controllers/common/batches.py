@@ -1,4 +1,4 @@
-"""Many writes at once, but never all of them: in batches of one size, or of sizes that grow with success."""
+"""Runs many API writes with bounded concurrency, in fixed-size batches or in slow-start batches that double."""
 
 from __future__ import annotations
 
@@ -9,15 +9,18 @@ from typing import Final
 from argosy.objects.types import JsonObject
 
 LARGEST_BATCH: Final = 64
-"""More are not made sooner: they only keep the bindings and statuses of those before them waiting."""
+"""Larger batches are no faster; they only delay the bindings and status updates of the pods created earlier."""
 
 Act = Callable[[JsonObject], Awaitable[Exception | None]]
-"""Writes one object; gives what failed."""
+"""A function that writes one object and returns the error, or None on success."""
 
 
 async def slow_start(count: int, create: Callable[[], Awaitable[None]]) -> tuple[int, Exception | None]:
-    """Call `create` `count` times, in batches of 1, 2, 4, …: what always fails (a quota) fails once, not a thousand
-    times. Gives how many succeeded, and the first error, after whose batch it stopped."""
+    """Call `create` `count` times in batches of 1, 2, 4, …, and stop after the first batch that has an error.
+
+    A persistent failure, such as an exceeded quota, then costs one request instead of thousands. Return the number of
+    successes and the first error. Upstream: `slowStartBatch`.
+    """
     successes, batch = 0, 1
     remaining = count
     while remaining > 0:
@@ -37,7 +40,7 @@ async def slow_start(count: int, create: Callable[[], Awaitable[None]]) -> tuple
 
 
 async def in_batches(objects: Sequence[JsonObject], act: Act, size: int) -> list[Exception | None]:
-    """What `act` gave for each, in order."""
+    """Call `act` on the objects, `size` at a time, and return the results in order."""
     results: list[Exception | None] = []
     for start in range(0, len(objects), size):
         results += await asyncio.gather(*(act(obj) for obj in objects[start : start + size]))

@@ -1,7 +1,7 @@
-"""ControllerRevisions: the templates that a StatefulSet or DaemonSet had, so that it can go back to one.
+"""Manages ControllerRevisions, which record the past templates of a StatefulSet or DaemonSet for rollback.
 
-Pure but for `RevisionWriter`. Upstream: `pkg/controller/history/controller_history.go`. kubectl writes the template
-of a live object in the same way and compares the bytes, so keys are sorted here.
+Only `RevisionWriter` does I/O. Upstream: `pkg/controller/history/controller_history.go`. Keys are sorted because
+kubectl serializes the live object's template that way and compares the bytes with the revision's.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
 HASH_LABEL: Final = "controller.kubernetes.io/hash"
-"""On revisions of StatefulSets."""
+"""The label that holds the template hash on a StatefulSet's revisions."""
 REVISION_LABEL: Final = "controller-revision-hash"
-"""On pods: the revision's name (StatefulSet) or hash (DaemonSet); on revisions of DaemonSets, the hash."""
+"""The label that holds the revision name on StatefulSet pods, and the hash on DaemonSet pods and revisions."""
 MAX_NAME_CHARS: Final = 223
-"""Of the owner's name within a revision's."""
+"""The maximum length of the owner's name within a revision's name."""
 COLLISIONS_MAX: Final = 100
 
 
@@ -35,7 +35,7 @@ def sorted_keys(value: Any) -> Any:
 
 
 def data_of(owner: JsonObject) -> JsonObject:
-    """What a revision says of its owner: a strategic merge patch that replaces the template."""
+    """Return the `data` of a revision: a strategic merge patch that replaces the owner's template."""
     template = meta.spec(owner).get("template") or {}
     data: JsonObject = sorted_keys({"spec": {"template": {**template, "$patch": "replace"}}})
     return data
@@ -47,7 +47,7 @@ def template_of(revision: JsonObject) -> JsonObject:
 
 
 def restore(owner: JsonObject, revision: JsonObject) -> JsonObject:
-    """`owner` with the template of `revision`."""
+    """Return a copy of `owner` with the template of `revision`."""
     return {**owner, "spec": {**meta.spec(owner), "template": template_of(revision)}}
 
 
@@ -57,7 +57,7 @@ def number(revision: JsonObject) -> int:
 
 
 def in_order(revisions: Iterable[JsonObject]) -> list[JsonObject]:
-    """Oldest first; equal numbers by age, then name."""
+    """Return the revisions sorted by revision number, then creation time, then name."""
     return sorted(
         revisions, key=lambda each: (number(each), meta.metadata(each).get("creationTimestamp", ""), meta.name(each))
     )
@@ -72,19 +72,22 @@ def hash_of(owner: JsonObject, collisions: int) -> str:
 
 
 def matches(owner: JsonObject, revision: JsonObject) -> bool:
-    """Whether the revision holds the owner's present template."""
+    """Return whether the revision holds the owner's current template."""
     return same(template_of(revision), meta.spec(owner).get("template") or {})
 
 
 def _matches_with_defaults(owner: JsonObject, revision: JsonObject) -> bool:
-    """A revision is stored as it was written. A default that came since is no reason to replace every pod."""
+    """Return whether the revision holds the owner's template once today's defaults are applied to it.
+
+    Stored revisions are never defaulted, and a default added in a later release must not replace every pod.
+    """
     holder = {"template": meta.copy_object(template_of(revision))}
     default_template(holder)
     return same(holder["template"], meta.spec(owner).get("template") or {})
 
 
 def new_revision(owner: JsonObject, hash_label: str, revision_number: int, collisions: int) -> JsonObject:
-    """The revision of the owner's present template, to be created."""
+    """Build a ControllerRevision for the owner's current template."""
     template = meta.spec(owner).get("template") or {}
     hash_ = hash_of(owner, collisions)
     metadata: JsonObject = {
@@ -105,14 +108,14 @@ def new_revision(owner: JsonObject, hash_label: str, revision_number: int, colli
 
 
 def beyond_limit(revisions: Sequence[JsonObject], live: Iterable[str], limit: int) -> list[JsonObject]:
-    """What goes beyond `limit` of those that nothing uses; `live` are names of revisions in use."""
+    """Return the oldest unused revisions in excess of `limit`. `live` holds the names of the revisions in use."""
     used = dict.fromkeys(live)
     unused = [each for each in in_order(revisions) if meta.name(each) not in used]
     return unused[: max(0, len(unused) - limit)]
 
 
 class RevisionWriter:
-    """Brings the revisions of one owner up to date."""
+    """Creates, renumbers and deletes the ControllerRevisions of an owner."""
 
     def __init__(self, writer: Resource, hash_label: str) -> None:
         self._writer = writer
@@ -121,10 +124,10 @@ class RevisionWriter:
     async def current(
         self, owner: JsonObject, revisions: Sequence[JsonObject], collisions: int
     ) -> tuple[JsonObject, list[JsonObject], int]:
-        """(the revision of the present template, all revisions with it, collisions). It is the newest of them: one
-        that holds an older number is raised, so that history tells in which order templates were in use.
+        """Find or create the revision of the current template. Return it, all revisions and the collision count.
 
-        Raises ApiError.
+        A reused revision is renumbered to be the newest, so the history shows the order in which templates were used.
+        Raises ApiError if a request fails.
         """
         ordered = in_order(revisions)
         equal = [each for each in ordered if matches(owner, each)]
@@ -148,7 +151,7 @@ class RevisionWriter:
         return await self._writer.patch(meta.name(revision), change, namespace=meta.namespace(revision))
 
     async def _create(self, owner: JsonObject, revision_number: int, collisions: int) -> tuple[JsonObject, int]:
-        """A name that is taken by another template's revision makes the next hash be tried."""
+        """Create the revision and return it with the collision count, which goes up for each name that is taken."""
         for _ in range(COLLISIONS_MAX):
             new = new_revision(owner, self._hash_label, revision_number, collisions)
             try:

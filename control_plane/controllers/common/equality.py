@@ -1,4 +1,4 @@
-"""Kubernetes' semantic equality of JSON: absent, null and empty are the same (apimachinery `equality.Semantic`)."""
+"""Semantic equality of JSON values, where absent, null and empty are equal (apimachinery's `equality.Semantic`)."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from argosy.objects.types import JsonObject
 
 
 def bare(value: object) -> object:
-    """`value` without what is null or empty; two values are semantically equal when their bare forms are."""
+    """Return `value` without null or empty parts. Two values are semantically equal if these forms are equal."""
     if isinstance(value, dict):
         kept = {key: bare(item) for key, item in value.items()}
         return {key: item for key, item in kept.items() if item is not None} or None
@@ -20,5 +20,5 @@ def same(a: object, b: object) -> bool:
 
 
 def without_zeros(status: JsonObject) -> JsonObject:
-    """A status as Go's omitempty leaves it: what two of them are compared by."""
+    """Return the status without zero-valued fields, like Go's omitempty, so that two statuses can be compared."""
     return {name: value for name, value in status.items() if value not in (0, None, [], {})}

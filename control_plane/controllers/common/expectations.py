@@ -1,8 +1,8 @@
-"""What a controller has done and its cache does not show yet.
+"""Tracks the creations and deletions that a controller has made but that its informer cache does not show yet.
 
-Without it, a replica set that made three pods and looks into a cache that lags makes three more. A key whose
-expectations are open is not acted on until the watch brought the pods, or five minutes passed (a lost event must not
-stop it for ever; upstream `ExpectationsTimeout`).
+Without this, a ReplicaSet that has created three pods would read a stale cache and create three more. A controller
+does not act on a key with unmet expectations until the watch delivers the events, or until five minutes have passed,
+so that a lost event cannot block it forever. Upstream: `ControllerExpectations` and `ExpectationsTimeout`.
 """
 
 from __future__ import annotations
@@ -29,17 +29,17 @@ class Expectations:
         self._open: dict[str, _Expectation] = {}
 
     def expect(self, key: str, *, creations: int = 0, deletions: Sequence[str] = ()) -> None:
-        """To be called before the writes; replaces what was expected (which must have been satisfied)."""
+        """Record the expected writes before making them. Earlier expectations must be met, and are replaced."""
         self._open[key] = _Expectation(self._clock.monotonic(), creations, dict.fromkeys(deletions))
 
     def created(self, key: str) -> None:
-        """One creation was seen, or failed."""
+        """Record that one expected creation was observed or has failed."""
         expectation = self._open.get(key)
         if expectation is not None and expectation.creations > 0:
             expectation.creations -= 1
 
     def deleted(self, key: str, name: str) -> None:
-        """The deletion of `name` was seen, or failed. Seeing it twice counts once."""
+        """Record that the deletion of `name` was observed or has failed. Repeated calls have no further effect."""
         expectation = self._open.get(key)
         if expectation is not None:
             expectation.deletions.pop(name, None)

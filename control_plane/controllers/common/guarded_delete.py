@@ -1,4 +1,4 @@
-"""Deleting what a controller has looked at, and nothing that took its name since."""
+"""Deletes an object with a UID precondition, so that a newer object with the same name is never deleted."""
 
 from __future__ import annotations
 
@@ -9,7 +9,10 @@ from argosy.objects.types import JsonObject
 
 
 async def delete(writer: Resource, obj: JsonObject, *, propagation: str = "", unchanged: bool = False) -> None:
-    """One that has gone already is fine. Raises ApiError; a Conflict where it is to be `unchanged` and is not."""
+    """Delete the object, ignoring NotFound.
+
+    Raises ApiError for other failures, including a Conflict if `unchanged` is set and the object has been modified.
+    """
     try:
         await writer.delete(
             meta.name(obj),

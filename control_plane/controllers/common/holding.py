@@ -1,4 +1,4 @@
-"""For controllers that keep one object for as long as another needs it."""
+"""Helpers for controllers that use finalizers to keep an object while another object needs it."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from argosy.objects.types import JsonObject
 
 
 def follow(informer: Informer, changed: Callable[[JsonObject], None]) -> None:
-    """`changed` gets every state of every object, the former one too: what that needed may be free now."""
+    """Call `changed` for every event. Updates also pass the old object, since what it used may now be free."""
 
     def both(old: JsonObject, new: JsonObject) -> None:
         changed(old)
@@ -23,7 +23,10 @@ def follow(informer: Informer, changed: Callable[[JsonObject], None]) -> None:
 async def with_finalizers(
     resource: Resource, obj: JsonObject, *, add: Sequence[str] = (), remove: Sequence[str] = ()
 ) -> JsonObject:
-    """The object as it is then; nothing is written if that is as it was. Raises ApiError."""
+    """Add and remove finalizers and return the resulting object. Skip the write if nothing would change.
+
+    Raises ApiError if the update fails.
+    """
     before = meta.finalizers(obj)
     wanted = [each for each in before if each not in remove] + [each for each in add if each not in before]
     if wanted == before:

@@ -1,7 +1,7 @@
-"""Changes of pods become work for the set that controls them, or that may adopt them.
+"""Maps pod events to the workload that controls the pod, or to the workloads that could adopt it.
 
-ReplicaSets, ReplicationControllers and DaemonSets follow their pods alike: what they made or deleted is ticked off in
-their expectations (upstream: addPod, updatePod, deletePod of `pkg/controller/{replicaset,daemon}`).
+ReplicaSets, ReplicationControllers and DaemonSets share this logic, which also records observed creations and
+deletions in their expectations. Upstream: addPod, updatePod and deletePod in `pkg/controller/{replicaset,daemon}`.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from argosy.objects.types import JsonObject
 
 
 class OwnedPods:
-    """Handles the pods of one kind of set; `enqueue` takes the set that has work."""
+    """The pod event handlers for one workload kind. `enqueue` is called with each workload that needs a reconcile."""
 
     def __init__(
         self,

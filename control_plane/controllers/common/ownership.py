@@ -1,7 +1,7 @@
-"""Adopting and releasing: which objects a controller's owner object controls.
+"""Adopts and releases objects, to determine which ones an owner controls.
 
-Its own are those with a controller reference to it; one whose labels no longer match is released, an orphan whose
-labels match is adopted (upstream `controller_ref_manager.go`).
+An owner controls the objects that have a controller reference to it. It releases an object whose labels no longer
+match its selector, and adopts an orphan whose labels do match. Upstream: `controller_ref_manager.go`.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from argosy.objects.types import JsonObject
 
 
 def owner_in(owners: Informer, kind: str, obj: JsonObject) -> JsonObject | None:
-    """The object of `kind` that controls `obj`, if the cache has that very one."""
+    """Return the cached object of `kind` that controls `obj`, or None if there is none with the referenced UID."""
     reference = meta.controller_of(obj)
     if reference is None or reference.get("kind") != kind:
         return None
@@ -34,10 +34,10 @@ async def claim(
     *,
     finalizer: str = "",
 ) -> list[JsonObject]:
-    """Those of `candidates` that are `owner`'s after adoptions and releases. Raises ApiError.
+    """Adopt and release `candidates` as needed, and return those that `owner` then controls.
 
-    What is adopted gets the `finalizer`, where one is named. `owners` reads the owner live before the first adoption:
-    a cache may show one that was deleted since.
+    Adopted objects get `finalizer`, if given. Before the first adoption the owner is read from the API server through
+    `owners`, because the cache may still show a deleted owner. Raises ApiError if it is gone or a request fails.
     """
     claimed: list[JsonObject] = []
     checked = False

@@ -1,6 +1,6 @@
-"""Makes and deletes a workload's pods, and tells its expectations and its events what became of each.
+"""Creates and deletes a workload's pods, records events for them and corrects the expectations on failure.
 
-ReplicaSets, DaemonSets and Jobs do it alike (upstream: `RealPodControl` of `pkg/controller/controller_utils.go`).
+ReplicaSets, DaemonSets and Jobs share this code. Upstream: `RealPodControl` in `pkg/controller/controller_utils.go`.
 """
 
 from __future__ import annotations
@@ -16,7 +16,11 @@ from argosy.objects.types import JsonObject
 
 
 class PodControl:
-    """What is to happen is expected before: here it is only ticked off where it cannot be seen to happen."""
+    """Creates and deletes pods.
+
+    Callers set the expectations. This class lowers them after a failed delete, or a create in a terminating
+    namespace, because no watch event will follow.
+    """
 
     def __init__(self, pods: Resource, expectations: Expectations, events: EventRecorder) -> None:
         self._pods = pods
@@ -24,7 +28,10 @@ class PodControl:
         self._events = events
 
     async def create(self, owner: JsonObject, pod: JsonObject) -> None:
-        """Raises ApiError; in a namespace that is going away nothing is to be made, said or tried again."""
+        """Create the pod and record an event. Raises ApiError if the request fails.
+
+        A terminating namespace is not treated as an error, so it causes neither an event nor a retry.
+        """
         try:
             created = await self._pods.create(pod)
         except ApiError as error:
@@ -38,7 +45,7 @@ class PodControl:
     async def delete(
         self, owner: JsonObject, pod: JsonObject, release: Callable[[JsonObject], Awaitable[None]] | None = None
     ) -> Exception | None:
-        """Gives what failed. `release` takes off first what would keep the pod, such as a finalizer."""
+        """Delete the pod and return the error, if any. `release` runs first, for example to remove a finalizer."""
         try:
             if release is not None:
                 await release(pod)

@@ -1,4 +1,4 @@
-"""Which pods go first when a ReplicaSet or a Job has too many; pure.
+"""Pure functions that choose which pods to delete first when a ReplicaSet or Job has too many.
 
 Upstream: `ActivePodsWithRanks` in `pkg/controller/controller_utils.go`.
 """
@@ -18,7 +18,7 @@ _PHASES = {"Pending": 0, "Unknown": 1, "Running": 2}
 
 
 def restarts(pod: JsonObject) -> tuple[int, int]:
-    """The most often restarted container's count, and the most often restarted sidecar's."""
+    """Return the highest restart count among the regular containers, and the highest among the sidecars."""
     sidecars = [
         item.get("name")
         for item in meta.spec(pod).get("initContainers") or ()
@@ -42,18 +42,18 @@ def deletion_cost(pod: JsonObject) -> int:
 
 
 def _age_class(since: float | None, now: float) -> int:
-    """Ages are compared by order of magnitude, so that scaling down does not always hit the youngest (KEP-2185)."""
+    """Return the age on a log2 scale, so that scaling down does not always pick the youngest pod (KEP-2185)."""
     if since is None or now <= since:
         return -1
     return int(math.log2((now - since) * 1e9))
 
 
 def deletion_order(pods: Sequence[JsonObject], related: Sequence[JsonObject], now: float) -> list[JsonObject]:
-    """`pods` sorted so that the first is the one to delete first.
+    """Return `pods` sorted so that the pod to delete first comes first.
 
-    Unassigned before assigned, pending before running, unready before ready, cheap before dear, crowded nodes first,
-    lately ready first, often restarted first, young first. `related` are the pods of the same application, which
-    make a node crowded.
+    In order of precedence, prefer pods that are unscheduled, are Pending rather than Running, are not ready, have a
+    lower deletion cost, share a node with more `related` pods, became ready more recently, have restarted more often,
+    and are younger. `related` holds the pods of the same application.
     """
     crowd: dict[str, int] = {}
     for pod in related:

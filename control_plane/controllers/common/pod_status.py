@@ -1,4 +1,4 @@
-"""What controllers ask about a pod, pure but for the write of its conditions.
+"""Pod status helpers that the controllers share. Only `write_conditions` and `disrupt` do I/O.
 
 Upstream: `pkg/api/v1/pod`, `pkg/controller/controller_utils.go`.
 """
@@ -23,12 +23,12 @@ def is_terminal(pod: JsonObject) -> bool:
 
 
 def is_terminating(pod: JsonObject) -> bool:
-    """Being deleted, and not finished yet."""
+    """Return whether the pod is being deleted and has not reached a terminal phase."""
     return meta.is_deleting(pod) and not is_terminal(pod)
 
 
 def is_active(pod: JsonObject) -> bool:
-    """Neither finished nor being deleted."""
+    """Return whether the pod is neither in a terminal phase nor being deleted."""
     return not is_terminal(pod) and not meta.is_deleting(pod)
 
 
@@ -37,7 +37,7 @@ def is_ready(pod: JsonObject) -> bool:
 
 
 def ready_since(pod: JsonObject) -> float | None:
-    """Unix seconds; None when not ready or not said."""
+    """Return when the pod became ready, in Unix seconds, or None if it is not ready or the time is missing."""
     condition = conditions.get(pod, "Ready")
     if condition is None or condition.get("status") != "True" or not condition.get("lastTransitionTime"):
         return None
@@ -45,7 +45,7 @@ def ready_since(pod: JsonObject) -> float | None:
 
 
 def available_in(pod: JsonObject, min_ready_s: int, now: float) -> float | None:
-    """Seconds until the pod counts as available: 0 when it does, None when it is not ready."""
+    """Return the seconds until the pod becomes available: 0 if it already is, None if it is not ready."""
     if not is_ready(pod):
         return None
     if not min_ready_s:
@@ -55,20 +55,23 @@ def available_in(pod: JsonObject, min_ready_s: int, now: float) -> float | None:
 
 
 def next_available_s(workload: JsonObject, pods: Iterable[JsonObject], now: float) -> float | None:
-    """Seconds until the next ready pod counts as available; nothing else would wake the controller then."""
+    """Return the seconds until the next ready pod becomes available. No event signals that, so callers requeue."""
     min_ready_s = int(meta.spec(workload).get("minReadySeconds", 0))
     waits = [wait for pod in pods if (wait := available_in(pod, min_ready_s, now))]
     return min(waits) + 0.05 if waits else None
 
 
 def condition(pod: JsonObject, new: JsonObject) -> JsonObject:
-    """`new` as it is to be written: its time moves only when its status does."""
+    """Return the condition `new` ready for writing. Its lastTransitionTime changes only if its status does."""
     listed = conditions.with_condition(meta.status(pod).get("conditions") or (), conditions.observed(new, pod))
     return next(item for item in listed if item["type"] == new["type"])
 
 
 async def write_conditions(writer: Resource, pod: JsonObject, changed: list[JsonObject], **status: object) -> None:
-    """Exactly these conditions, and other fields of the status: the node may be writing others. Raises ApiError."""
+    """Patch only the given conditions and status fields, because the kubelet may be writing others.
+
+    Raises ApiError if the patch fails.
+    """
     await writer.patch(
         meta.name(pod),
         {"metadata": {"uid": meta.uid(pod)}, "status": {**status, "conditions": changed}},
@@ -79,7 +82,7 @@ async def write_conditions(writer: Resource, pod: JsonObject, changed: list[Json
 
 
 async def disrupt(writer: Resource, pod: JsonObject, now_s: float, reason: str, message: str) -> None:
-    """Say why, and delete it; one that has gone already is fine. Raises ApiError."""
+    """Set the pod's DisruptionTarget condition and delete it. Raises ApiError, except for NotFound and Conflict."""
     new = conditions.make("DisruptionTarget", True, rfc3339(now_s), reason, message)
     try:
         await write_conditions(writer, pod, [condition(pod, new)])

@@ -1,4 +1,4 @@
-"""The custom resources of volume snapshots, as controllers name them."""
+"""The resource names that controllers use for the volume snapshot CRDs."""
 
 from __future__ import annotations
 
@@ -8,7 +8,10 @@ from argosy.controller import ResourceName
 from argosy.objects import snapshots
 
 _OWN_INFORMER: Final = "metadata.name!="
-"""Selects all. An informer without a selector would be the garbage collector's too, and end with its definition."""
+"""A field selector that matches everything, used to get a separate informer.
+
+An informer without a selector would be shared with the garbage collector, and would stop when its CRD is deleted.
+"""
 SNAPSHOTS: Final = ResourceName(snapshots.GROUP, "v1", snapshots.SNAPSHOTS, _OWN_INFORMER)
 SNAPSHOT_CLASSES: Final = ResourceName(snapshots.GROUP, "v1", snapshots.CLASSES, _OWN_INFORMER)
 SNAPSHOT_CONTENTS: Final = ResourceName(snapshots.GROUP, "v1", snapshots.CONTENTS, _OWN_INFORMER)

@@ -1,4 +1,4 @@
-"""What every workload's spec says: which pods are its own, and how many there are to be."""
+"""Reads the spec fields that workloads have in common: the pod selector and the replica count."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from argosy.objects.types import JsonObject
 
 
 def selector_of(workload: JsonObject) -> selectors.Selector:
-    """An absent, empty or broken selector matches nothing."""
+    """Return the workload's pod selector. A missing, empty or invalid selector matches nothing."""
     written = meta.spec(workload).get("selector")
     if workload.get("kind") == "ReplicationController":
         return selectors.from_labels(written) if written else selectors.NOTHING
@@ -19,6 +19,6 @@ def selector_of(workload: JsonObject) -> selectors.Selector:
 
 
 def wanted_replicas(workload: JsonObject) -> int:
-    """spec.replicas; absent and null mean 1."""
+    """Return spec.replicas, which defaults to 1 if missing or null."""
     replicas = meta.spec(workload).get("replicas")
     return 1 if replicas is None else int(replicas)

@@ -1,6 +1,6 @@
-"""DaemonSet: one pod on every node that fits, moved to a new template node by node.
+"""The DaemonSet controller, which runs one pod on every eligible node and rolls out new templates node by node.
 
-What is to be done is decided in plan.py; here are the reads and writes. Upstream: `pkg/controller/daemon/`.
+plan.py makes the decisions; this module does the reads and writes. Upstream: `pkg/controller/daemon/`.
 """
 
 from __future__ import annotations
@@ -36,15 +36,15 @@ from argosy.objects.types import JsonObject
 from argosy.resource_names import CONTROLLER_REVISIONS, DAEMON_SETS, NODES, PODS
 
 BURST_REPLICAS: Final = 250
-"""Pods made or deleted in one go."""
+"""The maximum number of pods to create, and to delete, in one step of a sync."""
 FAILED_BASE_S: Final = 1.0
 FAILED_MAX_S: Final = 900.0
 
 
 class FailedPods:
-    """How long a failed pod of a node stays before it is deleted: 1 s, doubling up to 15 minutes.
+    """The per-node backoff before a failed daemon pod is deleted: 1 s, doubling up to 15 minutes.
 
-    A node that refuses its pods would be fought with at full speed otherwise.
+    Without it, the controller would recreate pods in a hot loop on a node that rejects them.
     """
 
     def __init__(self, clock: Clock) -> None:
@@ -52,12 +52,12 @@ class FailedPods:
         self._pauses: dict[str, dict[str, tuple[float, float]]] = {}
 
     def left_s(self, owner: str, node: str) -> float:
-        """Seconds to wait; 0 when it may go now."""
+        """Return the remaining backoff in seconds, or 0 if the failed pod may be deleted now."""
         pause_s, since_s = self._pauses.get(owner, {}).get(node, (0.0, 0.0))
         return max(0.0, since_s + pause_s - self._clock.monotonic())
 
     def deleted(self, owner: str, node: str) -> None:
-        """One was deleted: the next one waits longer, unless that is long ago."""
+        """Record the deletion of a failed pod and double the backoff, or reset it after a long quiet period."""
         now_s = self._clock.monotonic()
         pause_s, since_s = self._pauses.setdefault(owner, {}).get(node, (0.0, now_s))
         quiet = now_s - since_s > 2 * FAILED_MAX_S
@@ -95,7 +95,7 @@ class DaemonSetController(Controller):
     def workers(self) -> int:
         return self.config.concurrent_daemonset_syncs
 
-    # Changes become keys.
+    # Event handlers.
 
     def _set_deleted(self, daemon_set: JsonObject) -> None:
         self.expectations.forget(meta.key(daemon_set))
@@ -107,14 +107,14 @@ class DaemonSetController(Controller):
                 self.enqueue(daemon_set)
 
     def _node_updated(self, old: JsonObject, new: JsonObject) -> None:
-        """Nodes change all the time; where daemons run depends on labels and taints."""
+        """Enqueue the DaemonSets affected by a label or taint change. Ignore the many other node updates."""
         if meta.labels(old) == meta.labels(new) and meta.spec(old).get("taints") == meta.spec(new).get("taints"):
             return
         for daemon_set in self._sets.list():
             if daemon_pods.fit(daemon_set, old) != daemon_pods.fit(daemon_set, new):
                 self.enqueue(daemon_set)
 
-    # One key.
+    # Reconciliation.
 
     async def reconcile(self, key: str) -> float | None:
         daemon_set = self._sets.get(key)
@@ -162,7 +162,10 @@ class DaemonSetController(Controller):
         )
 
     def _admit_failed(self, daemon_set: JsonObject, plan: daemon_plan.DaemonSetPlan) -> float | None:
-        """Moves finished pods whose time has come to those to delete. Gives seconds until the next one's."""
+        """Add succeeded pods and failed pods past their backoff to `plan.delete`.
+
+        Return the seconds until the next backoff expires, or None if no pod is waiting.
+        """
         owner, space = meta.uid(daemon_set), meta.namespace(daemon_set)
         waits = []
         for node, pod in plan.failed:

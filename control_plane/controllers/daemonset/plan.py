@@ -1,9 +1,9 @@
-"""What a DaemonSet does next, and what its status says; pure.
+"""Pure functions that plan a DaemonSet's pod creations and deletions and compute its status.
 
-Two plans follow each other in a sync. `manage` sees to it that each node that fits has its pod, whatever template it
-is of. Only when nothing of that is under way does `rolling_update` choose pods of old templates to take down: those
-that are not available at once, others while fewer nodes than maxUnavailable are without an available pod. With
-maxSurge a node gets its new pod first, and loses the old one when the new one is available.
+A sync runs two plans in order. `manage` ensures that every eligible node has a pod, of any revision. Only when that
+leaves nothing pending does `rolling_update` pick old pods to delete: unavailable ones immediately, and available ones
+while fewer than maxUnavailable nodes lack an available pod. With maxSurge, a node gets its new pod first and loses
+the old one when the new one is available.
 
 Upstream: `pkg/controller/daemon/daemon_controller.go` (podsShouldBeOnNode), `update.go` (rollingUpdate).
 """
@@ -24,12 +24,12 @@ ByNode = Mapping[str, Sequence[JsonObject]]
 @dataclass
 class DaemonSetPlan:
     create_on: list[str] = field(default_factory=list)
-    """Names of nodes."""
+    """The names of the nodes to create a pod on."""
     delete: list[JsonObject] = field(default_factory=list)
     failed: list[tuple[str, JsonObject]] = field(default_factory=list)
-    """Failed pods by their nodes: deleted when their back-off is over."""
+    """Failed pods with their node names. They are deleted when their backoff expires."""
     succeeded: list[tuple[str, JsonObject]] = field(default_factory=list)
-    """Finished pods, deleted at once."""
+    """Succeeded pods with their node names. They are deleted immediately."""
 
 
 def surge(daemon_set: JsonObject, nodes: int) -> int:
@@ -51,16 +51,16 @@ def _step(daemon_set: JsonObject, name: str, nodes: int) -> int:
 def manage(
     daemon_set: JsonObject, nodes: Sequence[JsonObject], pods: ByNode, hash_: str, now: float
 ) -> DaemonSetPlan:
-    """Where pods are missing, and which are too many."""
+    """Plan which nodes need a pod and which pods are surplus."""
     plan = DaemonSetPlan()
-    # More than none of any number of nodes: whether extra pods are allowed at all.
+    # The node count is arbitrary: this only checks whether surging is enabled.
     surging = surge(daemon_set, 100) > 0
     for node in nodes:
         _manage_node(plan, daemon_set, node, pods.get(meta.name(node), ()), hash_, surging, now)
     names = {meta.name(node) for node in nodes}
     for name, found in pods.items():
         if name not in names:
-            # Meant for a node that is gone: never scheduled, so nothing else would remove them.
+            # These pods target a deleted node and were never scheduled, so nothing else would remove them.
             plan.delete += [pod for pod in found if not meta.spec(pod).get("nodeName") and not meta.is_deleting(pod)]
     return plan
 
@@ -93,12 +93,16 @@ def _manage_node(
     elif running:
         plan.delete += _superfluous(daemon_set, running, hash_, now)
     elif fit.should_run and not any(pod_status.is_terminal(pod) for pod in pods):
-        # Its pods are on their way out, and an extra one is allowed.
+        # The node's pods are all terminating, and surging allows an extra one.
         plan.create_on.append(name)
 
 
 def _superfluous(daemon_set: JsonObject, running: Sequence[JsonObject], hash_: str, now: float) -> list[JsonObject]:
-    """While surging a node may have two: the oldest of each revision, while the old is ready and the new not."""
+    """Return a node's surplus pods during a surge.
+
+    The node keeps its oldest updated pod, and also its oldest old pod while that is ready and the new one is
+    unavailable.
+    """
     if len(running) < 2:
         return []
     new = [pod for pod in running if daemon_pods.is_updated(pod, hash_)]
@@ -112,12 +116,12 @@ def _superfluous(daemon_set: JsonObject, running: Sequence[JsonObject], hash_: s
 def rolling_update(
     daemon_set: JsonObject, nodes: Sequence[JsonObject], pods: ByNode, hash_: str, now: float
 ) -> DaemonSetPlan:
-    """Which old pods go, and (surging) which nodes get an extra one."""
+    """Plan which old pods to delete and, with maxSurge, which nodes get an extra pod."""
     wanted = [meta.name(node) for node in nodes if daemon_pods.fit(daemon_set, node).should_run]
     most_away, most_extra = unavailable(daemon_set, len(wanted)), surge(daemon_set, len(wanted))
     if wanted and not most_away and not most_extra:
         most_away = 1
-    # A pod stays where a taint came after it, but only until its template is replaced.
+    # A pod stays on a node that was tainted after it started, but only until the template changes.
     left = sorted({meta.name(node) for node in nodes if pods.get(meta.name(node))}.difference(wanted))
     if most_extra:
         plan = _surging(daemon_set, wanted, pods, hash_, now, most_extra)
@@ -129,7 +133,7 @@ def rolling_update(
     for name in (*wanted, *left):
         pair = _pair(pods.get(name, ()), hash_)
         if pair is None or (pair[0] is None) == (pair[1] is None):
-            # None there, or too many: making and deleting pods puts it right, and until then it is away.
+            # The node has no pod or too many. `manage` fixes that; until then the node counts as unavailable.
             away += 1
             continue
         new, old = pair
@@ -175,7 +179,10 @@ def _surging(
 def _left_behind(
     daemon_set: JsonObject, wanted: Sequence[str], left: Sequence[str], pods: ByNode, hash_: str, now: float
 ) -> list[JsonObject]:
-    """Old pods on the nodes `left`, which get no new one. Those that serve go as far as enough others do."""
+    """Return the old pods to delete from the nodes in `left`, which get no replacement.
+
+    Available pods are deleted only as long as the desired number of available pods remains.
+    """
     serving = 0
     doomed: list[JsonObject] = []
     candidates: list[JsonObject] = []
@@ -191,7 +198,7 @@ def _left_behind(
 
 
 def _pair(pods: Sequence[JsonObject], hash_: str) -> tuple[JsonObject | None, JsonObject | None] | None:
-    """(pod of the present template, pod of another one) of a node; None when there are several of a sort."""
+    """Return a node's (updated pod, old pod), or None if it has more than one of either."""
     staying = [pod for pod in pods if not meta.is_deleting(pod)]
     new = [pod for pod in staying if daemon_pods.is_updated(pod, hash_)]
     old = [pod for pod in staying if not daemon_pods.is_updated(pod, hash_)]
@@ -204,7 +211,7 @@ def status(
     daemon_set: JsonObject, nodes: Sequence[JsonObject], pods: ByNode, hash_: str, collisions: int,
     now: float, *, observed: bool,
 ) -> JsonObject:  # fmt: skip
-    """Counts nodes by the oldest pod on each. `observed`: this generation was acted on."""
+    """Compute the status from the oldest pod on each node. `observed` is true if this generation was acted on."""
     desired = current = misscheduled = ready = updated = available = 0
     for node in nodes:
         found = pods.get(meta.name(node), ())

@@ -1,4 +1,4 @@
-"""The pods of a DaemonSet: which nodes want one, and what one is like; pure.
+"""Pure functions that decide which nodes should run a DaemonSet's pod, and that build the pod.
 
 Upstream: `pkg/controller/daemon/daemon_controller.go`, `pkg/controller/daemon/util/`.
 """
@@ -30,11 +30,11 @@ _HOST_NETWORK: Final = "node.kubernetes.io/network-unavailable"
 class Fit:
     should_run: bool
     should_continue: bool
-    """A pod that is there may stay."""
+    """Whether a pod that is already on the node may keep running."""
 
 
 def tolerations(spec: JsonObject) -> list[JsonObject]:
-    """The template's and those that every daemon has: what keeps other pods off a node is why some daemons run."""
+    """Return the template's tolerations plus the standard ones for running on unhealthy or cordoned nodes."""
     result = list(spec.get("tolerations") or ())
     wanted = [(key, taints.NO_EXECUTE) for key in taints.LOST] + [(key, taints.NO_SCHEDULE) for key in _NO_SCHEDULE]
     if spec.get("hostNetwork"):
@@ -64,14 +64,14 @@ def fit(daemon_set: JsonObject, node: JsonObject) -> Fit:
 
 
 def affinity_to(affinity: JsonObject | None, node: str) -> JsonObject:
-    """`affinity` that requires that very node, by name, in place of what nodes it required."""
+    """Return `affinity` with its required node affinity replaced by a match on the node's name."""
     term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]}
     of_nodes = {**((affinity or {}).get("nodeAffinity") or {}), node_affinity.REQUIRED: {"nodeSelectorTerms": [term]}}
     return {**(affinity or {}), "nodeAffinity": of_nodes}
 
 
 def target_node(pod: JsonObject) -> str:
-    """The node it runs on or is meant for; empty where it says neither."""
+    """Return the node that the pod is bound to or targets by affinity, or "" if there is none."""
     spec = meta.spec(pod)
     if spec.get("nodeName"):
         return str(spec["nodeName"])
@@ -84,7 +84,7 @@ def target_node(pod: JsonObject) -> str:
 
 
 def new_pod(daemon_set: JsonObject, node: str, hash_: str) -> JsonObject:
-    """The pod for `node`, to be created; the scheduler binds it there."""
+    """Build the pod for `node`. Its node affinity makes the scheduler bind it there."""
     template = meta.spec(daemon_set).get("template") or {}
     labels = {**meta.labels(template), REVISION_LABEL: hash_}
     generation = meta.annotations(daemon_set).get(TEMPLATE_GENERATION)
@@ -109,7 +109,7 @@ def new_pod(daemon_set: JsonObject, node: str, hash_: str) -> JsonObject:
 
 
 def by_node(pods: Iterable[JsonObject]) -> dict[str, list[JsonObject]]:
-    """Those that count, oldest first on each node; not finished ones that are being deleted, which are replaced."""
+    """Group pods by node, oldest first. Skip finished pods that are being deleted, so that they get replaced."""
     result: dict[str, list[JsonObject]] = {}
     for pod in pods:
         if pod_status.is_terminal(pod) and meta.is_deleting(pod):
@@ -121,7 +121,7 @@ def by_node(pods: Iterable[JsonObject]) -> dict[str, list[JsonObject]]:
 
 
 def _seniority(pod: JsonObject) -> tuple[bool, str, str]:
-    """Scheduled first, then by age and name."""
+    """Return a sort key that puts scheduled pods first, then orders by creation time and name."""
     scheduled = bool(meta.spec(pod).get("nodeName"))
     return not scheduled, meta.metadata(pod).get("creationTimestamp", ""), meta.name(pod)
 

@@ -1,8 +1,8 @@
-"""Deployment: moves pods from old templates to the present one by scaling ReplicaSets.
+"""The Deployment controller, which rolls pods from old templates to the current one by scaling ReplicaSets.
 
-Here are the reads and writes. Functions without any decide what they are to be: rolling_update.py the sizes of a
-rollout's next step, proportional_scaling.py those after a change of `spec.replicas`, replica_sets.py which set is the
-new one, status.py the conditions. Upstream: `pkg/controller/deployment/`.
+This module does the reads and writes, and pure modules make the decisions: rolling_update.py computes the next step
+of a rollout, proportional_scaling.py the sizes after a change of `spec.replicas`, replica_sets.py which ReplicaSet is
+the new one, and status.py the conditions. Upstream: `pkg/controller/deployment/`.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ class DeploymentController(Controller):
     def workers(self) -> int:
         return self.config.concurrent_deployment_syncs
 
-    # Changes become keys.
+    # Event handlers.
 
     def _owner(self, replica_set: JsonObject) -> JsonObject | None:
         return owner_in(self._deployments, "Deployment", replica_set)
@@ -89,7 +89,7 @@ class DeploymentController(Controller):
             self._pod_gone(new)
 
     def _pod_gone(self, pod: JsonObject) -> None:
-        """A Recreate deployment waits for the old pods' end; no ReplicaSet changes when the last one goes."""
+        """Enqueue the pod's Deployment if it uses Recreate. No ReplicaSet event signals the last old pod's end."""
         reference = meta.controller_of(pod)
         if reference is None or reference.get("kind") != "ReplicaSet":
             return
@@ -98,7 +98,7 @@ class DeploymentController(Controller):
         if owner is not None and strategy.type_of(owner) == "Recreate":
             self.enqueue(owner)
 
-    # One key.
+    # Reconciliation.
 
     async def reconcile(self, key: str) -> float | None:
         behind, deployment = self.is_behind(key), self._deployments.get(key)
@@ -144,7 +144,7 @@ class DeploymentController(Controller):
         return await claim(deployment, selector, candidates, self.reader(DEPLOYMENTS), self.writer(REPLICA_SETS))
 
     async def _rescale(self, deployment: JsonObject, sets: list[JsonObject]) -> float | None:
-        """A changed number of replicas, or a paused deployment: sizes change, templates don't."""
+        """Resize the ReplicaSets without advancing a rollout, after a change of spec.replicas or while paused."""
         new, old = replica_sets.split(deployment, sets)
         if new is not None:
             deployment, new = await self._bring_up_to_date(deployment, new, old)
@@ -156,7 +156,7 @@ class DeploymentController(Controller):
         return await self._write_status(deployment, sets, new, rollout=False)
 
     async def _roll_back(self, deployment: JsonObject, sets: list[JsonObject], revision: int) -> None:
-        """Only the template is put back; the change of it is then rolled out as any other."""
+        """Restore the template of `revision`. Later syncs roll it out like any other template change."""
         planned = rollback.plan(deployment, sets, revision)
         await self.writer(DEPLOYMENTS).update(planned.deployment)
         self.events.event(deployment, "Normal" if planned.done else "Warning", planned.reason, planned.message)
@@ -179,7 +179,7 @@ class DeploymentController(Controller):
         return await self._write_status(deployment, sets, new)
 
     async def _recreate(self, deployment: JsonObject, sets: list[JsonObject]) -> float | None:
-        """First all old pods go, to the last process; then the new ones come."""
+        """Run one step of the Recreate strategy: wait until all old pods have stopped, then scale up the new set."""
         new, old = replica_sets.split(deployment, sets)
         leaving = replica_sets.active(old)
         for each in leaving:
@@ -197,15 +197,15 @@ class DeploymentController(Controller):
         return await self._write_status(deployment, sets, new)
 
     def _old_pods_run(self, old: Sequence[JsonObject]) -> bool:
-        """Pods that are being deleted still run."""
+        """Return whether any old pod is still running. Terminating pods count as running."""
         return any(not pod_status.is_terminal(pod) for each in old for pod in controlled_by(self._pods, each))
 
-    # The new ReplicaSet. Each step gives the deployment as it is after its own writes.
+    # The new ReplicaSet. Each method returns the Deployment as updated by its own writes.
 
     async def _ensure_new(
         self, deployment: JsonObject, sets: list[JsonObject]
     ) -> tuple[JsonObject, JsonObject, list[JsonObject]] | None:
-        """(deployment, ReplicaSet of the present template, all sets); None when there can be none yet."""
+        """Find or create the new ReplicaSet. Return (Deployment, new set, all sets), or None if not possible yet."""
         new, old = replica_sets.split(deployment, sets)
         if new is None:
             created = await self._create(deployment, sets, old)
@@ -218,7 +218,7 @@ class DeploymentController(Controller):
     async def _bring_up_to_date(
         self, deployment: JsonObject, new: JsonObject, old: list[JsonObject]
     ) -> tuple[JsonObject, JsonObject]:
-        """Revision, copied annotations and minReadySeconds; the deployment's own revision with them."""
+        """Sync the new ReplicaSet's revision, annotations and minReadySeconds, and the Deployment's revision."""
         newest = max((replica_sets.revision(each) for each in old), default=0) + 1
         annotations = replica_sets.new_set_annotations(deployment, new, newest)
         change: JsonObject = {}
@@ -231,7 +231,7 @@ class DeploymentController(Controller):
             new = await self._patch(meta.key(deployment), REPLICA_SETS, new, change)
         revision = annotations[replica_sets.REVISION]
         if meta.annotations(deployment).get(replica_sets.REVISION) != revision:
-            # By an update of status, for any other counts as a change of what is wanted: the generation rises.
+            # Use the status subresource, because a regular update of annotations would increment the generation.
             own = {**meta.annotations(deployment), replica_sets.REVISION: revision}
             numbered = {**deployment, "metadata": {**meta.metadata(deployment), "annotations": own}}
             deployment = await self._update_status(numbered, meta.status(deployment))
@@ -292,7 +292,11 @@ class DeploymentController(Controller):
     async def _resolve_collision(
         self, deployment: JsonObject, replica_set: JsonObject
     ) -> tuple[JsonObject, JsonObject] | None:
-        """The wanted name exists: ours that the cache does not show yet, or another template's with the same hash."""
+        """Handle a ReplicaSet name that is already taken.
+
+        Return the existing ReplicaSet if it is ours and the cache was just stale. Otherwise the hash collided:
+        increment collisionCount and return None.
+        """
         found = await self.reader(REPLICA_SETS).get(meta.name(replica_set), namespace=meta.namespace(replica_set))
         owner = meta.controller_of(found)
         ours = owner is not None and owner.get("uid") == meta.uid(deployment)
@@ -306,7 +310,7 @@ class DeploymentController(Controller):
     # Writes.
 
     async def _scale(self, deployment: JsonObject, sets: list[JsonObject], step: Scale) -> list[JsonObject]:
-        """`sets` with the scaled one in its place."""
+        """Scale one ReplicaSet and return `sets` with the updated object in its place."""
         target, before = step.replica_set, wanted_replicas(step.replica_set)
         annotations = replica_sets.replica_annotations(deployment)
         shown = meta.annotations(target)
@@ -321,7 +325,7 @@ class DeploymentController(Controller):
         return [scaled if meta.uid(each) == meta.uid(target) else each for each in sets]
 
     async def _patch(self, key: str, resource: ResourceName, obj: JsonObject, change: JsonObject) -> JsonObject:
-        """A merge patch of exactly the version that was looked at. Raises ApiError Conflict."""
+        """Apply a merge patch to this version of `obj`. Raises ApiError (Conflict) if it has changed since."""
         version = {"uid": meta.uid(obj), "resourceVersion": meta.resource_version(obj)}
         change = {**change, "metadata": {**(change.get("metadata") or {}), **version}}
         written = await self.writer(resource).patch(meta.name(obj), change, namespace=meta.namespace(obj))

@@ -1,7 +1,6 @@
-"""A change of `spec.replicas` in the middle of a rollout: every ReplicaSet gets its share; pure.
+"""Pure functions that spread a mid-rollout change of `spec.replicas` proportionally over the ReplicaSets.
 
-Upstream: `scale` in `pkg/controller/deployment/sync.go`. Scales are returned as `Scale` values; the controller writes
-them.
+They return `Scale` steps, which the controller writes. Upstream: `scale` in `pkg/controller/deployment/sync.go`.
 """
 
 from __future__ import annotations
@@ -25,7 +24,7 @@ from argosy.objects.types import JsonObject
 
 
 def is_saturated(deployment: JsonObject, new: JsonObject | None) -> bool:
-    """The new ReplicaSet has all wanted pods, available."""
+    """Return whether the new ReplicaSet has all the desired replicas and they are all available."""
     target = wanted_replicas(deployment)
     return (
         new is not None
@@ -36,10 +35,10 @@ def is_saturated(deployment: JsonObject, new: JsonObject | None) -> bool:
 
 
 def is_scaling_event(deployment: JsonObject, sets: Sequence[JsonObject]) -> bool:
-    """spec.replicas changed since the ReplicaSets were last scaled.
+    """Return whether spec.replicas has changed since the ReplicaSets were last scaled.
 
-    Recreate with several sets, as a rolling update that was broken off leaves them, has nothing to share out: the old
-    ones go in any case. Upstream waits there for ever.
+    This is false for a Recreate Deployment with several active ReplicaSets, as left by an interrupted rolling update,
+    because the old ones are scaled to zero anyway. Upstream gets stuck in that case.
     """
     target, alive = wanted_replicas(deployment), active(sets)
     if len(alive) > 1 and not is_rolling(deployment):
@@ -49,9 +48,9 @@ def is_scaling_event(deployment: JsonObject, sets: Sequence[JsonObject]) -> bool
 
 
 def rescale(deployment: JsonObject, new: JsonObject | None, old: Sequence[JsonObject]) -> list[Scale]:
-    """The steps of a change of spec.replicas: in the middle of a rollout every ReplicaSet gets its share.
+    """Return the scaling steps for a change of spec.replicas. During a rollout the change is shared proportionally.
 
-    Steps that keep the size are there too: their annotations say which change they have seen.
+    Steps that leave the size unchanged are included, because the annotations must record the new desired count.
     """
     target = wanted_replicas(deployment)
     sets = [*old, new] if new is not None else list(old)
@@ -86,7 +85,7 @@ def _proportionally(deployment: JsonObject, alive: Sequence[JsonObject]) -> list
 
 
 def _share(deployment: JsonObject, replica_set: JsonObject, rest: int) -> int:
-    """What of `rest` goes to one ReplicaSet, by its part of the deployment before the change."""
+    """Return how much of `rest` goes to this ReplicaSet, based on its share of the Deployment before the change."""
     size, target = wanted_replicas(replica_set), wanted_replicas(deployment)
     if not size or not rest:
         return 0
@@ -102,5 +101,5 @@ def _share(deployment: JsonObject, replica_set: JsonObject, rest: int) -> int:
 
 
 def _round_half_up(numerator: int, denominator: int) -> int:
-    """Half away from zero; both are positive."""
+    """Divide two positive integers, rounding halves up."""
     return (2 * numerator + denominator) // (2 * denominator)

@@ -1,4 +1,4 @@
-"""The ReplicaSets of a Deployment: which is the present one, what they count, and what their annotations say; pure.
+"""Pure helpers for a Deployment's ReplicaSets: finding the new one, summing replicas and computing annotations.
 
 Upstream: `pkg/controller/deployment/util/deployment_util.go`.
 """
@@ -54,17 +54,17 @@ def revision(obj: JsonObject) -> int:
 
 
 def by_creation(sets: Sequence[JsonObject]) -> list[JsonObject]:
-    """Oldest first."""
+    """Return the ReplicaSets sorted oldest first."""
     return sorted(sets, key=lambda each: (str(meta.metadata(each).get("creationTimestamp", "")), meta.name(each)))
 
 
 def active(sets: Sequence[JsonObject]) -> list[JsonObject]:
-    """Those that want pods."""
+    """Return the ReplicaSets whose spec.replicas is above zero."""
     return [each for each in sets if wanted_replicas(each) > 0]
 
 
 def same_template(a: JsonObject, b: JsonObject) -> bool:
-    """Equal pod templates, their hash label aside."""
+    """Return whether two pod templates are equal, ignoring the pod-template-hash label."""
     return _without_hash(a) == _without_hash(b)
 
 
@@ -75,7 +75,7 @@ def _without_hash(template: JsonObject) -> object:
 
 
 def split(deployment: JsonObject, sets: Sequence[JsonObject]) -> tuple[JsonObject | None, list[JsonObject]]:
-    """(the ReplicaSet of the present template, all others): with several equal ones the oldest is the new one."""
+    """Return (the ReplicaSet with the current template, all others). If several match, the oldest is the new one."""
     template = meta.spec(deployment)["template"]
     ordered = by_creation(sets)
     new = next((each for each in ordered if same_template(meta.spec(each)["template"], template)), None)
@@ -88,7 +88,7 @@ def replica_annotations(deployment: JsonObject) -> dict[str, str]:
 
 
 def new_set_annotations(deployment: JsonObject, new: JsonObject | None, revision_: int) -> dict[str, str]:
-    """The annotations of the new ReplicaSet: the deployment's own, its scale, and its revision with its history."""
+    """Return the new ReplicaSet's annotations: the Deployment's own, the replica counts, revision and history."""
     result = dict(meta.annotations(new)) if new is not None else {}
     result |= {key: text for key, text in meta.annotations(deployment).items() if key not in NOT_COPIED}
     before = result.get(REVISION, "")
@@ -106,7 +106,7 @@ def new_set_annotations(deployment: JsonObject, new: JsonObject | None, revision
 
 
 def expired_history(deployment: JsonObject, old: Sequence[JsonObject]) -> list[JsonObject]:
-    """Old, empty ReplicaSets beyond revisionHistoryLimit, lowest revisions first."""
+    """Return the old, empty ReplicaSets that exceed revisionHistoryLimit, lowest revision first."""
     limit = meta.spec(deployment).get("revisionHistoryLimit")
     if limit is None:
         return []

@@ -1,6 +1,6 @@
-"""Going back to an earlier revision as the first clients asked for it: by an annotation of the Deployment; pure.
+"""Pure functions for the deprecated rollback that older clients request with an annotation on the Deployment.
 
-`kubectl rollout undo` writes the old template itself and needs none of this. Upstream:
+`kubectl rollout undo` does not use this; it writes the old template itself. Upstream:
 `pkg/controller/deployment/rollback.go`.
 """
 
@@ -15,7 +15,7 @@ from argosy.objects.types import JsonObject
 
 
 class Rollback(NamedTuple):
-    """What there is to say, and the Deployment to write: the request is taken out of it in any case."""
+    """The event to record and the Deployment to write, from which the rollback annotation is always removed."""
 
     reason: str
     message: str
@@ -27,12 +27,15 @@ class Rollback(NamedTuple):
 
 
 def asked_for(deployment: JsonObject) -> int | None:
-    """The revision to go back to, 0 for the one before; None when nothing (or no number) is asked for."""
+    """Return the requested revision (0 means the previous one), or None if the annotation is missing or invalid."""
     return replica_sets.annotated_replicas(deployment, replica_sets.ROLLBACK_TO)
 
 
 def plan(deployment: JsonObject, sets: Sequence[JsonObject], revision: int) -> Rollback:
-    """`sets` are all ReplicaSets. That of the present template, made yet or not, is the last revision."""
+    """Plan a rollback to `revision`, given all the ReplicaSets in `sets`.
+
+    The current template counts as the latest revision, whether or not its ReplicaSet exists yet.
+    """
     kept = {key: text for key, text in meta.annotations(deployment).items() if key != replica_sets.ROLLBACK_TO}
     unchanged = _with(deployment, kept)
     if revision == 0:
@@ -47,7 +50,7 @@ def plan(deployment: JsonObject, sets: Sequence[JsonObject], revision: int) -> R
     if replica_sets.same_template(template, meta.spec(deployment)["template"]):
         message = f'The rollback revision contains the same template as current deployment "{name}"'
         return Rollback("DeploymentRollbackTemplateUnchanged", message, unchanged)
-    # The annotations of that time come back too: they say why the revision was made.
+    # Restore the revision's annotations too, because they record why it was created.
     own = {key: text for key, text in kept.items() if key in replica_sets.NOT_COPIED}
     own |= {key: text for key, text in meta.annotations(target).items() if key not in replica_sets.NOT_COPIED}
     message = f'Rolled back deployment "{name}" to revision {revision}'

@@ -1,26 +1,25 @@
-"""One step of a rollout: how far the new ReplicaSet may grow, and which old ones shrink, by how much; pure.
+"""Pure functions that compute one step of a rolling update: how far to scale the new and the old ReplicaSets.
 
-The controller asks in every sync, first `new_set_replicas`, then, when the new set stays as it is,
-`scale_down_old_sets`. Each answer follows from the present sizes and counts alone, so that a new leader, or a change
-in the middle, goes on from wherever the last one stopped.
+In every sync the controller calls `new_set_replicas` and then, if the new set's size is unchanged,
+`scale_down_old_sets`. The results depend only on the current sizes and counts, so a rollout continues correctly after
+a leader change or a spec change.
 
-What no step breaks:
+Every step keeps these invariants:
 
-- All ReplicaSets together want at most `spec.replicas` + maxSurge pods.
-- An available pod is taken only while more than `spec.replicas` - maxUnavailable are available.
+- The ReplicaSets together request at most `spec.replicas` + maxSurge pods.
+- An available pod is removed only while more than `spec.replicas` - maxUnavailable pods are available.
 
-Old sets shrink in two phases, upstream's `cleanupUnhealthyReplicas` and `scaleDownOldReplicaSetsForRollingUpdate`,
-both beginning with the oldest set:
+Old sets are scaled down in two phases (upstream's `cleanupUnhealthyReplicas` and
+`scaleDownOldReplicaSetsForRollingUpdate`), each starting with the oldest set:
 
-1. Pods that are not available go, for they serve nobody. Without this phase a rollout would wait for ever for old
-   pods that are broken.
-2. Available pods go, as many as there are more than have to be.
+1. Remove unavailable pods, which serve no traffic. Otherwise broken old pods would block the rollout forever.
+2. Remove available pods in excess of the required minimum.
 
-Pods that the new set wants and that are not available yet count as if they were gone: each uses up room that an old
-pod would otherwise give. So a new template that never starts stops the rollout, and costs no more old pods.
+Each pod of the new set that is not available yet reduces the number of old pods that may be removed. A new template
+that never starts therefore stalls the rollout instead of taking down more old pods.
 
-Only sizes are decided here. Which pods of a set go is said by
-`argosy.control_plane.controllers.common.pod_deletion_order`: unhealthy ones first, on which phase 1 relies.
+This module decides only sizes. `argosy.control_plane.controllers.common.pod_deletion_order` picks the pods, and phase
+1 relies on it deleting unhealthy pods first.
 
 Upstream: `pkg/controller/deployment/rolling.go`, and `NewRSNewReplicas` in `util/deployment_util.go`.
 """
@@ -43,7 +42,7 @@ from argosy.objects.types import JsonObject
 
 
 def new_set_replicas(deployment: JsonObject, sets: Sequence[JsonObject], new: JsonObject | None) -> int:
-    """What the new ReplicaSet may be scaled up to now. `sets` are all, `new` included."""
+    """Return the size that the new ReplicaSet may be scaled up to now. `sets` includes `new`."""
     target, current = wanted_replicas(deployment), 0 if new is None else wanted_replicas(new)
     if not is_rolling(deployment):
         return target
@@ -52,7 +51,7 @@ def new_set_replicas(deployment: JsonObject, sets: Sequence[JsonObject], new: Js
 
 
 def scale_down_old_sets(deployment: JsonObject, sets: Sequence[JsonObject], new: JsonObject) -> list[Scale]:
-    """The old ReplicaSets that shrink now, with their new sizes. `sets` are all, `new` included."""
+    """Return the old ReplicaSets to scale down now, with their new sizes. `sets` includes `new`."""
     old = [each for each in by_creation(sets) if meta.uid(each) != meta.uid(new)]
     if not total_wanted(old):
         return []
@@ -67,7 +66,7 @@ def scale_down_old_sets(deployment: JsonObject, sets: Sequence[JsonObject], new:
 
 
 def _clean_up_unhealthy(old: Sequence[JsonObject], max_cleaned_up: int) -> list[int]:
-    """Phase 1: the sizes of `old` without pods that are not available."""
+    """Return the sizes of `old` after removing up to `max_cleaned_up` unavailable pods (phase 1)."""
     sizes = []
     for each in old:
         unhealthy = wanted_replicas(each) - available(each)
@@ -78,7 +77,7 @@ def _clean_up_unhealthy(old: Sequence[JsonObject], max_cleaned_up: int) -> list[
 
 
 def _scale_down_available(sizes: Sequence[int], surplus_available: int) -> list[int]:
-    """Phase 2: what is left of `sizes` without the available pods that need not be there."""
+    """Return `sizes` after removing up to `surplus_available` available pods (phase 2)."""
     left = []
     for size in sizes:
         scaled_down = max(0, min(size, surplus_available))

@@ -1,4 +1,4 @@
-"""A Deployment's status: counts and the conditions Available, Progressing and ReplicaFailure; pure.
+"""Pure functions that compute a Deployment's counts and its Available, Progressing and ReplicaFailure conditions.
 
 Upstream: `pkg/controller/deployment/progress.go`, `sync.go`, `util/deployment_util.go`.
 """
@@ -35,7 +35,7 @@ def _find(found: Sequence[JsonObject], type_: str) -> JsonObject | None:
 
 
 def with_condition(found: Sequence[JsonObject], new: JsonObject) -> list[JsonObject]:
-    """`new` set, unless its status and reason were there before; what is set moves to the end."""
+    """Return the conditions with `new` set and moved to the end, unless its status and reason are unchanged."""
     current = _find(found, new["type"])
     if current is not None:
         if current.get("status") == new["status"] and current.get("reason") == new.get("reason"):
@@ -46,7 +46,7 @@ def with_condition(found: Sequence[JsonObject], new: JsonObject) -> list[JsonObj
 
 
 def counts(deployment: JsonObject, sets: Sequence[JsonObject], new: JsonObject | None, now: float) -> JsonObject:
-    """The status apart from Progressing and ReplicaFailure, which are kept as they are."""
+    """Compute the replica counts and the Available condition. Keep Progressing and ReplicaFailure unchanged."""
     available = replica_sets.total(sets, "availableReplicas")
     old = meta.status(deployment)
     status: JsonObject = {
@@ -78,7 +78,7 @@ def _count(status: JsonObject, field: str) -> int:
 
 
 def is_complete(deployment: JsonObject, status: JsonObject) -> bool:
-    """All wanted pods are of the new template and available, and no others are left."""
+    """Return whether all desired pods are updated and available, and no old pods remain."""
     target = wanted_replicas(deployment)
     return all(
         _count(status, field) == target for field in ("updatedReplicas", "replicas", "availableReplicas")
@@ -86,7 +86,7 @@ def is_complete(deployment: JsonObject, status: JsonObject) -> bool:
 
 
 def is_progressing(deployment: JsonObject, status: JsonObject) -> bool:
-    """Something came nearer since the status that the deployment shows."""
+    """Return whether `status` shows progress compared with the Deployment's stored status."""
     before = meta.status(deployment)
     old_pods = _count(status, "replicas") - _count(status, "updatedReplicas")
     old_pods_before = _count(before, "replicas") - _count(before, "updatedReplicas")
@@ -99,7 +99,7 @@ def _subject(deployment: JsonObject, new: JsonObject | None) -> str:
 
 
 def rollout(deployment: JsonObject, sets: Sequence[JsonObject], new: JsonObject | None, now: float) -> JsonObject:
-    """The whole status in the course of a rollout."""
+    """Compute the full status during a rollout, including the Progressing and ReplicaFailure conditions."""
     status = counts(deployment, sets, new, now)
     found: list[JsonObject] = status["conditions"]
     if deadline_s(deployment) is None:
@@ -141,7 +141,7 @@ def _replica_failure(sets: Sequence[JsonObject], new: JsonObject | None, now: fl
 
 
 def _deadline_at(deployment: JsonObject, status: JsonObject) -> float | None:
-    """When the rollout counts as stuck; None when it is done, or cannot be."""
+    """Return when the progress deadline expires, or None if no deadline is running."""
     limit = deadline_s(deployment)
     current = _find(status.get("conditions") or [], "Progressing")
     if limit is None or current is None or current.get("reason") in (AVAILABLE, PAUSED, TIMED_OUT):
@@ -158,7 +158,7 @@ def is_timed_out(deployment: JsonObject, status: JsonObject, now: float) -> bool
 
 
 def check_again_s(deployment: JsonObject, status: JsonObject, now: float) -> float | None:
-    """Seconds until somebody must look whether the rollout is stuck."""
+    """Return the seconds until the progress deadline must be checked again, or None if there is no need."""
     if is_complete(deployment, status):
         return None
     at = _deadline_at(deployment, status)
@@ -166,7 +166,7 @@ def check_again_s(deployment: JsonObject, status: JsonObject, now: float) -> flo
 
 
 def paused_condition(deployment: JsonObject, now: float) -> JsonObject | None:
-    """The Progressing condition that a pause or its end needs now, if any."""
+    """Return the Progressing condition to set because the Deployment was just paused or resumed, if any."""
     if deadline_s(deployment) is None:
         return None
     current = conditions.get(deployment, "Progressing")

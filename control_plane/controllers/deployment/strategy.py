@@ -1,4 +1,4 @@
-"""A Deployment's strategy: how many pods more, and how many less, there may be while its template changes; pure."""
+"""Pure helpers that read a Deployment's strategy and resolve maxSurge and maxUnavailable to pod counts."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ def is_rolling(deployment: JsonObject) -> bool:
 
 
 def limits(deployment: JsonObject) -> tuple[int, int]:
-    """(maxSurge, maxUnavailable) in pods. Both may not be 0; maxUnavailable is at most the wanted number."""
+    """Return (maxSurge, maxUnavailable) as pod counts, or (0, 0) for Recreate.
+
+    If both resolve to 0, maxUnavailable becomes 1. It never exceeds spec.replicas.
+    """
     if not is_rolling(deployment):
         return 0, 0
     rolling = meta.spec(deployment).get("strategy", {}).get("rollingUpdate") or {}

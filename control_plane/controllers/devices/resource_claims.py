@@ -1,7 +1,8 @@
-"""ResourceClaims in the life of their pods: made from templates, and given back when the pods are done.
+"""The ResourceClaim controller, which creates claims from templates and releases them when their pods are done.
 
-Upstream: `pkg/controller/resourceclaim`. The scheduler allocates and reserves; only a pod that came to its node
-without one is reserved for here. Keys are `pod:` or `claim:` and the object's own.
+Upstream: `pkg/controller/resourceclaim`. The scheduler allocates and reserves claims; this controller adds a
+reservation only for a pod that was bound to a node without one. Queue keys are the object's key prefixed with `pod:`
+or `claim:`.
 """
 
 from __future__ import annotations
@@ -18,14 +19,14 @@ from argosy.resource_names import PODS, RESOURCE_CLAIM_TEMPLATES, RESOURCE_CLAIM
 from argosy.scheduling.devices import claims
 
 CLAIM_INDEX: Final = "resource-claims"
-"""Of pods."""
+"""The index of pods by the ResourceClaims they use."""
 TEMPLATE_INDEX: Final = "awaited-claim-templates"
 MAX_PREFIX: Final = 57
-"""With its random ending a claim's name fits into a label."""
+"""The maximum length of generateName, so that a claim's name with its random suffix fits in a label value."""
 
 
 def is_done(pod: JsonObject) -> bool:
-    """It will never run again."""
+    """Return whether the pod will never run again."""
     return pod_status.is_terminal(pod) or (meta.is_deleting(pod) and not meta.spec(pod).get("nodeName"))
 
 
@@ -33,7 +34,7 @@ def claim_for(pod: JsonObject, entry: str, template: JsonObject) -> JsonObject:
     name, given = meta.name(pod), meta.spec(template)
     prefix = f"{name}-{entry}-"
     if len(prefix) > MAX_PREFIX:
-        # A name must not end in a dot where it is cut.
+        # A truncated name must not end in a dot.
         name, part = (text[: len(text) * MAX_PREFIX // len(prefix)].rstrip(".") for text in (name, entry))
         prefix = f"{name}-{part}".lstrip("-")
     metadata = {
@@ -52,7 +53,7 @@ def _awaited_templates(pod: JsonObject) -> list[str]:
 
 
 def _owning_pod(claim: JsonObject) -> JsonObject | None:
-    """The reference to it."""
+    """Return the claim's controller reference if it points to a pod."""
     owner = meta.controller_of(claim)
     return owner if owner and (owner.get("apiVersion"), owner.get("kind")) == ("v1", "Pod") else None
 
@@ -142,7 +143,10 @@ class ResourceClaimController(Controller):
             self.wrote(key, PODS, written)
 
     async def _make(self, key: str, pod: JsonObject, entry: claims.Entry) -> str:
-        """The claim's name; one may be there of which the pod's status does not know. Raises ApiError."""
+        """Create the claim for `entry` and return its name. Raises ApiError if that fails.
+
+        Reuse a claim that already exists but is not yet recorded in the pod's status.
+        """
         for claim in self._claims.by_owner(meta.uid(pod)):
             if meta.annotations(claim).get(claims.ENTRY_ANNOTATION) == entry.name and meta.is_controlled_by(
                 claim, pod
@@ -162,7 +166,10 @@ class ResourceClaimController(Controller):
         return meta.name(claim)
 
     async def _reconcile_claim(self, claim: JsonObject) -> None:
-        """Only what has the finalizer was allocated by a scheduler, and is deallocated here."""
+        """Remove stale reservations and deallocate the claim once it is unused.
+
+        Only a claim with the finalizer was allocated by a scheduler, so only such a claim is deallocated here.
+        """
         writer, before = self.writer(RESOURCE_CLAIMS), claims.consumers(claim)
         left = [item for item in before if await self._still_uses(meta.namespace(claim), item)]
         if claims.FINALIZER in meta.finalizers(claim) and not left and (before or meta.is_deleting(claim)):
@@ -175,7 +182,7 @@ class ResourceClaimController(Controller):
             await self._delete_if_orphaned(claim)
 
     async def _still_uses(self, namespace: str, consumer: JsonObject) -> bool:
-        """Consumers other than pods are their own controllers' to remove."""
+        """Return whether the consumer still needs the claim. Non-pod consumers are left to their own controllers."""
         if consumer.get("apiGroup") or consumer.get("resource") != "pods":
             return True
         pod = self._pods.get(f"{namespace}/{consumer['name']}")
@@ -189,7 +196,7 @@ class ResourceClaimController(Controller):
         return meta.uid(pod) == consumer["uid"] and not is_done(pod)
 
     async def _delete_if_orphaned(self, claim: JsonObject) -> None:
-        """That of a pod which is done and still there; once it is gone, the garbage collector does it."""
+        """Delete a claim whose owning pod is done but still exists. The garbage collector handles deleted pods."""
         owner = _owning_pod(claim)
         pod = self._pods.get(f"{meta.namespace(claim)}/{owner['name']}") if owner else None
         if pod is not None and meta.is_controlled_by(claim, pod) and is_done(pod) and not meta.is_deleting(claim):

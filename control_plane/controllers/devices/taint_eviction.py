@@ -1,7 +1,7 @@
-"""Device taint eviction: deletes pods whose devices have a NoExecute taint, when their tolerations end.
+"""Evicts pods whose allocated devices have a NoExecute taint, once their tolerations expire.
 
-Keys are pods. Upstream: `pkg/controller/devicetainteviction`. The tolerations are those that the scheduler copied
-into the allocation.
+Queue keys are pods. The tolerations are those that the scheduler copied into the claim's allocation. Upstream:
+`pkg/controller/devicetainteviction`.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ def _pools_of_claim(claim: JsonObject) -> list[str]:
 
 
 def eviction_time(taint: JsonObject, tolerations: Iterable[JsonObject]) -> float | None:
-    """Unix seconds; None for never. Only tolerations that name the effect count."""
+    """Return when the taint evicts the pod, in Unix seconds, or None for never. Only NoExecute tolerations count."""
     seconds = [
         toleration.get("tolerationSeconds")
         for toleration in tolerations
@@ -66,7 +66,7 @@ class DeviceTaintEvictionController(Controller):
         self._slices.add_index(POOL_INDEX, _pool_of_slice)
         self._slices.add_index(EVICTING_INDEX, _pool_if_evicting)
         self._waiting: set[str] = set()
-        """Pods whose time runs."""
+        """The keys of pods that are scheduled for eviction."""
         self._pods.add_handler(added=self._pod_put, updated=lambda _, new: self._pod_put(new), deleted=self._pod_put)
         self._claims.add_handler(added=self._claim_put, updated=lambda _, new: self._claim_put(new))
         self._slices.add_handler(added=self._slice_changed, updated=self._slice_changed, deleted=self._slice_changed)
@@ -120,7 +120,7 @@ class DeviceTaintEvictionController(Controller):
                     yield eviction_time(taint, result.get("tolerations") or ())
 
     def _taints(self, pool: str, device_name: str) -> Iterator[JsonObject]:
-        """By the pool's newest generation."""
+        """Yield the device's NoExecute taints from the newest generation of its pool."""
         if not self._slices.is_indexed(EVICTING_INDEX, pool):
             return
         specs = [meta.spec(obj) for obj in self._slices.by_index(POOL_INDEX, pool)]

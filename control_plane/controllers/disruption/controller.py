@@ -1,7 +1,7 @@
-"""PodDisruptionBudget: says how many pods of an application may be evicted now.
+"""The disruption controller, which computes how many pods each PodDisruptionBudget (PDB) allows to be evicted.
 
-Upstream: `pkg/controller/disruption/disruption.go`. The eviction subresource spends what status.disruptionsAllowed
-gives and notes the pod in status.disruptedPods until its deletion is seen.
+Upstream: `pkg/controller/disruption/disruption.go`. The eviction subresource decrements status.disruptionsAllowed and
+records the pod in status.disruptedPods, where it stays until this controller sees its deletion.
 """
 
 from __future__ import annotations
@@ -35,9 +35,9 @@ UNMANAGED: Final = (
     '".spec.minAvailable" field of the PDB to an integer value.'
 )
 DELETION_TIMEOUT_S: Final = 120.0
-"""An evicted pod that is still not being deleted counts again after this."""
+"""An evicted pod that is still not terminating after this time can count as healthy again."""
 STALE_S: Final = 120.0
-"""A pod that was to be disrupted and is still not being deleted is not to be disrupted any more after this."""
+"""A pod's DisruptionTarget condition is reset if the pod is still not terminating after this time."""
 RETRY_S: Final = 30.0
 DISRUPTION_TARGET: Final = "DisruptionTarget"
 BY_KUBELET: Final = "TerminationByKubelet"
@@ -63,7 +63,7 @@ class DisruptionController(Controller):
         }
         self._scales = Scales(self._client)
         self._stale = WorkQueue()
-        """Pods that were to be disrupted."""
+        """The queue of pods whose DisruptionTarget condition may become stale."""
         self._pods.add_index(LABEL_INDEX, by_labels)
         self.enqueue_changes(self._budgets)
         self._pods.add_handler(added=self._pod_added, updated=self._pod_updated, deleted=self._pod_changed)
@@ -73,10 +73,10 @@ class DisruptionController(Controller):
     def loops(self) -> tuple[Loop, ...]:
         return (lambda: run_workers(self._stale, self._clear_stale, count=1, name=f"{self.name} stale"),)
 
-    # Pods that were to go, and stayed
+    # Stale DisruptionTarget conditions.
 
     async def _clear_stale(self, key: str) -> float | None:
-        """A disruption that did not happen within two minutes will not: say so."""
+        """Set DisruptionTarget to False on a pod that was not deleted within two minutes."""
         pod = self._pods.get(key)
         left_s = None if pod is None else stale_in(pod, self.host.clock.now())
         if pod is None or left_s is None or left_s > 0:
@@ -161,8 +161,10 @@ class DisruptionController(Controller):
         return select_pods(self._pods, meta.namespace(budget), _selector(budget))
 
     async def _find_scales(self, budget: JsonObject, pods: Sequence[JsonObject]) -> tuple[dict[str, int], list[str]]:
-        """(wanted replicas by the uid of the controllers above the pods; names of pods that nothing
-        controls, which do not count). Raises ScaleError."""
+        """Return the desired replicas by controller UID, and the names of unmanaged pods, which are not counted.
+
+        Raises ScaleError if a controller's scale cannot be determined.
+        """
         space = meta.namespace(budget)
         scales: dict[str, int] = {}
         unmanaged: list[str] = []
@@ -182,7 +184,7 @@ class DisruptionController(Controller):
         return scales, unmanaged
 
     async def _scale_above(self, owner: JsonObject, space: str) -> tuple[str, int | None]:
-        """(uid, wanted replicas) of what decides how many pods there are. Raises ScaleError."""
+        """Return the UID and desired replicas of the controller that sets the scale. Raises ScaleError if unknown."""
         group = str(owner.get("apiVersion", "")).rpartition("/")[0]
         informer = self._owners.get((group, str(owner.get("kind"))))
         if informer is None:
@@ -193,7 +195,7 @@ class DisruptionController(Controller):
         above = meta.controller_of(found) if informer is self._sets else None
         if above is None:
             return meta.uid(found), wanted_replicas(found)
-        # Above a ReplicaSet: a Deployment, or somebody else's rollout that has a scale.
+        # A ReplicaSet's scale is set by its owner: a Deployment, or a custom resource with a scale subresource.
         return await self._scale_above(above, space)
 
     async def _write(self, budget: JsonObject, status: JsonObject, condition: JsonObject) -> None:
@@ -204,7 +206,7 @@ class DisruptionController(Controller):
 
 
 def _selector(budget: JsonObject) -> selectors.Selector:
-    """In policy/v1 an empty selector selects every pod of the namespace; none selects none."""
+    """Return the PDB's selector. In policy/v1 an empty one matches all pods in the namespace, a missing one none."""
     try:
         return selectors.from_object(meta.spec(budget).get("selector"))
     except selectors.SelectorError:
@@ -212,9 +214,9 @@ def _selector(budget: JsonObject) -> selectors.Selector:
 
 
 def stale_in(pod: JsonObject, now: float) -> float | None:
-    """Seconds until the pod's disruption will not have happened; None: there is none to wait for.
+    """Return the seconds until the pod's DisruptionTarget condition becomes stale, or None if it will not.
 
-    A node's own takes as long as it takes.
+    A condition set by the kubelet never becomes stale.
     """
     condition = conditions.get(pod, DISRUPTION_TARGET)
     if condition is None or condition.get("status") != "True" or condition.get("reason") == BY_KUBELET:
@@ -225,12 +227,12 @@ def stale_in(pod: JsonObject, now: float) -> float | None:
 
 
 def needs_scale(spec: JsonObject) -> bool:
-    """Whether the wanted number of pods must be known: a number that must be there needs no share of anything."""
+    """Return whether the PDB depends on the controllers' scale. An integer minAvailable does not."""
     return spec.get("maxUnavailable") is not None or isinstance(spec.get("minAvailable"), str)
 
 
 def requirement(spec: JsonObject, pods: Sequence[JsonObject], scales: Mapping[str, int]) -> tuple[int, int]:
-    """(pods that there should be, pods that must be healthy)."""
+    """Return (expectedPods, desiredHealthy) for the PDB."""
     least, most = spec.get("minAvailable"), spec.get("maxUnavailable")
     if not needs_scale(spec):
         return len(pods), 1 if least is None else int(least)
@@ -243,7 +245,7 @@ def requirement(spec: JsonObject, pods: Sequence[JsonObject], scales: Mapping[st
 def still_disrupted(
     noted: Mapping[str, str], pods: Sequence[JsonObject], now: float
 ) -> tuple[dict[str, str], float | None]:
-    """(evicted pods whose deletion was not seen yet, seconds until one of them counts again)."""
+    """Return the evicted pods whose deletion has not been seen yet, and the seconds until the first entry expires."""
     result: dict[str, str] = {}
     again: list[float] = []
     for pod in pods:

@@ -1,6 +1,6 @@
-"""How many pods the owner of any kind wants: by its scale subresource, whatever API it is of.
+"""Reads the desired replica count of a pod owner of any kind through its scale subresource.
 
-Upstream: `getScaleController` of `pkg/controller/disruption/disruption.go`.
+Upstream: `getScaleController` in `pkg/controller/disruption/disruption.go`.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ MAX_KINDS: Final = 1000
 
 
 class ScaleError(Exception):
-    """The wanted number of pods cannot be told; the message says why."""
+    """The desired replica count cannot be determined. The message explains why."""
 
 
 class Scales:
@@ -27,8 +27,10 @@ class Scales:
         self._known: dict[tuple[str, str], ApiResource] = {}
 
     async def replicas_of(self, owner: JsonObject, namespace: str) -> int | None:
-        """The replicas that an owner reference's object asks for; None when it is not there. Raises ScaleError,
-        ApiError."""
+        """Return the desired replicas of the referenced owner, or None if it does not exist.
+
+        Raises ScaleError if the kind is unknown or has no scale subresource, and ApiError if a request fails.
+        """
         group, _, version = str(owner.get("apiVersion", "")).rpartition("/")
         kind = str(owner.get("kind", ""))
         plural = await self._plural(group, version, kind)

@@ -1,8 +1,8 @@
-"""Garbage collector: deletes what its owners left behind, in the background or before them, or cuts it loose.
+"""The garbage collector, which implements background, foreground and orphan deletion of dependents.
 
-Upstream: `pkg/controller/garbagecollector/garbagecollector.go`. The graph (graph.py) only says what is worth a
-look; before anything is deleted, the object and its owners are read live, owners by uid. Keys are `delete/UID` and
-`orphan/UID`.
+Upstream: `pkg/controller/garbagecollector/garbagecollector.go`. The graph (graph.py) only selects which objects to
+examine. Before deleting anything, the collector reads the object and its owners from the API server and checks their
+UIDs. Queue keys are `delete/UID` and `orphan/UID`.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ ENDED_OWNERS: Final = 5000
 UNKNOWN_KIND_AGAIN_S: Final = 30.0
 UNSEEN_AGAIN_S: Final = 2.0
 DISCOVER_EVERY_S: Final = 30.0
-"""Upstream's garbage collector looks for new resources so often; a custom or an aggregated one is seen at once."""
+"""The discovery interval, as upstream. A change to a CRD or an APIService triggers discovery immediately."""
 DISCOVER_AGAIN_S: Final = 1.0
 SYNC_S: Final = 30.0
 
@@ -46,31 +46,32 @@ SYNC_S: Final = 30.0
 class GarbageCollector(Controller):
     name = "garbage-collector-controller"
     watches = ()
-    """Nothing in full: it takes everybody's metadata, see `__init__`."""
+    """Empty because the collector uses metadata informers for all discovered resources; see `_discover`."""
     writes = ()
-    """Whatever the cluster has: its resources are discovered, again and again."""
+    """Empty because the resources that the collector writes are discovered at run time."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         self.graph = Graph()
         self._absent: OrderedDict[ObjectIdentity, None] = OrderedDict()
-        """Owners found to be gone: asked for once, not once by each dependent."""
+        """Owners known to be absent, cached so that each is looked up once rather than once per dependent."""
         self._ended: OrderedDict[str, None] = OrderedDict()
-        """Uids whose end an informer showed: gone for sure, even when their kind is gone too."""
+        """UIDs whose deletion an informer reported. They are certainly gone, even if their kind is no longer served.
+        """
         self._informer_factory = context.informers
         self._kinds: dict[tuple[str, str], ApiResource] = {}
-        """Everything that is served, by group and kind."""
+        """All served resources, by group and kind."""
         self._sources: dict[ApiResource, Informer] = {}
         self._changed = asyncio.Event()
         self._away = False
-        """Some group could not be asked what it has."""
+        """Whether discovery failed for some API group."""
 
     @property
     def workers(self) -> int:
         return self.config.concurrent_gc_syncs
 
     async def run(self) -> None:
-        """Not before all kinds are in the graph: foreground and orphan deletion must know every dependent."""
+        """Wait for the informers to sync, then run. Foreground and orphan deletion must know every dependent."""
         while not await self._discover():  # noqa: ASYNC110  # nothing but another try can tell
             await asyncio.sleep(DISCOVER_AGAIN_S)
         with contextlib.suppress(TimeoutError):
@@ -92,7 +93,7 @@ class GarbageCollector(Controller):
         self._changed.set()
 
     async def _keep_discovering(self) -> None:
-        """Sooner while a group is away, ever less so: one that has just come has not told its resources yet."""
+        """Repeat discovery. Retry sooner, with backoff, while a group fails: a new one may not be serving yet."""
         pause = DISCOVER_EVERY_S
         while True:
             try:
@@ -104,7 +105,7 @@ class GarbageCollector(Controller):
             await self._discover()
 
     async def _discover(self) -> bool:
-        """Follow what is served now, and what is no longer no more; False when it cannot be told."""
+        """Start informers for newly served resources and stop those of removed ones. Return False on failure."""
         try:
             found = await discover(self._client)
         except ApiError as error:
@@ -124,7 +125,7 @@ class GarbageCollector(Controller):
         return True
 
     async def _unfollow(self, resource: ApiResource) -> None:
-        """What is no longer served is out of the graph, but that does not say that its objects are gone."""
+        """Drop a resource that is no longer served from the graph, without treating its objects as deleted."""
         informer = self._sources.pop(resource)
         if all(other.plural != resource.plural or other.group != resource.group for other in self._sources):
             for obj in informer.list():
@@ -151,7 +152,7 @@ class GarbageCollector(Controller):
         informer.add_handler(added=put, updated=updated, deleted=removed)
 
     def _tell_of_foreign_owners(self, identity: ObjectIdentity, obj: JsonObject) -> None:
-        """An owner in another namespace is none: the object will go as soon as it is looked at."""
+        """Record a warning event for each owner in another namespace. Such an owner counts as absent."""
         for reference in meta.owner_references(obj):
             owner = self.graph.get(str(reference.get("uid", "")))
             if owner is not None and not owner.virtual and owner.identity.namespace not in ("", identity.namespace):
@@ -202,7 +203,7 @@ class GarbageCollector(Controller):
             self._gone(node.identity.uid)
             return None
         if node.virtual:
-            # It exists; its informer will show it, if it is of a kind that has one.
+            # The object exists. If its kind has an informer, that will report it.
             kind = self._kind(node.identity.api_version, node.identity.kind)
             return UNSEEN_AGAIN_S if kind is not None and kind in self._sources else None
         if node.waits_for_dependents:
@@ -222,7 +223,7 @@ class GarbageCollector(Controller):
             return None
         if waiting and node.dependents:
             if any(each.waits_for_dependents for each in self.graph.dependents(node.identity.uid)):
-                # A circle of owners that wait for each other: this one lets go.
+                # Break a possible cycle of owners that wait for each other.
                 latest = await self._unblock(latest, resource)
             await self._delete(latest, resource, "Foreground")
             return None
@@ -230,7 +231,10 @@ class GarbageCollector(Controller):
         return None
 
     async def _owner_state(self, node: GraphNode, reference: JsonObject) -> str:
-        """solid, dangling or waiting (deleted in the foreground). Raises ApiError when it cannot be told."""
+        """Classify an owner reference as solid, dangling or waiting (the owner is in foreground deletion).
+
+        Raises ApiError if the owner cannot be read.
+        """
         uid = str(reference.get("uid", ""))
         if uid in self._ended:
             return "dangling"
@@ -294,7 +298,7 @@ class GarbageCollector(Controller):
         return self._kinds.get((api_version.rpartition("/")[0], kind))
 
     def _qualify(self, identity: ObjectIdentity) -> ObjectIdentity:
-        """With the namespace and version by which an owner is looked up."""
+        """Return the identity with the namespace and API version that owner lookups use."""
         kind = self._kind(identity.api_version, identity.kind)
         if kind is None:
             return identity
@@ -306,7 +310,7 @@ class GarbageCollector(Controller):
         return None if found is None else self._client.resource(found.group, found.version, found.plural)
 
     async def _live(self, identity: ObjectIdentity, resource: Resource) -> JsonObject | None:
-        """The object as the API server has it now; None when it is gone or another one has its name."""
+        """Read the object from the API server. Return None if it is gone or has a different UID."""
         kind = self._kind(identity.api_version, identity.kind)
         namespace = identity.namespace if kind is not None and kind.namespaced else ""
         try:
@@ -335,7 +339,7 @@ class GarbageCollector(Controller):
 
 
 def _policy(obj: JsonObject) -> str:
-    """An object that already wants its dependents orphaned or waited for is deleted so."""
+    """Return the propagation policy that the object's finalizers request, or Background by default."""
     finalizers = meta.finalizers(obj)
     if ORPHAN in finalizers:
         return "Orphan"
@@ -343,7 +347,7 @@ def _policy(obj: JsonObject) -> str:
 
 
 def is_collected(resource: ApiResource) -> bool:
-    """Events end by themselves."""
+    """Return whether the collector watches this resource. Events are excluded because they expire on their own."""
     return resource.kind != "Event" and {"delete", "list", "watch"} <= resource.verbs
 
 

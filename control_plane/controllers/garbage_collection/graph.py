@@ -1,7 +1,7 @@
-"""Who owns whom: the garbage collector's graph, and which of its nodes a change makes worth a look; pure.
+"""The garbage collector's ownership graph. It does no I/O; each change returns the queue keys to process.
 
-Upstream: `pkg/controller/garbagecollector/graph.go`, `graph_builder.go`. A node is made by an informer's event, or as
-a virtual one by a reference to an owner that no informer has shown; a virtual node must be looked up live.
+Upstream: `pkg/controller/garbagecollector/graph.go`, `graph_builder.go`. Nodes come from informer events. A reference
+to an owner that no informer has reported creates a virtual node, which must be checked against the API server.
 """
 
 from __future__ import annotations
@@ -18,12 +18,12 @@ ORPHAN: Final = "orphan"
 
 DELETE: Final = "delete/"
 ORPHANS: Final = "orphan/"
-"""Work keys are one of these and a uid."""
+"""A queue key is one of these two prefixes followed by a UID."""
 
 
 @dataclass(frozen=True)
 class ObjectIdentity:
-    """Which object. `namespace` is empty for cluster scope."""
+    """The identity of an object. `namespace` is empty if the object is cluster-scoped."""
 
     api_version: str
     kind: str
@@ -35,23 +35,25 @@ class ObjectIdentity:
 @dataclass
 class GraphNode:
     identity: ObjectIdentity
-    """Of a virtual node as the first dependent named it, which may be wrong."""
+    """For a virtual node this comes from the first dependent's owner reference, and may be wrong."""
     owners: list[JsonObject] = field(default_factory=list)
-    """The object's ownerReferences. Each one's uid has a node, if only a virtual one."""
+    """The object's ownerReferences. Every referenced UID has a node, which may be virtual."""
     dependents: dict[str, None] = field(default_factory=dict)
-    """Uids of those that name this one's uid, in the order they came; whether they mean it is looked up live."""
+    """UIDs of the objects that reference this UID, in arrival order. The references are verified on deletion."""
     virtual: bool = False
-    """Only named by dependents: it may never have been, or be gone. It has no owners, and goes with its last
-    dependent."""
+    """Whether the node is known only from owner references, so the object may not exist.
+
+    A virtual node has no owners and is removed with its last dependent.
+    """
     being_deleted: bool = False
     waits_for_dependents: bool = False
-    """Deleted in the foreground: it goes once nobody is left whose reference blocks it."""
+    """Whether the object is in foreground deletion, which ends when no blocking dependent remains."""
     waits_for_orphans: bool = False
-    """Deleted with its dependents to stay: it goes once none of them names it."""
+    """Whether the object is being deleted with the orphan policy, which ends when no dependent references it."""
 
 
 def blocks(node: GraphNode, owner_uid: str) -> bool:
-    """Whether the owner's foreground deletion waits for this dependent."""
+    """Return whether this dependent blocks the foreground deletion of the owner."""
     return any(ref.get("uid") == owner_uid and ref.get("blockOwnerDeletion") for ref in node.owners)
 
 
@@ -72,14 +74,14 @@ class Graph:
         return [found for each in node.dependents if (found := self._nodes.get(each)) is not None]
 
     def put(self, identity: ObjectIdentity, obj: JsonObject) -> list[str]:
-        """An informer shows the object. Gives the work keys that follow."""
+        """Add or update an object that an informer reported. Return the keys to enqueue."""
         work: list[str] = []
         node = self._nodes.get(identity.uid)
         if node is None:
             node = self._nodes[identity.uid] = GraphNode(identity)
         elif node.virtual:
             node.identity, node.virtual = identity, False
-            # Those that named it otherwise have an owner that does not exist.
+            # Dependents that reference this UID with another kind, name or namespace have an absent owner.
             work += [DELETE + each.identity.uid for each in self.dependents(identity.uid) if not _owns(node, each)]
         work += self._set_owners(node, meta.owner_references(obj))
         finalizers = meta.finalizers(obj)
@@ -95,7 +97,7 @@ class Graph:
         return work
 
     def remove(self, uid: str) -> list[str]:
-        """The object is gone, or never was. Its dependents are worth a look, and owners that waited for it."""
+        """Remove an object that does not exist. Return the keys of its dependents and of owners waiting for it."""
         node = self._nodes.pop(uid, None)
         if node is None:
             return []
@@ -103,12 +105,12 @@ class Graph:
         for reference in node.owners:
             work += self._detach(str(reference.get("uid", "")), uid)
         if node.dependents:
-            # They still name it: it stays as what must be looked up again if asked for.
+            # Dependents still reference it, so keep a virtual node that can be looked up again.
             self._nodes[uid] = GraphNode(node.identity, dependents=dict(node.dependents), virtual=True)
         return work
 
     def forget_if_unused(self, uid: str) -> None:
-        """Drop a virtual node that nothing names any more."""
+        """Drop a virtual node that has no dependents left."""
         node = self._nodes.get(uid)
         if node is not None and node.virtual and not node.dependents:
             del self._nodes[uid]
@@ -159,13 +161,13 @@ class Graph:
         return self._nudge(owner_uid)
 
     def _nudge(self, owner_uid: str) -> list[str]:
-        """An owner that waits for its dependents has one less to wait for."""
+        """Return the owner's key if it is in foreground deletion, because one dependent has stopped blocking it."""
         owner = self._nodes.get(owner_uid)
         return [DELETE + owner_uid] if owner is not None and owner.waits_for_dependents else []
 
 
 def _owns(owner: GraphNode, dependent: GraphNode) -> bool:
-    """Whether the dependent's reference to the owner's uid means the owner."""
+    """Return whether the dependent's references to the owner's UID match the rest of the owner's identity."""
     return all(
         _names(ref, owner.identity, dependent.identity.namespace)
         for ref in dependent.owners
@@ -174,7 +176,7 @@ def _owns(owner: GraphNode, dependent: GraphNode) -> bool:
 
 
 def _names(reference: JsonObject, identity: ObjectIdentity, namespace: str) -> bool:
-    """Whether a reference from `namespace` means that object, not only its uid."""
+    """Return whether a reference from `namespace` matches the object's group, kind, name and namespace."""
     return (
         reference.get("kind") == identity.kind
         and reference.get("name") == identity.name

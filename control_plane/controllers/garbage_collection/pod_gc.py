@@ -1,8 +1,8 @@
-"""Pod garbage collection: pods that nobody will ever clean up.
+"""The pod garbage collector (PodGC), which deletes pods that nothing else would clean up.
 
-Finished pods beyond a threshold, pods of nodes that no longer exist, pods deleted before they got a node, and pods of
-nodes that an administrator declared out of service. Upstream: `pkg/controller/podgc/gc_controller.go`. It goes by the
-clock, not by keys: its only key is a round.
+These are finished pods beyond a threshold, pods on nodes that no longer exist, terminating pods that were never
+scheduled, and terminating pods on nodes with the out-of-service taint. It runs periodically, using a single queue
+key. Upstream: `pkg/controller/podgc/gc_controller.go`.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ class PodGarbageCollector(Controller):
         return self.config.pod_gc_period
 
     async def _terminated(self) -> None:
-        """The oldest finished pods beyond the threshold."""
+        """Delete the finished pods that exceed the threshold."""
         threshold = self.config.terminated_pod_gc_threshold
         finished = self._pods.by_index(TERMINATED_INDEX, "") if threshold > 0 else []
         for pod in surplus(finished, threshold):
@@ -75,7 +75,11 @@ class PodGarbageCollector(Controller):
                     await self._delete(pod, "")
 
     async def _orphaned(self) -> None:
-        """Nodes must be missing for a while, and then live too: a cache may learn of pods before their node."""
+        """Delete the pods of nodes that no longer exist.
+
+        The cache may show a pod before its node, so the node must be missing for the quarantine period and the API
+        server must confirm that it is gone.
+        """
         now = self.host.clock.monotonic()
         missing = [name for name in self._pods.index_values(NODE_INDEX) if self._nodes.get(name) is None]
         self._missing_since_s = {name: self._missing_since_s.get(name, now) for name in missing}
@@ -99,7 +103,7 @@ class PodGarbageCollector(Controller):
             await self._delete(pod, "")
 
     async def _delete(self, pod: JsonObject, disruption: str) -> None:
-        """At once, without a kubelet. A pod that had not finished is marked as failed first."""
+        """Force-delete the pod without waiting for a kubelet. Mark an unfinished pod as Failed first."""
         writer, name, namespace = self.writer(PODS), meta.name(pod), meta.namespace(pod)
         try:
             if not pod_status.is_terminal(pod):
@@ -118,7 +122,7 @@ class PodGarbageCollector(Controller):
 
 
 def surplus(finished: Sequence[JsonObject], threshold: int) -> list[JsonObject]:
-    """Evicted ones first, then the oldest, until `threshold` are left."""
+    """Return the pods to delete so that `threshold` remain: evicted pods first, then the oldest."""
     count = len(finished) - threshold
     if count <= 0:
         return []

@@ -1,7 +1,7 @@
-"""Job: runs pods until enough have succeeded, or one of its limits is reached.
+"""The Job controller, which runs pods until enough have succeeded or the Job reaches one of its limits.
 
-Upstream: `pkg/controller/job/job_controller.go`. What a sync decides is in `status`, `policy` and `pods`
-beside it; here is what it reads and writes, in the order that loses no pod (`status` says why).
+Upstream: `pkg/controller/job/job_controller.go`. The sibling modules `status`, `policy` and `pods` make the
+decisions. This module does the reads and writes, in an order that counts every pod exactly once (see `status`).
 """
 
 from __future__ import annotations
@@ -40,9 +40,9 @@ from argosy.resource_names import JOBS, PODS
 from argosy.work_queue import WorkQueue, run_workers
 
 MANAGER: Final = "kubernetes.io/job-controller"
-"""spec.managedBy of Jobs that are this controller's; absent means the same."""
+"""The spec.managedBy value of the Jobs that this controller manages. It is the default."""
 SYNC_BATCH_S: Final = 1.0
-"""Changes of a Job's pods wait for each other that long (upstream's SyncJobBatchPeriod)."""
+"""Pod events are batched for this long before their Job is synced (upstream's SyncJobBatchPeriod)."""
 RETRY_BASE_S: Final = 1.0
 RETRY_MAX_S: Final = 60.0
 MAX_PODS_PER_SYNC: Final = 500
@@ -51,7 +51,7 @@ PARALLEL_WRITES: Final = 50
 
 @dataclass
 class Counts:
-    """The Job's pods as they will be when what this sync wrote has happened."""
+    """The Job's pod counts as they will be once this sync's writes have taken effect."""
 
     active: int
     ready: int
@@ -75,9 +75,9 @@ class JobController(Controller):
         self._control = PodControl(self.writer(PODS), self.expectations, self.events)
         self._backoffs: dict[str, FailureBackoff] = {}
         self._released: dict[str, dict[str, None]] = {}
-        """By Job the pods whose finalizer was removed, until the cache shows it."""
+        """For each Job, the UIDs of pods whose finalizer was removed, kept until the cache shows the removal."""
         self._orphans = WorkQueue()
-        """Pods that nobody will count: their finalizer goes."""
+        """The queue of pods that no Job will count, whose tracking finalizer must be removed."""
         self._jobs = self.informer(JOBS)
         self._pods = self.informer(PODS)
         self._pods.add_index(CONTROLLER_INDEX, by_controller)
@@ -93,12 +93,12 @@ class JobController(Controller):
     def loops(self) -> tuple[Loop, ...]:
         return (lambda: run_workers(self._orphans, self._release_orphan, count=1, name=f"{self.name} orphans"),)
 
-    # Changes become keys.
+    # Event handlers.
 
     def _job_updated(self, old: JsonObject, new: JsonObject) -> None:
         if job_pods.is_finished(new):
             self._forsake(new)
-        # Its own writes of status wait like changes of pods: else pods that end at once would each bring a write.
+        # Batch status-only updates like pod events. Otherwise each short-lived pod would cause its own write.
         if any(part(old) != part(new) for part in (meta.spec, meta.is_deleting)):
             self.enqueue(new)
         else:
@@ -177,7 +177,7 @@ class JobController(Controller):
             self._released.get(key, {}).pop(meta.uid(pod), None)
             self._enqueue_soon(owner)
 
-    # Pods of Jobs that are gone or finished
+    # Pods of deleted or finished Jobs.
 
     def _maybe_orphan(self, pod: JsonObject) -> None:
         reference = meta.controller_of(pod)
@@ -192,7 +192,7 @@ class JobController(Controller):
         if reference is not None:
             if not _is_job(reference):
                 return None
-            # Live: the cache of Jobs may be behind that of pods.
+            # Read from the API server, because the Job cache may lag behind the pod cache.
             job = await self._live(meta.namespace(pod), reference)
             if job is not None and (_is_foreign(job) or not job_pods.is_finished(job)):
                 return None
@@ -208,7 +208,7 @@ class JobController(Controller):
             raise
         return found if meta.uid(found) == reference.get("uid") else None
 
-    # One key.
+    # Reconciliation.
 
     async def reconcile(self, key: str) -> float | None:
         job = self._jobs.get(key)
@@ -235,7 +235,7 @@ class JobController(Controller):
         end, failure, again_s = view.end(now), None, None
         deadline_s = view.deadline_in(now) if end is None else None
         if end is not None and not satisfied:
-            # There may be pods that the cache does not show.
+            # There may be pods that the cache does not show yet.
             end = None
         elif end is not None:
             failure = await self._remove(key, job, view.active, counts, counted=True)
@@ -249,7 +249,7 @@ class JobController(Controller):
             elif satisfied and not meta.is_deleting(job) and job_pods.is_suspended(job):
                 self._suspend(view, now)
         if end is not None and view.completions != 0:
-            # A last pod may end while the Job is suspended, and a finished Job must have begun.
+            # The last pod may end while the Job is suspended, but a finished Job must have a startTime.
             view.status.setdefault("startTime", rfc3339(now))
         view.status |= {"active": counts.active, "ready": counts.ready, "terminating": counts.terminating}
         await self._account(key, view, end, backoff)
@@ -274,7 +274,7 @@ class JobController(Controller):
         return [pod for pod in found if meta.controller_of(pod) is None]
 
     def _begin(self, view: JobSync, now: float) -> None:
-        """Anew after a pause: the deadline is of the time without one."""
+        """Set startTime. Reset it on resume, so that the deadline counts only the time since the last suspension."""
         if view.set_condition("Suspended", False, "JobResumed", "Job resumed", now):
             self.events.event(view.job, "Normal", "Resumed", "Job resumed")
         if conditions.is_true(view.job, "Suspended") or not view.status.get("startTime"):
@@ -285,12 +285,12 @@ class JobController(Controller):
             self.events.event(view.job, "Normal", "Suspended", "Job suspended")
             view.status.pop("startTime", None)
 
-    # Making and removing pods
+    # Creating and deleting pods.
 
     async def _manage(
         self, key: str, view: JobSync, counts: Counts, backoff: FailureBackoff
     ) -> tuple[float | None, Exception | None]:
-        """(seconds until more pods may be made, what failed)."""
+        """Create or delete pods to reach the target. Return the remaining backoff in seconds and the first error."""
         job, now = view.job, self.host.clock.now()
         wanted = 0 if job_pods.is_suspended(job) else view.target_active()
         doomed = job_pods.too_many(job, view.active, max(0, len(view.active) - wanted), now)[:MAX_PODS_PER_SYNC]
@@ -341,7 +341,7 @@ class JobController(Controller):
     async def _remove(
         self, key: str, job: JsonObject, pods: Sequence[JsonObject], counts: Counts, *, counted: bool
     ) -> Exception | None:
-        """Delete pods; gives the first failure. Those that are not to be `counted` lose their finalizer first."""
+        """Delete pods and return the first error. Unless `counted`, remove their tracking finalizer first."""
         self.expectations.expect(key, deletions=[meta.uid(pod) for pod in pods])
 
         async def delete(pod: JsonObject) -> Exception | None:
@@ -352,10 +352,13 @@ class JobController(Controller):
         counts.ended([pod for pod, error in zip(pods, results, strict=True) if error is None])
         return first_error(results)
 
-    # Counting
+    # Counting finished pods.
 
     async def _account(self, key: str, view: JobSync, end: JobEnd | None, backoff: FailureBackoff) -> None:
-        """Write what is known, let go of the pods that it counts, and write the rest. Raises ApiError."""
+        """Record finished pods in the status, remove their finalizers, then write the updated counts.
+
+        Raises ApiError if a write fails.
+        """
         doomed, more = view.note_finished(end)
         tracked = {meta.uid(pod) for pod in view.pods if view.is_tracked(pod)}
         view.count_released(tracked)
@@ -393,7 +396,7 @@ class JobController(Controller):
         return stored
 
     async def _release(self, key: str, pods: Sequence[JsonObject]) -> tuple[set[str], Exception | None]:
-        """Remove the finalizers; gives the uids of those that went, and the first failure."""
+        """Remove the pods' tracking finalizers. Return the UIDs for which that succeeded, and the first error."""
         waiting = self._released.setdefault(key, {})
 
         async def release(pod: JsonObject) -> Exception | None:
@@ -410,7 +413,7 @@ class JobController(Controller):
         return gone, first_error(results)
 
     async def _patch_finalizer(self, pod: JsonObject) -> None:
-        """Raises ApiError, but not for a pod that has gone."""
+        """Remove the pod's tracking finalizer. Raises ApiError, except for NotFound."""
         metadata = {"uid": meta.uid(pod), "$deleteFromPrimitiveList/finalizers": [job_pods.FINALIZER]}
         try:
             await self.writer(PODS).patch(
@@ -422,7 +425,7 @@ class JobController(Controller):
 
 
 def _is_job(reference: JsonObject) -> bool:
-    """batch/v1's; other groups have Jobs too."""
+    """Return whether the reference is to a Job of the batch group. Other groups also have a kind named Job."""
     return reference.get("kind") == "Job" and str(reference.get("apiVersion", "")).startswith("batch/")
 
 
@@ -431,7 +434,7 @@ def _is_foreign(job: JsonObject) -> bool:
 
 
 def _relevant_state(pod: JsonObject) -> tuple[object, ...]:
-    """What of a pod its Job looks at."""
+    """Return the parts of a pod's state whose change requires a sync of its Job."""
     return (
         pod_status.phase(pod),
         pod_status.is_ready(pod),

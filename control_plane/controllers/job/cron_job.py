@@ -1,7 +1,7 @@
-"""CronJob: makes a Job whenever its schedule says so, and removes old ones.
+"""The CronJob controller, which creates Jobs on a schedule and deletes those beyond the history limits.
 
-Upstream: `pkg/controller/cronjob/cronjob_controllerv2.go`. The name of a Job is made of the time it was due, so that
-none is made twice.
+Upstream: `pkg/controller/cronjob/cronjob_controllerv2.go`. A Job's name is derived from its scheduled time, so it
+cannot be created twice.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from argosy.resource_names import CRON_JOBS, JOBS
 
 MANY_MISSED: Final = 100
 LATER_S: Final = 0.1
-"""Wake up a little after the time, never before it."""
+"""The margin added to a requeue, so that the controller never wakes before the scheduled time."""
 SCHEDULED: Final = "batch.kubernetes.io/cronjob-scheduled-timestamp"
 NEVER: Final = "time difference between two schedules is less than 1 second"
 TOO_MANY: Final = "too many missed start times. Set or decrease .spec.startingDeadlineSeconds or check clock skew"
@@ -57,7 +57,7 @@ class CronJobController(Controller):
         if all(before.get(field) == after.get(field) for field in ("schedule", "timeZone")):
             self.enqueue(new)
             return
-        # What the new schedule would have had before now was not missed.
+        # Wait for the new schedule's next time, because its past times do not count as missed.
         try:
             schedule = schedule_of(new)
         except CronError:
@@ -92,7 +92,7 @@ class CronJobController(Controller):
             await self._observe(cron_job, jobs, status)
             return await self._sync(cron_job, status)
         finally:
-            # A failure on the way takes back nothing of what was done before it.
+            # Record the completed steps even if a later one failed.
             await self._write(key, cron_job, status)
 
     async def _write(self, key: str, cron_job: JsonObject, status: JsonObject) -> None:
@@ -100,7 +100,7 @@ class CronJobController(Controller):
             new = {name: value for name, value in status.items() if value not in ([], None)}
             self.wrote(key, CRON_JOBS, await self.writer(CRON_JOBS).update_status({**cron_job, "status": new}))
 
-    # What has become of the Jobs
+    # Tracking existing Jobs.
 
     async def _remove_old(self, cron_job: JsonObject, jobs: Sequence[JsonObject], status: JsonObject) -> None:
         for kind, field in (("Complete", "successfulJobsHistoryLimit"), ("Failed", "failedJobsHistoryLimit")):
@@ -113,7 +113,7 @@ class CronJobController(Controller):
                 await self._delete(cron_job, job, status)
 
     async def _delete(self, cron_job: JsonObject, job: JsonObject, status: JsonObject) -> bool:
-        """Whether it is gone, or going."""
+        """Delete the Job. Return whether it is now gone or being deleted."""
         try:
             await self.writer(JOBS).delete(
                 meta.name(job), namespace=meta.namespace(job), uid=meta.uid(job), propagation="Background"
@@ -145,7 +145,7 @@ class CronJobController(Controller):
                 status["lastSuccessfulTime"] = ended
         uids = {meta.uid(job) for job in jobs}
         for item in list(status["active"]):
-            # Live: the cache may not show a Job yet that was just made.
+            # Check with the API server, because the cache may not show a newly created Job yet.
             if item.get("uid") not in uids and await self._live(item) is None:
                 self.events.event(cron_job, "Normal", "MissingJob", f"Active job went missing: {item.get('name')}")
                 _drop(status, str(item.get("uid")))
@@ -158,10 +158,10 @@ class CronJobController(Controller):
                 return None
             raise
 
-    # Making the next one
+    # Creating the next Job.
 
     async def _sync(self, cron_job: JsonObject, status: JsonObject) -> float | None:
-        """Make the Job that is due, if one is; gives the seconds until the next."""
+        """Create the Job that is due, if any. Return the seconds until the next scheduled time."""
         spec, now = meta.spec(cron_job), self.host.clock.now()
         if meta.is_deleting(cron_job):
             return None
@@ -202,7 +202,7 @@ class CronJobController(Controller):
         return again_s
 
     def _schedule(self, cron_job: JsonObject) -> Schedule | None:
-        """None where nothing is to be made: it is suspended, or its schedule cannot be read."""
+        """Return the parsed schedule, or None if the CronJob is suspended or its schedule or time zone is invalid."""
         spec = meta.spec(cron_job)
         text, zone = str(spec.get("schedule") or ""), spec.get("timeZone")
         try:
@@ -225,7 +225,7 @@ class CronJobController(Controller):
             return None
 
     async def _replace(self, cron_job: JsonObject, status: JsonObject) -> None:
-        """Raises ApiError: while one cannot be removed, no other is made."""
+        """Delete the active Jobs. Raises ReplaceError or ApiError on failure, so that no new Job is created."""
         for item in list(status["active"]):
             job = await self._live(item)
             if job is None:
@@ -262,24 +262,24 @@ class CronJobController(Controller):
 
 
 class ReplaceError(Exception):
-    """A running Job could not be removed to make place for the next."""
+    """A running Job could not be deleted under the Replace concurrency policy."""
 
 
 @dataclass(frozen=True)
 class Due:
     at_s: float | None
-    """The last time that passed; None: none has yet."""
+    """The most recent scheduled time in Unix seconds, or None if none has passed yet."""
     many_missed: bool
 
 
 def schedule_of(cron_job: JsonObject) -> Schedule:
-    """Raises CronError."""
+    """Parse the CronJob's schedule in its time zone. Raises CronError if either is invalid."""
     spec = meta.spec(cron_job)
     return cron.parse(str(spec.get("schedule") or ""), str(spec.get("timeZone") or ""))
 
 
 def find_due(schedule: Schedule, since_s: float, now: float) -> Due | None:
-    """None for a schedule that never comes."""
+    """Find the most recent scheduled time after `since_s`. Return None if the schedule never fires."""
     first = schedule.next(since_s)
     second = None if first is None else schedule.next(first)
     if first is None or second is None:
@@ -317,7 +317,7 @@ def new_job(cron_job: JsonObject, at_s: float) -> JsonObject:
 
 
 def _earliest(cron_job: JsonObject, status: JsonObject) -> float:
-    """What was due before this is not made up for."""
+    """Return the time before which missed runs are ignored: the last scheduled time, or else the creation time."""
     stamp = status.get("lastScheduleTime") or meta.metadata(cron_job).get("creationTimestamp")
     return parse_rfc3339(stamp) if stamp else 0.0
 

@@ -1,6 +1,6 @@
-"""A Job's pods: which index they work on, when they count as failed, when they ended, and what new ones look like.
+"""Pure helpers for a Job's pods: completion indexes, failure detection, finish times and building new pods.
 
-Pure. Upstream: `pkg/controller/job/{indexed_job_utils,backoff_utils,job_controller}.go`.
+Upstream: `pkg/controller/job/{indexed_job_utils,backoff_utils,job_controller}.go`.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ FAILURES: Final = "batch.kubernetes.io/job-index-failure-count"
 IGNORED_FAILURES: Final = "batch.kubernetes.io/job-index-ignored-failure-count"
 INDEX_VARIABLE: Final = "JOB_COMPLETION_INDEX"
 MAX_BASE_CHARS: Final = 58
-"""Of a generated pod name: 63, without its random part."""
+"""The maximum length of generateName: 63 minus the random suffix."""
 
 
 def is_indexed(job: JsonObject) -> bool:
@@ -36,7 +36,7 @@ def is_finished(job: JsonObject) -> bool:
 
 
 def waits_for_failure(job: JsonObject) -> bool:
-    """A pod that is being deleted is replaced only when it has really ended."""
+    """Return whether a terminating pod is replaced only after it has reached a terminal phase."""
     spec = meta.spec(job)
     return spec.get("podReplacementPolicy") == "Failed" or spec.get("podFailurePolicy") is not None
 
@@ -51,7 +51,7 @@ def completion_index(pod: JsonObject) -> int | None:
 
 
 def has_place(job: JsonObject, pod: JsonObject) -> bool:
-    """An indexed Job's pod works on an index that the Job (still) has."""
+    """Return whether the pod's completion index is within spec.completions. Always true for a non-indexed Job."""
     if not is_indexed(job):
         return True
     index = completion_index(pod)
@@ -59,7 +59,11 @@ def has_place(job: JsonObject, pod: JsonObject) -> bool:
 
 
 def is_failed(job: JsonObject, pod: JsonObject) -> bool:
-    """It failed, or is being deleted and will not be waited for: one on a lost node never says that it failed."""
+    """Return whether the pod counts as failed.
+
+    A terminating pod counts too, unless the Job waits for a terminal phase: a pod on a lost node never reports
+    Failed.
+    """
     phase = pod_status.phase(pod)
     if phase == "Failed":
         return True
@@ -67,7 +71,11 @@ def is_failed(job: JsonObject, pod: JsonObject) -> bool:
 
 
 def finished_at(pod: JsonObject) -> float:
-    """Unix seconds: the end of its last container; else when it was no longer ready, or was told to end."""
+    """Return when the pod finished, in Unix seconds.
+
+    Use the time its last container ended, or else the time it became unready, was deleted or was created, in that
+    order.
+    """
     sidecars = {
         item.get("name")
         for item in meta.spec(pod).get("initContainers") or ()
@@ -97,7 +105,7 @@ def _count(pod: JsonObject, annotation: str) -> int:
 
 
 def counted_failures(pod: JsonObject) -> int:
-    """Failures of the pod's index before it, those that the failure policy ignores left out."""
+    """Return the number of earlier failures of the pod's index, excluding those that the failure policy ignored."""
     return _count(pod, FAILURES)
 
 
@@ -106,8 +114,11 @@ def all_failures(pod: JsonObject) -> int:
 
 
 def too_many(job: JsonObject, active: Sequence[JsonObject], surplus: int, now: float) -> list[JsonObject]:
-    """Active pods to remove: of an indexed Job those without a place and all but one of an index; then, up to
-    `surplus` together, those that have done least."""
+    """Return the active pods to delete.
+
+    For an indexed Job these always include pods with an invalid or duplicate index. The pods that have made the least
+    progress are then added until there are `surplus` in total.
+    """
     doomed: list[JsonObject] = []
     left = list(active)
     if is_indexed(job):
@@ -129,7 +140,7 @@ def too_many(job: JsonObject, active: Sequence[JsonObject], surplus: int, now: f
 
 
 def restarts(pods: Iterable[JsonObject]) -> int:
-    """Of all containers of the pods that still run."""
+    """Return the total container restart count of the Pending and Running pods."""
     return sum(
         int(item.get("restartCount", 0))
         for pod in pods
@@ -140,7 +151,7 @@ def restarts(pods: Iterable[JsonObject]) -> int:
 
 
 def new_pod(job: JsonObject, index: int | None = None, extra: Mapping[str, str] | None = None) -> JsonObject:
-    """The next pod, still without a name, with the finalizer by which it is counted once; `extra` annotations."""
+    """Build a pod for the Job, with the tracking finalizer. An indexed pod also gets the `extra` annotations."""
     template = meta.spec(job)["template"]
     source, spec, name = template.get("metadata") or {}, template["spec"], meta.name(job)
     finalizers = list(source.get("finalizers") or ())
@@ -165,7 +176,7 @@ def new_pod(job: JsonObject, index: int | None = None, extra: Mapping[str, str] 
 
 
 def _with_variable(spec: JsonObject) -> JsonObject:
-    """JOB_COMPLETION_INDEX in every container that does not set it itself."""
+    """Return the pod spec with JOB_COMPLETION_INDEX added to every container that does not already set it."""
     field = {"apiVersion": "v1", "fieldPath": f"metadata.labels['{INDEX}']"}
     variable = {"name": INDEX_VARIABLE, "valueFrom": {"fieldRef": field}}
     result = dict(spec)

@@ -1,6 +1,6 @@
-"""A Job's policies: what a pod's failure means, when enough has succeeded, and how long to wait after failures.
+"""Pure functions for a Job's pod failure policy, success policy and failure backoff.
 
-Pure. Upstream: `pkg/controller/job/{pod_failure_policy,success_policy,backoff_utils}.go`.
+Upstream: `pkg/controller/job/{pod_failure_policy,success_policy,backoff_utils}.go`.
 """
 
 from __future__ import annotations
@@ -16,17 +16,17 @@ from argosy.objects.types import JsonObject
 
 @dataclass(frozen=True)
 class FailureVerdict:
-    """What the failure policy says about a failed pod."""
+    """The result of applying the pod failure policy to a failed pod."""
 
     counts: bool = True
-    """Towards the back-off limit."""
+    """Whether the failure counts towards the backoff limit."""
     action: str = ""
     fails_job: str = ""
-    """Why the whole Job fails by it; empty: it does not."""
+    """The reason why this failure fails the whole Job, or "" if it does not."""
 
 
 def judge(job: JsonObject, pod: JsonObject) -> FailureVerdict:
-    """The first rule that matches the pod."""
+    """Return the verdict of the first podFailurePolicy rule that matches the pod. By default the failure counts."""
     policy = meta.spec(job).get("podFailurePolicy") or {}
     per_index = meta.spec(job).get("backoffLimitPerIndex") is not None
     for number, rule in enumerate(policy.get("rules") or ()):
@@ -43,7 +43,7 @@ def judge(job: JsonObject, pod: JsonObject) -> FailureVerdict:
 
 
 def _match(rule: JsonObject, pod: JsonObject) -> str:
-    """What of the pod the rule matches, in words; empty: nothing."""
+    """Return a message that describes how the rule matches the pod, or "" if it does not match."""
     name, status = f"{meta.namespace(pod)}/{meta.name(pod)}", meta.status(pod)
     codes = rule.get("onExitCodes")
     if codes is not None:
@@ -67,7 +67,7 @@ def _matches_code(codes: JsonObject, container: object, code: int) -> bool:
 
 
 def index_failed(job: JsonObject, pod: JsonObject) -> bool:
-    """The pod's failure is the end of its index."""
+    """Return whether the pod's failure makes its whole index fail."""
     if not job_pods.is_failed(job, pod):
         return False
     verdict = judge(job, pod)
@@ -77,7 +77,7 @@ def index_failed(job: JsonObject, pod: JsonObject) -> bool:
 
 
 def success(job: JsonObject, succeeded: Intervals) -> str:
-    """Which rule of the success policy is met, in words; empty: none."""
+    """Return a message that names the first successPolicy rule that is met, or "" if none is."""
     completions = int(meta.spec(job).get("completions") or 0)
     rules = (meta.spec(job).get("successPolicy") or {}).get("rules") or ()
     for number, rule in enumerate(rules if succeeded else ()):
@@ -95,13 +95,13 @@ def success(job: JsonObject, succeeded: Intervals) -> str:
 
 @dataclass(frozen=True)
 class FailureBackoff:
-    """A Job's failures since its last success; kept in memory, as upstream does: a new leader starts afresh."""
+    """A Job's pod failures since its last success. As upstream, this is in memory only and lost on failover."""
 
     failures: int = 0
     last_s: float = 0.0
 
     def after(self, succeeded: Sequence[JsonObject], failed: Sequence[JsonObject]) -> FailureBackoff:
-        """With pods counted that ended since."""
+        """Return the backoff state updated with the newly finished pods."""
         ends = sorted(job_pods.finished_at(pod) for pod in failed)
         if not succeeded:
             return FailureBackoff(self.failures + len(ends), ends[-1]) if ends else self
@@ -110,7 +110,7 @@ class FailureBackoff:
         return FailureBackoff(len(later), later[-1]) if later else FailureBackoff()
 
     def left_s(self, now: float, base_s: float, most_s: float) -> float:
-        """Seconds until the next pod may be made: `base_s`, doubling with each failure."""
+        """Return the seconds until the next pod may be created. The delay doubles from `base_s` up to `most_s`."""
         if not self.failures:
             return 0.0
         pause_s = min(most_s, base_s * float(1 << min(self.failures - 1, 30)))
@@ -118,14 +118,14 @@ class FailureBackoff:
 
 
 def index_backoff(last_failed: JsonObject | None) -> FailureBackoff:
-    """That of one index, as its last failed pod tells."""
+    """Return the backoff state of one index, derived from its last failed pod."""
     if last_failed is None:
         return FailureBackoff()
     return FailureBackoff(job_pods.all_failures(last_failed) + 1, job_pods.finished_at(last_failed))
 
 
 def failure_annotations(job: JsonObject, last_failed: JsonObject | None) -> dict[str, str]:
-    """What the next pod of an index carries of its predecessors."""
+    """Return the annotations that carry an index's failure counts over to its next pod."""
     if last_failed is None:
         return {job_pods.FAILURES: "0"}
     counts = judge(job, last_failed).counts

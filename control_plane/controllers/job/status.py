@@ -1,9 +1,9 @@
-"""A Job as one sync sees it: its pods counted, whether it is at an end and why, and what its status is to say.
+"""The pure state of one Job sync: the pod counts, whether and why the Job ends, and the status to write.
 
-Pure. Every pod carries a finalizer until it is counted. A finished one is first noted by uid in
-status.uncountedTerminatedPods and that is written; then its finalizer goes; then it counts and leaves the list. So
-none is lost and none counts twice, whenever the controller stops. An indexed Job needs no uids for successes: the set
-of completed indexes does the same. Upstream: `pkg/controller/job/job_controller.go` (KEP-2307).
+Every pod keeps a tracking finalizer until it is counted. First a finished pod's UID is written to
+status.uncountedTerminatedPods, then its finalizer is removed, and then the UID is moved into the counters. Each pod
+is therefore counted exactly once, even if the controller stops between steps. An indexed Job records successes in
+completedIndexes instead. Upstream: `pkg/controller/job/job_controller.go` (KEP-2307).
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
 
 MAX_UNCOUNTED: Final = 500
-"""Pods that are counted in one go: their uids stay below 20 KB."""
+"""The maximum number of pods counted in one step, which keeps their UIDs in the status below 20 KB."""
 
 
 @dataclass(frozen=True)
@@ -29,7 +29,8 @@ class JobEnd:
     """A condition that ends the Job."""
 
     type: str
-    """FailureTarget or SuccessCriteriaMet: decided, told before anything is given up. Failed: as decided earlier."""
+    """FailureTarget or SuccessCriteriaMet, set before finalizers are removed; Failed if FailureTarget is set already.
+    """
     reason: str
     message: str
 
@@ -47,12 +48,12 @@ COMPLETED: Final = JobEnd("SuccessCriteriaMet", "CompletionsReached", "Reached e
 
 @dataclass
 class JobSync:
-    """`status` is this sync's own copy, which it changes."""
+    """The state of one sync of a Job. `status` is a private copy, which the sync modifies."""
 
     job: JsonObject
     pods: Sequence[JsonObject]
     released: Container[str]
-    """Uids of pods whose finalizer was removed, as the cache may not show yet."""
+    """The UIDs of pods whose finalizer has been removed, although the cache may still show it."""
     status: JsonObject = field(init=False)
     active: list[JsonObject] = field(init=False)
     new_succeeded: list[JsonObject] = field(init=False)
@@ -62,7 +63,7 @@ class JobSync:
     completed: Intervals = intervals.EMPTY
     failed_indexes: Intervals = intervals.EMPTY
     last_failed: dict[int, JsonObject] = field(default_factory=dict)
-    """By index the pod whose successor is still to be made, with a back-off limit per index."""
+    """With backoffLimitPerIndex, the latest pod of each unfinished index. It carries the index's failure count."""
 
     def __post_init__(self) -> None:
         self.status = {**meta.status(self.job), "conditions": list(meta.status(self.job).get("conditions") or ())}
@@ -96,7 +97,7 @@ class JobSync:
         tracked = [pod for pod in self.pods if self.is_tracked(pod) and job_pods.has_place(self.job, pod)]
         before = intervals.parse(self.status.get("failedIndexes") or "", self.completions or 0)
         failed = [pod for pod in tracked if job_policy.index_failed(self.job, pod)]
-        # One that succeeded meanwhile stays succeeded.
+        # An index that has succeeded in the meantime stays succeeded.
         self.failed_indexes = intervals.with_indexes(
             before, [index for index in _indexes(failed) if not intervals.has(self.completed, index)]
         )
@@ -132,10 +133,10 @@ class JobSync:
     def is_tracked(self, pod: JsonObject) -> bool:
         return job_pods.is_tracked(pod) and meta.uid(pod) not in self.released
 
-    # Is it at an end?
+    # Deciding whether the Job ends.
 
     def end(self, now: float) -> JobEnd | None:
-        """Why the Job ends now; None: it goes on."""
+        """Return the condition that ends the Job now, or None if it continues."""
         return self._end_so_far() or self._limits(now) or self._index_end()
 
     def _end_so_far(self) -> JobEnd | None:
@@ -165,7 +166,7 @@ class JobSync:
         return None
 
     def deadline_in(self, now: float) -> float | None:
-        """Seconds until it was active for too long; None: never."""
+        """Return the seconds until activeDeadlineSeconds is exceeded, or None if no deadline is running."""
         allowed_s = meta.spec(self.job).get("activeDeadlineSeconds")
         if allowed_s is None or not self.status.get("startTime") or job_pods.is_suspended(self.job):
             return None
@@ -184,20 +185,20 @@ class JobSync:
         return JobEnd("SuccessCriteriaMet", "SuccessPolicy", message) if message else None
 
     def is_complete(self, active: int) -> bool:
-        """Every completion is there; or, of a work queue, one pod succeeded and the others have ended."""
+        """Return whether no pod is active and spec.completions is reached. A work queue Job needs one success."""
         if active:
             return False
         return self.succeeded > 0 if self.completions is None else self.succeeded >= self.completions
 
     def target_active(self) -> int:
-        """How many pods should be active."""
+        """Return how many pods should be active."""
         parallelism = int(meta.spec(self.job).get("parallelism", 1))
         if self.completions is None:
             return len(self.active) if self.succeeded else parallelism
         return max(0, min(parallelism, self.completions - self.succeeded))
 
     def pending_indexes(self, count: int) -> list[int]:
-        """The lowest indexes that nobody has done or is doing."""
+        """Return up to `count` of the lowest indexes that are neither finished nor running."""
         busy = list(self.active)
         if job_pods.waits_for_failure(self.job):
             busy += [pod for pod in self.pods if pod_status.is_terminating(pod)]
@@ -207,11 +208,13 @@ class JobSync:
         )
         return intervals.first_missing(excluded, count, self.completions or 0)
 
-    # What is counted
+    # Counting finished pods.
 
     def note_finished(self, end: JobEnd | None) -> tuple[list[JsonObject], bool]:
-        """Put finished pods on the list; gives those whose finalizer may go once the status is written, and whether
-        there were more than fit."""
+        """Record finished pods in the status, up to MAX_UNCOUNTED.
+
+        Return the pods whose finalizer can be removed once the status is written, and whether the limit was reached.
+        """
         pods = sorted(self.pods, key=lambda pod: job_pods.completion_index(pod) or 0) if self.indexed else self.pods
         noted, doomed, fresh = self.uncounted_pods, [], []
         counted = {"succeeded": set(noted["succeeded"]), "failed": set(noted["failed"])}
@@ -255,11 +258,11 @@ class JobSync:
         if not failed:
             return False
         index = job_pods.completion_index(pod)
-        # The last failed pod of an index carries its count until the next one takes it over.
+        # Keep an index's last failed pod until its replacement has taken over the failure count.
         return index is None or self.last_failed.get(index) is not pod
 
     def count_released(self, tracked: Container[str]) -> None:
-        """Those on the list that are not `tracked` by a finalizer any more are counted."""
+        """Move UIDs from uncountedTerminatedPods to the counters, except those still `tracked` by a finalizer."""
         for name in ("succeeded", "failed"):
             left = [uid for uid in self.uncounted_pods[name] if uid in tracked]
             gone = len(self.uncounted_pods[name]) - len(left)
@@ -270,7 +273,7 @@ class JobSync:
     # Conditions
 
     def set_condition(self, type_: str, value: bool, reason: str, message: str, now: float) -> bool:
-        """Whether that changed anything. What never was true is not said to be false."""
+        """Set a condition and return whether it changed. A missing condition is not added as False."""
         old = conditions.get({"status": self.status}, type_)
         new = conditions.make(type_, value, rfc3339(now), reason, message)
         if conditions.same(old, new) or (old is None and not value):
@@ -280,12 +283,12 @@ class JobSync:
         return True
 
     def announce(self, end: JobEnd, now: float) -> None:
-        """Say what is decided, before pods are let go."""
+        """Set the interim condition (FailureTarget or SuccessCriteriaMet) before any finalizer is removed."""
         if end.type != "Failed":
             self.set_condition(end.type, True, end.reason, end.message, now)
 
     def finish(self, end: JobEnd, now: float) -> bool:
-        """The last condition, once no pod is left that ends or is uncounted."""
+        """Set Complete or Failed once no pod is terminating or uncounted. Return whether it was set."""
         if self.uncounted_pods["succeeded"] or self.uncounted_pods["failed"] or self._count("terminating"):
             return False
         self.set_condition(end.final, True, end.reason, end.message, now)
@@ -304,7 +307,7 @@ def _newer(pod: JsonObject, last: JsonObject) -> bool:
 
 
 def as_go_writes(status: JsonObject) -> JsonObject:
-    """As Go writes it: counts of nothing are left out, but for `ready` and `terminating`; so are empty lists."""
+    """Return the status as Go serializes it: without zero counts (except `ready`, `terminating`) or empty lists."""
     result = {name: value for name, value in status.items() if value not in (0, "", [])}
     for name in ("ready", "terminating"):
         result[name] = int(status.get(name) or 0)

@@ -1,4 +1,4 @@
-"""Removes finished Jobs, with their pods, when their time to live is over.
+"""Deletes finished Jobs and their pods when ttlSecondsAfterFinished has passed.
 
 Upstream: `pkg/controller/ttlafterfinished`.
 """
@@ -39,13 +39,13 @@ class TtlAfterFinishedController(Controller):
         left_s = at - self.host.clock.now()
         if left_s > 0:
             return left_s
-        # Exactly what was looked at: the time to live may have been changed meanwhile.
+        # Delete only this version of the Job, because the TTL may have been changed since.
         await delete(self.writer(JOBS), job, propagation="Foreground", unchanged=True)
         return None
 
 
 def expires_at(job: JsonObject) -> float | None:
-    """Unix seconds; None for a Job that stays, has not finished, or is being deleted."""
+    """Return when the Job expires, in Unix seconds, or None if it has no TTL, is unfinished or is being deleted."""
     ttl_s = meta.spec(job).get("ttlSecondsAfterFinished")
     if ttl_s is None or meta.is_deleting(job):
         return None

@@ -1,7 +1,8 @@
-"""The control plane's part in the snapshots of local-path: which node has each, and when its content may go.
+"""The control plane side of local-path snapshots: assigns VolumeSnapshotContents to nodes and releases them.
 
-A node watches its contents only while it has `argosy.io/has-snapshots`, and writes only their status
-(`node_agent/volumes/local/contents.py`). For a node that is gone, this controller answers.
+A kubelet watches its VolumeSnapshotContents only while its node has the `argosy.io/has-snapshots` annotation, and
+writes only their status (`node_agent/volumes/local/contents.py`). This controller maintains the annotation, and
+handles the contents of nodes that no longer exist.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ class LocalPathContents(Controller):
             self.queue.add(NODE + snapshots.local_node(content))
 
     def _node_came(self, node: JsonObject) -> None:
-        """Or went."""
+        """Enqueue the contents of a node that was added or deleted, and check its annotation."""
         self._node_changed(node, node)
         for content in self._contents.by_index(BY_NODE, meta.name(node)):
             self.enqueue(content)

@@ -1,7 +1,7 @@
-"""Sends a claim of local-path that begins as a copy to the node that has its original.
+"""Assigns a local-path PVC that has a data source to the node that holds the source's data.
 
-The claim gets that node as its selected one, whatever the scheduler chose, and `argosy.io/copy-of`; the node copies
-nothing before. Checks and messages are those of CSI's external-provisioner.
+The PVC's selected node is set to that node, overriding the scheduler, and `argosy.io/copy-of` is added. The node
+starts copying only after that. The checks and messages follow CSI's external-provisioner.
 """
 
 from __future__ import annotations
@@ -17,16 +17,16 @@ from argosy.scheduling.volume_binding import is_bound_to
 
 
 class Unavailable(Exception):
-    """A claim's original cannot be copied, or not yet; the message says why."""
+    """A PVC's data source cannot be copied, or not yet. The message explains why."""
 
 
 class Copies(Controller):
-    """What clones and restored snapshots share."""
+    """The base class of the controllers for PVC clones and snapshot restores."""
 
     event_source = storage.LOCAL_PATH_PROVISIONER
     writes = (PERSISTENT_VOLUME_CLAIMS,)
     kind: ClassVar[tuple[str, str]]
-    """Of the data source."""
+    """The API group and kind of the data source."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -36,11 +36,14 @@ class Copies(Controller):
         follow(self.informer(STORAGE_CLASSES), self._class_changed)
 
     def original(self, key: str, claim: JsonObject) -> tuple[str, str]:
-        """The node that has it, and the name of its volume or content. Raises Unavailable."""
+        """Return the node that holds the source, and the name of its PV or VolumeSnapshotContent.
+
+        Raises Unavailable if the source cannot be copied.
+        """
         raise NotImplementedError
 
     async def hold(self, key: str) -> None:
-        """Keep the original until it is copied."""
+        """Protect the source from deletion until it has been copied."""
 
     def source_changed(self, key: str) -> None:
         for claim in self._claims.by_index(self.name, key):
@@ -125,7 +128,7 @@ class LocalPathClones(Copies):
         await with_finalizers(self.writer(PERSISTENT_VOLUME_CLAIMS), source, add=[snapshots.CLONING_PROTECTION])
 
     async def reconcile(self, key: str) -> float | None:
-        """A claim may be a clone, and the original of others."""
+        """Reconcile the PVC in both of its possible roles: as the source of other clones, and as a clone."""
         claim = self._claims.get(key)
         clones = self._claims.by_index(self.name, key)
         if claim is not None and not any(self._can_be_made(clone, key) for clone in clones):
@@ -133,7 +136,7 @@ class LocalPathClones(Copies):
         return await super().reconcile(key)
 
     def _can_be_made(self, clone: JsonObject, key: str) -> bool:
-        """One that cannot must not keep its original for ever."""
+        """Return whether the clone can be provisioned. If not, it must not block its source's deletion forever."""
         try:
             self.original(key, clone)
         except Unavailable:
@@ -142,7 +145,7 @@ class LocalPathClones(Copies):
 
 
 class NoRestores(Copies):
-    """Runs in the place of `restores.LocalPathRestores` where there are no snapshots, to say so."""
+    """Replaces `restores.LocalPathRestores` when the snapshots add-on is off, and reports that restores need it."""
 
     name = "local-path-restores"
     watches = (PERSISTENT_VOLUME_CLAIMS, STORAGE_CLASSES)

@@ -1,6 +1,6 @@
-"""Lets claims of local-path grow, with the states and events of CSI's external-resizer (KEP-1790).
+"""Expands local-path PVCs, with the same states and events as CSI's external-resizer (KEP-1790).
 
-A folder has no size of its own, so there is nothing for its node to do: it need not even be up.
+A directory has no size limit, so the node has nothing to do and does not even need to be up.
 """
 
 from __future__ import annotations

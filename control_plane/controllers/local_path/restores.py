@@ -1,4 +1,4 @@
-"""Sends a claim of local-path whose data source is a VolumeSnapshot to the node that has the snapshot."""
+"""Assigns a local-path PVC whose data source is a VolumeSnapshot to the node that holds the snapshot."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from argosy.objects.types import JsonObject
 
 
 class LocalPathRestores(Copies):
-    """The snapshot controller keeps the snapshot meanwhile."""
+    """Handles restores from snapshots. The snapshot controller protects the snapshot while it is being restored."""
 
     name = NoRestores.name
     watches = (*NoRestores.watches, SNAPSHOTS, SNAPSHOT_CONTENTS)

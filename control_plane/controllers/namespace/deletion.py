@@ -1,6 +1,7 @@
-"""Namespace: empties a namespace that is being deleted, pods first, says what remains, and lets it go.
+"""The namespace controller, which deletes everything in a terminating namespace and then finalizes it.
 
-Upstream: `pkg/controller/namespace/deletion/namespaced_resources_deleter.go`, KEP-5080 (ordered deletion).
+Pods are deleted first, and the namespace's conditions report what remains. Upstream:
+`pkg/controller/namespace/deletion/namespaced_resources_deleter.go`, KEP-5080 (ordered deletion).
 """
 
 from __future__ import annotations
@@ -30,25 +31,25 @@ MOST_PATIENCE_S: Final = 8.5
 
 @dataclass
 class Remains:
-    """What a round of deletion left."""
+    """What remains in a namespace after one round of deletion."""
 
     waited_s: float = 0.0
-    """Since the namespace was deleted."""
+    """The seconds since the namespace's deletionTimestamp."""
     counts: dict[str, int] = field(default_factory=dict)
-    """By `resource.group`, as in the condition's message."""
+    """The number of remaining objects by `resource.group`, as shown in the condition's message."""
     finalizers: dict[str, int] = field(default_factory=dict)
     errors: list[str] = field(default_factory=list)
     undiscovered: str = ""
-    """Why it is not known what there is; nothing is called empty then."""
+    """The discovery error, if any. While it is set, the namespace is not considered empty."""
     again_s: float = 0.0
-    """When another look makes sense; 0 when nothing remains."""
+    """The seconds until the next check, or 0 if nothing remains."""
 
 
 class NamespaceController(Controller):
     name = "namespace-controller"
     watches = (NAMESPACES, PODS)
     writes = (NAMESPACES,)
-    """And the deletion of whatever the cluster has: its resources are discovered when a namespace goes."""
+    """The controller also deletes every namespaced resource, which it discovers when a namespace is deleted."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -65,7 +66,7 @@ class NamespaceController(Controller):
             self.enqueue(namespace)
 
     def _pod_gone(self, pod: JsonObject) -> None:
-        """Pods take their time to end; the last one's end lets the rest go on at once."""
+        """Enqueue a terminating namespace as soon as its last pod is gone, instead of waiting for the next retry."""
         namespace = self._namespaces.get(meta.namespace(pod))
         if namespace is not None and not self.informer(PODS).count(meta.namespace(pod)):
             self._changed(namespace)
@@ -93,7 +94,7 @@ class NamespaceController(Controller):
         return None
 
     async def _empty(self, namespace: str, remains: Remains) -> None:
-        """Delete the pods; when none is left, everything else."""
+        """Delete the pods, and once none are left, all other namespaced objects."""
         try:
             found = await discover(self._client)
         except ApiError as error:
@@ -158,7 +159,7 @@ class NamespaceController(Controller):
 
 
 async def _delete_all(resource: Resource, namespace: str) -> None:
-    """In pages: a single call has no time for many thousand objects. Raises ApiError."""
+    """Delete a collection in pages, since thousands of objects would time out. Raises ApiError on failure."""
     token = ""
     while True:
         try:
@@ -168,15 +169,18 @@ async def _delete_all(resource: Resource, namespace: str) -> None:
         except ApiError as error:
             if error.code != 410:
                 raise
-            return  # What the token stood for is forgotten: the next round finds what is left.
+            return  # The continue token has expired. The next round deletes what is left.
         token = str(meta.metadata(page).get("continue", ""))
         if not token:
             return
 
 
 def _patience_s(items: Sequence[JsonObject], waited_s: float) -> float:
-    """Half of the longest grace period. Most finalizers go within a second, some never: what waits for them is asked
-    after as long again as it has waited."""
+    """Return the seconds to wait before checking the remaining objects again.
+
+    Wait about half of the longest grace period. Most finalizers finish within a second and some never do, so for
+    those wait as long as has already passed, up to MOST_PATIENCE_S.
+    """
     grace_s = max(int(meta.metadata(each).get("deletionGracePeriodSeconds") or 0) for each in items)
     if grace_s:
         return grace_s / 2 + 1
@@ -184,7 +188,7 @@ def _patience_s(items: Sequence[JsonObject], waited_s: float) -> float:
 
 
 def deletion_conditions(remains: Remains, now: str) -> list[JsonObject]:
-    """The five conditions of a namespace on its way out; `True` says what keeps it."""
+    """Return the five conditions of a terminating namespace. Those that are True show what blocks the deletion."""
 
     def condition(type_: str, failed: bool, good: tuple[str, str], bad: tuple[str, str]) -> JsonObject:
         reason, message = bad if failed else good

@@ -1,7 +1,8 @@
-"""ResourceQuota controller: counts what a namespace uses, after deletions and now and then, and writes it down.
+"""The ResourceQuota controller, which recomputes each quota's usage after deletions and periodically.
 
-Upstream: `pkg/controller/resourcequota`. The API server charges quotas before objects are there: usage is lowered
-only when nothing was charged for a moment, or a charge that is under way would be forgotten.
+Upstream: `pkg/controller/resourcequota`. Admission in the API server charges a quota before the object exists. Usage
+is therefore lowered only after a short time without charges; otherwise the charge for an in-flight request would be
+lost.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ from argosy.scheduling.devices.quota_usage import Lookups
 SETTLE_S: Final = 1.0
 SETTLE_MAX_S: Final = 10.0
 DISCOVER_EVERY_S: Final = 30.0
-"""Upstream's interval; a custom or an aggregated resource is seen at once."""
+"""The discovery interval, as upstream. A change to a CRD or an APIService triggers discovery immediately."""
 DISCOVER_AGAIN_S: Final = 1.0
 SYNC_S: Final = 30.0
 WHOLE: Final = {
@@ -41,14 +42,14 @@ WHOLE: Final = {
     ("", "persistentvolumeclaims"): PERSISTENT_VOLUME_CLAIMS,
     quota.DEVICE_CLAIMS: RESOURCE_CLAIMS,
 }
-"""What is more than counted; of the others metadata is enough."""
+"""The resources whose usage depends on the full object. All others are only counted, so metadata is enough."""
 log = logs.get("controllers.namespace.resource_quota")
 
 
 class ResourceQuotaController(Controller):
     name = "resourcequota-controller"
     watches = (RESOURCE_QUOTAS, DEVICE_CLASSES, *WHOLE.values())
-    """And the metadata of whatever else quotas name."""
+    """The controller also watches the metadata of any other resource that a quota names."""
     writes = (RESOURCE_QUOTAS,)
 
     def __init__(self, context: Context) -> None:
@@ -91,7 +92,7 @@ class ResourceQuotaController(Controller):
         self._undiscovered.set()
 
     async def _keep_discovering(self) -> None:
-        """Resources come and go; a quota may name one before it is there."""
+        """Repeat discovery, because resources come and go and a quota may name one before it exists."""
         pause = DISCOVER_EVERY_S
         while True:
             try:
@@ -106,7 +107,7 @@ class ResourceQuotaController(Controller):
                 pause = DISCOVER_EVERY_S
 
     def _named(self) -> list[str]:
-        """What quotas count that has to be discovered."""
+        """Return the object count names in all quotas, whose resources have to be discovered."""
         return [
             name
             for obj in self.informer(RESOURCE_QUOTAS).list()
@@ -115,7 +116,7 @@ class ResourceQuotaController(Controller):
         ]
 
     def _lacks_any(self) -> bool:
-        """Whether a quota counts what is defined and not served yet."""
+        """Return whether a quota counts a resource whose CRD exists but that is not served yet."""
         definitions = self._informer_factory.metadata_informer(*NEWCOMERS[0])
         served = {quota.count_name(*key) for key in self._resources}
         return any(
@@ -152,7 +153,7 @@ class ResourceQuotaController(Controller):
         self._waits_since.pop(meta.key(obj), None)
 
     def _changed(self, old: JsonObject, new: JsonObject) -> None:
-        """What may have come to use less, or to be counted by other quotas."""
+        """Enqueue the namespace's quotas if the update may lower usage or move the object to other quotas."""
         if not self.informer(RESOURCE_QUOTAS).count(meta.namespace(new)):
             return
         now_s = self.host.clock.now()
@@ -164,7 +165,7 @@ class ResourceQuotaController(Controller):
             self._freed(new)
 
     def _class_changed(self, *states: JsonObject) -> None:
-        """Its claims count as the extended resource that it stands for."""
+        """Enqueue the quotas on a DeviceClass's extended resource, because its claims count towards that resource."""
         names = {f"requests.{meta.spec(state).get('extendedResourceName')}" for state in states}
         for found in self.informer(RESOURCE_QUOTAS).list():
             if not names.isdisjoint(meta.spec(found).get("hard") or ()):
@@ -191,7 +192,7 @@ class ResourceQuotaController(Controller):
         return None
 
     def _settling(self, key: str) -> float:
-        """How long to wait until what was charged is surely there, or given up."""
+        """Return the seconds to wait until recently charged objects must either exist or have been rejected."""
         now = self.host.clock.monotonic()
         since = self._waits_since.setdefault(key, now)
         charged = self._charged_at.get(key, float("-inf"))
@@ -209,7 +210,7 @@ class ResourceQuotaController(Controller):
         return quota.total(usages, names)
 
     async def _resources_of(self, names: list[str]) -> list[tuple[str, str]]:
-        """The resources that a quota is about; of those that are not served nothing is used."""
+        """Return the (group, plural) of each served resource that the names refer to. Others have zero usage."""
         found = [key for key in WHOLE if any(quota.is_tracked(name, *key) for name in names)]
         for name in names:
             plural, _, group = name.removeprefix("count/").partition(".")
@@ -237,7 +238,7 @@ class ResourceQuotaController(Controller):
 
 
 def _resized(old: JsonObject, new: JsonObject) -> bool:
-    """Whether a pod asks for something else, or was given it."""
+    """Return whether the pod's requested or allocated resources have changed."""
 
     def resource_requests(pod: JsonObject) -> list[object]:
         spec = meta.spec(pod)

@@ -1,7 +1,8 @@
-"""When a node counts as lost, which taints its conditions mean, and how fast a zone is evicted; pure but for time.
+"""The rules for when a node is unreachable, which taints its conditions imply, and each zone's eviction rate.
 
-Upstream: `pkg/controller/nodelifecycle/node_lifecycle_controller.go`. A sign of life is any change of the node's
-lease or of its Ready condition's heartbeat, timed by this process's own clock: the node's clock may be wrong.
+Nothing here does I/O. Upstream: `pkg/controller/nodelifecycle/node_lifecycle_controller.go`. A heartbeat is any
+change to the node's Lease or to the timestamps of its Ready condition. It is timed with this process's clock, because
+the node's clock may be wrong.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ class _Sign:
 
 
 class SignsOfLife:
-    """When each node was last heard of."""
+    """Tracks when each node's last heartbeat was observed."""
 
     def __init__(self, clock: Clock, grace_s: float, startup_grace_s: float) -> None:
         self._clock = clock
@@ -48,7 +49,7 @@ class SignsOfLife:
         self._signs: dict[str, _Sign] = {}
 
     def is_lost(self, node: JsonObject, lease: JsonObject | None) -> bool:
-        """To be asked regularly: a change is timed when it is seen."""
+        """Return whether the node's grace period has expired. Call this regularly: it also records heartbeats."""
         now = self._clock.monotonic()
         ready = conditions.get(node, "Ready")
         heartbeat = None if ready is None else (ready.get("lastHeartbeatTime"), ready.get("lastTransitionTime"))
@@ -57,7 +58,7 @@ class SignsOfLife:
         if sign is None:
             sign = self._signs[meta.uid(node)] = _Sign(heartbeat, renewed, now)
         elif (sign.heartbeat, sign.renewed) != (heartbeat, renewed):
-            # What this controller wrote itself (Unknown) is no sign of the node's life.
+            # This controller's own update to Unknown is not a heartbeat.
             ours = ready is not None and ready.get("status") == "Unknown" and sign.renewed == renewed
             sign.heartbeat, sign.renewed = heartbeat, renewed
             if not ours:
@@ -69,13 +70,13 @@ class SignsOfLife:
         self._signs.pop(meta.uid(node), None)
 
     def renew_all(self) -> None:
-        """After a time in which nothing could be heard (every node was lost at once) all start anew."""
+        """Restart every node's grace period. Used after all nodes were unreachable at once."""
         for sign in self._signs.values():
             sign.at_s = self._clock.monotonic()
 
 
 def lost_status(node: JsonObject, now: float) -> JsonObject | None:
-    """The status of a node that is not heard of any more; None when it says so already."""
+    """Return the status of an unreachable node, with Unknown conditions, or None if it is already set."""
     found = list(meta.status(node).get("conditions") or ())
     changed = False
     for type_ in WATCHED_CONDITIONS:
@@ -96,7 +97,7 @@ def lost_status(node: JsonObject, now: float) -> JsonObject | None:
 
 
 def ready_status(node: JsonObject) -> str:
-    """True, False or Unknown; empty for a node that never said."""
+    """Return the Ready condition's status (True, False or Unknown), or "" if the node never reported one."""
     ready = conditions.get(node, "Ready")
     return "" if ready is None else str(ready.get("status"))
 
@@ -110,7 +111,7 @@ def _has(found: Iterable[JsonObject], key: str, effect: str) -> bool:
 
 
 def scheduling_taints(node: JsonObject, now: float) -> list[JsonObject]:
-    """The node's taints with the NoSchedule ones as its conditions and spec.unschedulable say now."""
+    """Return the node's taints with the NoSchedule ones updated to match its conditions and spec.unschedulable."""
     wanted = []
     for (type_, status), key in CONDITION_TAINTS.items():
         condition = conditions.get(node, type_)
@@ -132,12 +133,12 @@ def scheduling_taints(node: JsonObject, now: float) -> list[JsonObject]:
 
 
 def evicting_taint(node: JsonObject) -> str:
-    """The NoExecute taint that the node deserves; none when it is ready, or never said and still has its grace."""
+    """Return the key of the NoExecute taint that the node should have, or "" if it is ready or has not reported."""
     return {"False": taints.NOT_READY, "Unknown": taints.UNREACHABLE}.get(ready_status(node), "")
 
 
 def with_evicting_taint(found: Sequence[JsonObject], key: str, now: float) -> list[JsonObject]:
-    """`found` with `key` as the only evicting taint; none for an empty key."""
+    """Return `found` with `key` as its only not-ready or unreachable NoExecute taint. An empty key removes both."""
     kept = [
         each
         for each in found
@@ -160,7 +161,7 @@ def zone_of(node: JsonObject) -> str:
 
 
 def zone_state(statuses: Sequence[str], threshold: float) -> NodeZone:
-    """`statuses` are the Ready conditions of a zone's nodes."""
+    """Classify a zone's health from the Ready statuses of its nodes."""
     ready = sum(status == "True" for status in statuses)
     lost = len(statuses) - ready
     if not ready and lost:
@@ -171,7 +172,11 @@ def zone_state(statuses: Sequence[str], threshold: float) -> NodeZone:
 
 
 def eviction_rate(state: NodeZone, size: int, rate: float, secondary: float, large: int) -> float:
-    """Nodes per second that start being evicted. A half-dead zone is rather this side's network than the nodes."""
+    """Return how many nodes per second may be tainted for eviction.
+
+    A partially disrupted zone gets a lower rate, because a network partition is more likely than so many node
+    failures.
+    """
     if state is not NodeZone.PARTIAL:
         return rate
     return secondary if size > large else 0.0

@@ -1,8 +1,8 @@
-"""Node IPAM: each node's share of the pod networks, as spec.podCIDR and spec.podCIDRs.
+"""The node IPAM controller, which assigns each node its spec.podCIDR and spec.podCIDRs from the cluster CIDRs.
 
-Upstream: `pkg/controller/nodeipam/ipam/range_allocator.go`. No two nodes may ever get the same share: what is handed
-out is held in memory from before the write until the node shows it, and a new term first reads all nodes live, since
-a cache may be older than the last leader's writes.
+Upstream: `pkg/controller/nodeipam/ipam/range_allocator.go`. Two nodes must never get the same CIDR. An allocation is
+therefore reserved in memory before it is written, and a new leader first lists all nodes from the API server, because
+its cache may be older than the previous leader's writes.
 """
 
 from __future__ import annotations
@@ -25,10 +25,13 @@ Cidr = ipaddress.IPv4Network | ipaddress.IPv6Network
 
 
 class CidrSet:
-    """The equal shares of one network: who holds which. Pure."""
+    """An in-memory allocator that divides one network into equal subnets and tracks the holder of each."""
 
     def __init__(self, network: str, mask_bits: int, used: Sequence[str] = ()) -> None:
-        """`used` are other networks, whose overlap is handed to nobody. Raises ValueError."""
+        """Create the allocator. Subnets that overlap a network in `used` are never allocated.
+
+        Raises ValueError if a network is invalid or the mask does not fit.
+        """
         self.network: Cidr = ipaddress.ip_network(network)
         if not self.network.prefixlen <= mask_bits <= self.network.max_prefixlen:
             raise ValueError(f"a node's share /{mask_bits} does not fit into {network}")
@@ -45,7 +48,7 @@ class CidrSet:
         return self.network.version
 
     def occupy(self, cidr: Cidr, holder: str) -> str:
-        """Note that `holder` has what `cidr` covers; gives another one that has part of it already, if any."""
+        """Mark the subnets that `cidr` covers as held by `holder`. Return a conflicting holder, or "" if none."""
         other = ""
         for number in self._numbers(cidr):
             before = self._holders.setdefault(number, holder)
@@ -56,7 +59,7 @@ class CidrSet:
         return other
 
     def allocate(self, holder: str, former: Sequence[int] = ()) -> Cidr | None:
-        """One of `former` that is free, else the next after the one given last; None when all are taken."""
+        """Allocate a free subnet, first from `former` and then round-robin. Return None if all are taken."""
         for step in range(-len(former), self._count):
             number = former[step] if step < 0 else (self._next + step) % self._count
             if number not in self._holders:
@@ -71,7 +74,7 @@ class CidrSet:
         return None
 
     def release(self, holder: str) -> tuple[int, ...]:
-        """Everything that `holder` has; gives the shares' numbers."""
+        """Free all of `holder`'s subnets and return their numbers."""
         held = tuple(self._held.pop(holder, ()))
         for number in held:
             del self._holders[number]
@@ -101,7 +104,7 @@ class NodeIpamController(Controller):
     writes = (NODES,)
 
     def __init__(self, context: Context) -> None:
-        """Raises ValueError for networks that cannot be shared out."""
+        """Create one allocator per cluster CIDR. Raises ValueError if one cannot be divided into node CIDRs."""
         super().__init__(context)
         config = self.config
         self._sets = [
@@ -113,17 +116,17 @@ class NodeIpamController(Controller):
             for text in config.cluster_cidr
         ]
         self._former: dict[str, list[tuple[int, ...]]] = {}
-        """What nodes had that are gone, by name. One whose agent runs on comes back, best with the same addresses."""
+        """The subnets of deleted nodes, by name. A running kubelet re-registers and should get the same ones."""
         self._wanting: dict[str, None] = {}
-        """Nodes that got none, as all were taken."""
+        """The nodes that are waiting because no CIDR was free."""
         self._tried: set[str] = set()
-        """Holders that were to get shares, until the cache shows these."""
+        """The holders for which an allocation was attempted, until the cache shows their CIDRs."""
         self._nodes = self.informer(NODES)
         self._nodes.add_handler(added=self._seen, updated=lambda _old, new: self._seen(new), deleted=self._gone)
 
     @property
     def workers(self) -> int:
-        """As upstream. Shares are taken before the write, without a pause in between."""
+        """The same count as upstream. It is safe because no await lies between choosing and reserving a CIDR."""
         return 30
 
     def _seen(self, node: JsonObject) -> None:
@@ -136,7 +139,7 @@ class NodeIpamController(Controller):
             self.enqueue(node)
 
     def _gone(self, node: JsonObject) -> None:
-        """What it had goes to those that wait, without the pause of their failures."""
+        """Free the deleted node's CIDRs and requeue the waiting nodes immediately, bypassing their backoff."""
         self._former.pop(meta.name(node), None)
         self._former[meta.name(node)] = [each.release(_holder(node)) for each in self._sets]
         if len(self._former) > MAX_FORMER:
@@ -169,7 +172,7 @@ class NodeIpamController(Controller):
         await super().run()
 
     async def _all_nodes(self) -> list[JsonObject]:
-        """The newest state there is, in pages. Raises ApiError."""
+        """List all nodes from the API server, in pages. Raises ApiError if a request fails."""
         nodes: list[JsonObject] = []
         await self._nodes.wait_synced()
         page = await self.reader(NODES).list(limit=500)
@@ -184,7 +187,8 @@ class NodeIpamController(Controller):
         if node is None or cidrs(node) or meta.is_deleting(node):
             return None
         holder, live = _holder(node), node
-        # The write names the version that it goes by. Only after an earlier try may the cache be behind what is held.
+        # The patch is conditional on resourceVersion. A live read is needed only after an earlier attempt, which may
+        # have succeeded without the cache showing it yet.
         if holder in self._tried:
             live = await self.reader(NODES).get(key)
             if meta.uid(live) != meta.uid(node) or cidrs(live):

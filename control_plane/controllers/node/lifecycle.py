@@ -1,7 +1,8 @@
-"""Node lifecycle: notices nodes that are gone, marks them and their pods, and taints them so that pods leave.
+"""The node lifecycle controller, which detects unreachable nodes, marks them and their pods, and taints them.
 
-Keys are nodes. Upstream: `pkg/controller/nodelifecycle/`; the rules are in health.py, the evictions themselves
-in taint_eviction.py. The taints of conditions follow at once; the evicting taint waits its turn at its zone's rate.
+Queue keys are nodes. The rules are in health.py, and taint_eviction.py does the evictions. NoSchedule taints follow a
+node's conditions immediately, while NoExecute taints are rate limited per zone. Upstream:
+`pkg/controller/nodelifecycle/`.
 """
 
 from __future__ import annotations
@@ -41,15 +42,15 @@ class NodeLifecycleController(Controller):
             self.host.clock, config.node_monitor_grace_period, config.node_startup_grace_period
         )
         self._waiting: dict[str, dict[str, None]] = {}
-        """By zone: nodes that wait for their evicting taint, in order."""
+        """For each zone, the nodes that are waiting for their NoExecute taint, in order."""
         self._next_s: dict[str, float] = {}
         self._disrupted = False
-        """Every zone is lost at once: it is rather this side that is cut off."""
+        """Whether no node in any zone is ready. That suggests the control plane is cut off, so evictions stop."""
         self._nodes.add_handler(added=self._added, updated=self._updated, deleted=self._deleted)
 
     @property
     def workers(self) -> int:
-        """As many as give nodes their networks: each new node needs a write of both."""
+        """The same count as the node IPAM controller, because each new node needs a write from both."""
         return 30
 
     def loops(self) -> tuple[Loop, ...]:
@@ -74,7 +75,7 @@ class NodeLifecycleController(Controller):
         for zone in self._waiting.values():
             zone.pop(name, None)
 
-    # Who is lost.
+    # Detecting unreachable nodes.
 
     async def _monitor(self) -> None:
         while True:
@@ -100,7 +101,7 @@ class NodeLifecycleController(Controller):
             message = f"Node {meta.name(node)} status is now: NodeNotReady"
             self.events.event(_reference(node), "Normal", "NodeNotReady", message)
 
-    # One node's taints and pods.
+    # Reconciling a node's taints and pods.
 
     async def reconcile(self, key: str) -> float | None:
         node = self._nodes.get(key)
@@ -129,7 +130,7 @@ class NodeLifecycleController(Controller):
         await self.writer(NODES).patch(meta.name(node), change)
 
     async def _mark_pods(self, node: JsonObject) -> None:
-        """Services must not send anybody to a lost node's pods, whose own word is the last they could give."""
+        """Mark an unreachable node's pods as not ready, which its kubelet cannot do, so Services stop using them."""
         for pod in self._pods.by_index(NODE_INDEX, meta.name(node)):
             ready = conditions.get(pod, "Ready")
             if ready is None or ready.get("status") != "True" or pod_status.is_terminal(pod):
@@ -143,7 +144,7 @@ class NodeLifecycleController(Controller):
                 continue
             self.events.event(pod, "Warning", "NodeNotReady", "Node is not ready")
 
-    # Zones and the rate of evictions.
+    # Zones and eviction rate limits.
 
     def _judge_zones(self) -> None:
         disrupted = self._all_lost(self._zones())
@@ -170,7 +171,7 @@ class NodeLifecycleController(Controller):
         return zones
 
     async def _evict(self) -> None:
-        """Give each zone's waiting nodes their evicting taint, one at a time."""
+        """Add the NoExecute taint to each zone's waiting nodes, one at a time at the zone's rate."""
         period_s = min(1.0, self.config.node_monitor_period)
         while True:
             await asyncio.sleep(period_s)
@@ -213,11 +214,11 @@ class NodeLifecycleController(Controller):
 
 
 def _facts(node: JsonObject) -> tuple[object, ...]:
-    """What of a node this controller acts on: heartbeats make no work."""
+    """Return the parts of a node that this controller acts on, so that heartbeats do not trigger a reconcile."""
     statuses = [(each.get("type"), each.get("status")) for each in meta.status(node).get("conditions") or ()]
     return statuses, health.taints_of(node), meta.spec(node).get("unschedulable"), health.zone_of(node)
 
 
 def _reference(node: JsonObject) -> JsonObject:
-    """Node events have always carried the name for a uid; `kubectl describe node` looks for that."""
+    """Return a node reference for events. Without a UID it uses the name, which `kubectl describe node` matches."""
     return {"kind": "Node", "apiVersion": "v1", "name": meta.name(node), "uid": meta.uid(node) or meta.name(node)}

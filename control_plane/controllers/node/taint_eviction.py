@@ -1,8 +1,8 @@
-"""Taint eviction: deletes pods from nodes with NoExecute taints, when their tolerations end.
+"""Evicts pods from nodes that have NoExecute taints, once their tolerations expire.
 
-Keys are pods. Upstream: `pkg/controller/tainteviction/taint_eviction.go`. The time runs from the taint's timeAdded,
-so that a new leader does not start it anew; that of a taint without one (kubectl gives none) from when it was
-first seen.
+Queue keys are pods. tolerationSeconds counts from the taint's timeAdded, so a leader change does not restart it. For
+a taint without timeAdded (kubectl sets none), it counts from when the taint was first seen. Upstream:
+`pkg/controller/tainteviction/taint_eviction.go`.
 """
 
 from __future__ import annotations
@@ -27,9 +27,9 @@ class TaintEvictionController(Controller):
         self._pods = self.informer(PODS)
         self._pods.add_index(NODE_INDEX, by_node)
         self._waiting: dict[str, None] = {}
-        """Pods whose time runs."""
+        """The keys of pods that are scheduled for eviction."""
         self._first_seen: dict[str, dict[tuple[str, str], str]] = {}
-        """By node and (key, value): when a taint without a time of its own was first seen."""
+        """When each taint without timeAdded was first seen, by node and then by (key, value)."""
         self._nodes.add_handler(added=self._node_added, updated=self._node_updated, deleted=self._node_deleted)
         self._pods.add_handler(added=self._pod_added, updated=self._pod_updated, deleted=self._pod_deleted)
 
@@ -53,7 +53,7 @@ class TaintEvictionController(Controller):
             self._first_seen[meta.name(node)] = {identity: before.get(identity, now) for identity in timeless}
 
     def _timed_taints(self, node: JsonObject) -> list[JsonObject]:
-        """The node's evicting taints, each with a time."""
+        """Return the node's NoExecute taints, with the first-seen time filled in where timeAdded is missing."""
         seen = self._first_seen.get(meta.name(node), {})
         return [{"timeAdded": seen.get(_identity(taint)), **taint} for taint in evicting(node)]
 
@@ -115,7 +115,7 @@ def evicting(node: JsonObject) -> list[JsonObject]:
 
 
 def eviction_time(pod: JsonObject, found: list[JsonObject]) -> float | None:
-    """When the pod must go, Unix seconds, 0 for at once; None when it may stay for ever."""
+    """Return when to evict the pod, in Unix seconds: 0 for immediately, None for never."""
     tolerations = meta.spec(pod).get("tolerations") or []
     times: list[float] = []
     for taint in found:
@@ -129,7 +129,7 @@ def eviction_time(pod: JsonObject, found: list[JsonObject]) -> float | None:
 
 
 def _since(pod: JsonObject, taint: JsonObject) -> float:
-    """The later of when the taint came and when the pod came to the node."""
+    """Return the later of the time the taint was added and the time the pod started on the node."""
     stamps = [
         taint.get("timeAdded"),
         meta.status(pod).get("startTime") or meta.metadata(pod).get("creationTimestamp"),

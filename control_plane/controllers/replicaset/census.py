@@ -1,7 +1,7 @@
-"""The pods that each set controls, in groups of those that count alike.
+"""Groups each ReplicaSet's pods by everything that affects its status counts, so that counting is cheap.
 
-A set of a thousand pods hears of a change a thousand times. What it has to know then, how many are its own, active,
-ready and available, follows from one pod of each group and the group's size, so that no change costs a look at all.
+A ReplicaSet with a thousand pods may be reconciled for each of a thousand pod events. Its active, ready and available
+counts follow from one pod per group and the group's size, so a reconcile does not have to scan every pod.
 """
 
 from __future__ import annotations
@@ -15,27 +15,27 @@ from argosy.objects.types import JsonObject
 
 
 class Alike:
-    """Pods with the same controller and labels, as far in their lives, and ready since the same second if at all."""
+    """A group of pods with the same controller, labels and lifecycle stage, and the same ready time if ready."""
 
     def __init__(self, likeness: Hashable) -> None:
         self.likeness = likeness
         self.pods: dict[str, JsonObject] = {}
-        """By uid."""
+        """The pods by UID."""
 
 
 class Census:
-    """Of the pods whose controller is of `kind`; it follows the informer."""
+    """The groups of all pods whose controller is of `kind`, kept up to date from the pod informer."""
 
     def __init__(self, pods: Informer, kind: str) -> None:
         self._kind = kind
         self._groups: dict[str, dict[Hashable, Alike]] = {}
-        """By the controller's uid."""
+        """The groups by controller UID."""
         self._places: dict[str, tuple[str, Alike]] = {}
-        """Each pod's controller and group, by its uid."""
+        """Each pod's controller UID and group, by pod UID."""
         pods.add_handler(added=self._put, updated=lambda _old, new: self._put(new), deleted=self._remove)
 
     def of(self, owner: JsonObject) -> list[Collection[JsonObject]]:
-        """None is empty. They change with the cache: count them before the next await."""
+        """Return the owner's pod groups, all non-empty. They are live views, so use them before the next await."""
         groups = (group.pods.values() for group in self._groups.get(meta.uid(owner), {}).values())
         return [pods for pods in groups if meta.is_controlled_by(sample(pods), owner)]
 
@@ -64,7 +64,7 @@ class Census:
 
 
 def sample(alike: Collection[JsonObject]) -> JsonObject:
-    """One that stands for all."""
+    """Return one pod that represents the whole group."""
     return next(iter(alike))
 
 

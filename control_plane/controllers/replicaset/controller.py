@@ -1,6 +1,6 @@
-"""ReplicaSet and ReplicationController: keep the wanted number of pods of a template running.
+"""The ReplicaSet and ReplicationController controllers, which keep the desired number of pods running.
 
-Upstream: `pkg/controller/replicaset/replica_set.go`, which serves both kinds, too.
+Upstream: `pkg/controller/replicaset/replica_set.go`, which also serves both kinds.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ from argosy.objects.types import JsonObject
 from argosy.resource_names import PODS, REPLICA_SETS, REPLICATION_CONTROLLERS
 
 BURST_REPLICAS: Final = 500
-"""Pods made or deleted in one go."""
+"""The maximum number of pods to create or delete in one sync."""
 PARALLEL_DELETES: Final = 50
 
 
@@ -66,13 +66,13 @@ class ReplicaSetController(Controller):
     def workers(self) -> int:
         return self.config.concurrent_replicaset_syncs
 
-    # Changes become keys.
+    # Event handlers.
 
     def _set_deleted(self, replica_set: JsonObject) -> None:
         self.expectations.forget(meta.key(replica_set))
         self.enqueue(replica_set)
 
-    # One key.
+    # Reconciliation.
 
     async def reconcile(self, key: str) -> float | None:
         if self.is_behind(key):
@@ -97,7 +97,7 @@ class ReplicaSetController(Controller):
         return pod_status.next_available_s(replica_set, (pod for pod, _ in active), self.host.clock.now())
 
     async def _claim(self, replica_set: JsonObject) -> list[Collection[JsonObject]]:
-        """Its pods, in groups that count alike. Those of the census hold until the next await."""
+        """Adopt and release pods, and return the set's pods in groups that are valid until the next await."""
         selector, groups = selector_of(replica_set), self._census.of(replica_set)
         orphans = self._pods.by_index(ORPHAN_INDEX, meta.namespace(replica_set))
         orphans = [pod for pod in orphans if selector.matches(meta.labels(pod)) and pod_status.is_active(pod)]
@@ -110,7 +110,7 @@ class ReplicaSetController(Controller):
     async def _manage(
         self, key: str, replica_set: JsonObject, active: Sequence[Collection[JsonObject]]
     ) -> Exception | None:
-        """Make or delete pods. Gives what failed, so that the status can tell of it before it is raised."""
+        """Create or delete pods. Return the error instead of raising it, so the status can report it first."""
         wanted, there = wanted_replicas(replica_set), sum(map(len, active))
         missing = min(BURST_REPLICAS, wanted - there)
         if missing > 0:
@@ -131,7 +131,7 @@ class ReplicaSetController(Controller):
         )
 
     def _related_pods(self, replica_set: JsonObject) -> list[JsonObject]:
-        """The pods of all sets of the same deployment; of this one alone when nothing controls it."""
+        """Return the pods of all ReplicaSets with the same owner, or just this one's if it has no owner."""
         owner = meta.controller_of(replica_set)
         sets = [replica_set] if owner is None else self._sets.by_index(CONTROLLER_INDEX, owner["uid"])
         return [pod for each in sets for pod in self._pods.by_index(CONTROLLER_INDEX, meta.uid(each))]

@@ -1,4 +1,4 @@
-"""The pods of a ReplicaSet or ReplicationController: the next one, and what the status says of them; pure.
+"""Pure functions that build the pods and compute the status of a ReplicaSet or ReplicationController.
 
 Upstream: `pkg/controller/replicaset/replica_set_utils.go`.
 """
@@ -14,7 +14,7 @@ from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
 Counted = tuple[JsonObject, int]
-"""A pod, and how many it stands for."""
+"""A representative pod and the size of its group."""
 
 
 def total(pods: Iterable[Counted]) -> int:
@@ -22,7 +22,7 @@ def total(pods: Iterable[Counted]) -> int:
 
 
 def new_pod(replica_set: JsonObject) -> JsonObject:
-    """The next pod, still without a name."""
+    """Build a pod from the template. The API server generates its name."""
     template = meta.spec(replica_set)["template"]
     source = template.get("metadata") or {}
     metadata: JsonObject = {
@@ -39,8 +39,10 @@ def new_pod(replica_set: JsonObject) -> JsonObject:
 def new_status(
     replica_set: JsonObject, active: Sequence[Counted], ending: int, failure: Exception | None, now: float
 ) -> JsonObject:
-    """Counts and the ReplicaFailure condition. Zero counts are left out as upstream does, but for `replicas` and
-    those that end."""
+    """Compute the replica counts and the ReplicaFailure condition.
+
+    As upstream, zero counts are omitted, except for `replicas` and `terminatingReplicas`.
+    """
     spec = meta.spec(replica_set)
     template_labels = ((spec.get("template") or {}).get("metadata") or {}).get("labels")
     labelled = selectors.from_labels(template_labels)

@@ -1,4 +1,4 @@
-"""Endpoints: the older, single object with the addresses behind a Service, which some clients still read.
+"""The Endpoints controller, which maintains each Service's legacy Endpoints object for clients that still read it.
 
 Upstream: `pkg/controller/endpoint/endpoints_controller.go`.
 """
@@ -22,8 +22,11 @@ from argosy.resource_names import ENDPOINTS, PODS, SERVICES
 
 MAX_ADDRESSES: Final = 1000
 PAUSE_FOR_A_POD_S: Final = 0.002
-"""Each change builds, checks and stores all addresses anew: a large Service that is busy is written less often, once
-a second at the least. Proxies, DNS and the ingress go by slices."""
+"""The delay per pod between two writes of a busy Service's Endpoints. The total is capped at one second.
+
+Every write rebuilds, validates and stores all the addresses, so large Services are written less often. The service
+proxy, DNS and the ingress controller are unaffected because they read EndpointSlices.
+"""
 OVER_CAPACITY: Final = "endpoints.kubernetes.io/over-capacity"
 MANAGED_BY_LABEL: Final = "endpoints.kubernetes.io/managed-by"
 MANAGER: Final = "endpoint-controller"
@@ -42,7 +45,7 @@ class EndpointsController(Controller):
         self._endpoints = self.informer(ENDPOINTS)
         self._times = TriggerTimes()
         self._without_service: dict[str, None] = {}
-        """Keys of Services that were seen to go: their Endpoints go too, whoever made them."""
+        """The keys of deleted Services. Their Endpoints are deleted even if this controller did not create them."""
         self._services.add_handler(
             added=self._service_changed,
             updated=lambda _old, new: self._service_changed(new),
@@ -111,7 +114,7 @@ def _same(current: JsonObject, wanted: JsonObject) -> bool:
 
 
 def build(service: JsonObject, pods: Iterable[JsonObject]) -> JsonObject:
-    """The whole object, of the Service's first address family."""
+    """Build the Endpoints object for the Service's primary IP family."""
     family = service_pods.families(service)[0]
     anyway = bool(meta.spec(service).get("publishNotReadyAddresses"))
     portless = service_pods.is_headless(service) and not meta.spec(service).get("ports")
@@ -157,7 +160,7 @@ def _object(service: JsonObject, subsets: list[JsonObject], *, truncated: bool) 
 
 
 def _capacity(ready: int, unready: int) -> tuple[int, int]:
-    """How many of each are shown: together at most 1,000, ready ones first."""
+    """Return how many ready and unready addresses to keep: at most 1,000 in total, preferring ready ones."""
     kept = min(ready, MAX_ADDRESSES)
     return kept, min(unready, MAX_ADDRESSES - kept)
 

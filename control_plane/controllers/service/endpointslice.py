@@ -1,7 +1,7 @@
-"""EndpointSlice: the addresses behind each Service, in slices that proxies and DNS watch.
+"""The EndpointSlice controller, which publishes each Service's pod addresses for the service proxy and DNS.
 
-Upstream: `pkg/controller/endpointslice/`. Which slices change is decided in slice_plan.py, zone hints by annotation
-in topology.py.
+slice_plan.py decides which slices change, and topology.py computes the zone hints for topology-aware routing.
+Upstream: `pkg/controller/endpointslice/`.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ CHECK_AGAIN_S = 1.0
 
 
 def owner_key(manager: str, slice_: JsonObject) -> list[str]:
-    """For an index: `namespace/name` of the Service or Endpoints whose slice it is, if that manager made it."""
+    """Index a slice by the `namespace/name` of its Service or Endpoints, if `manager` manages it."""
     labels = meta.labels(slice_)
     if labels.get(MANAGED_BY_LABEL) != manager or SERVICE_LABEL not in labels:
         return []
@@ -37,7 +37,7 @@ def owner_key(manager: str, slice_: JsonObject) -> list[str]:
 
 
 def owner_keys(manager: str, versions: Iterable[JsonObject]) -> list[str]:
-    """Of a slice before and after a change: an owner that lost it by its labels needs another."""
+    """Return the owner keys of a slice's old and new versions. An owner that loses a slice must replace it."""
     return [key for slice_ in versions for key in owner_key(manager, slice_)]
 
 
@@ -89,7 +89,7 @@ class EndpointSliceController(Controller):
             self._node_changed(new)
 
     def _node_changed(self, node: JsonObject) -> None:
-        """Pods of an unknown node are not shown, and its zone is their endpoints'."""
+        """Enqueue the Services of the node's pods, whose endpoints depend on the node's existence and zone."""
         for pod in self._pods.by_index(NODE_INDEX, meta.name(node)):
             self._selected.changed(pod)
 
@@ -128,7 +128,7 @@ class EndpointSliceController(Controller):
         return None
 
     def _desired_slices(self, service: JsonObject, pods: list[JsonObject], family: str) -> slice_plan.Wanted:
-        """A pod on a node that does not exist (any more) takes no traffic, unless unready ones do too."""
+        """Return the desired endpoints. Skip pods on missing nodes, unless publishNotReadyAddresses is set."""
         anyway = bool(meta.spec(service).get("publishNotReadyAddresses"))
         wanted: dict[slice_plan.Ports, dict[str, JsonObject]] = {}
         for pod in pods:
@@ -172,12 +172,15 @@ def _unplanned(existing: Iterable[JsonObject], steps: slice_plan.SlicePlan) -> l
 
 
 def _is_marked(slice_: JsonObject, service: JsonObject, labels: dict[str, str]) -> bool:
-    """As this Service's: the garbage collector deletes a slice whose owner is an earlier Service of that name."""
+    """Return whether the slice has the right labels and this Service as its owner.
+
+    The garbage collector would delete a slice that is still owned by an earlier Service with the same name.
+    """
     return meta.labels(slice_) == labels and (meta.controller_of(slice_) or {}).get("uid") == meta.uid(service)
 
 
 def slice_labels(service: JsonObject) -> dict[str, str]:
-    """The service's own labels and the controller's."""
+    """Return the labels for a Service's slices: its own labels plus the controller's."""
     reserved = (SERVICE_LABEL, MANAGED_BY_LABEL, HEADLESS_LABEL)
     labels = {key: value for key, value in meta.labels(service).items() if key not in reserved}
     labels |= {SERVICE_LABEL: meta.name(service), MANAGED_BY_LABEL: MANAGER}
@@ -187,7 +190,7 @@ def slice_labels(service: JsonObject) -> dict[str, str]:
 
 
 def endpoint(service: JsonObject, pod: JsonObject, address: str, zone: str) -> JsonObject:
-    """One endpoint. `serving` is the pod's readiness; `ready` is that while it is not terminating."""
+    """Build a pod's endpoint. `serving` is the pod's readiness; `ready` also requires that it is not terminating."""
     serving, terminating = pod_status.is_ready(pod), meta.is_deleting(pod)
     anyway = bool(meta.spec(service).get("publishNotReadyAddresses"))
     result: JsonObject = {
@@ -213,8 +216,10 @@ def endpoint(service: JsonObject, pod: JsonObject, address: str, zone: str) -> J
 
 
 def _hints(service: JsonObject, endpoint: JsonObject) -> JsonObject:
-    """For whom a ready endpoint is near, where the Service prefers near ones (KEP-4444, KEP-3015). The annotation of
-    topology.py has precedence."""
+    """Return a ready endpoint's hints for spec.trafficDistribution (KEP-4444, KEP-3015).
+
+    The topology-mode annotation (see topology.py) takes precedence.
+    """
     wish = meta.spec(service).get("trafficDistribution")
     if wish not in (*SAME_ZONE, SAME_NODE) or not endpoint["conditions"]["ready"] or topology.is_auto(service):
         return {}

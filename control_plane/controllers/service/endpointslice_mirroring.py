@@ -1,7 +1,8 @@
-"""EndpointSlice mirroring: slices for Endpoints that people write themselves, for a Service without a selector.
+"""Mirrors the user-managed Endpoints of Services without a selector to EndpointSlices.
 
-Proxies and DNS read slices only. Upstream: `pkg/controller/endpointslicemirroring/`. Each subset's addresses of a
-family are one slice; what is beyond the limit is left out and said so.
+This is needed because the service proxy and DNS read only EndpointSlices. There is one slice per IP family and set of
+ports. Addresses beyond the per-subset limit are skipped and reported in an event. Upstream:
+`pkg/controller/endpointslicemirroring/`.
 """
 
 from __future__ import annotations
@@ -26,12 +27,12 @@ from argosy.resource_names import ENDPOINT_SLICES, ENDPOINTS, SERVICES
 MANAGER: Final = "endpointslicemirroring-controller.k8s.io"
 SKIP_LABEL: Final = "endpointslice.kubernetes.io/skip-mirror"
 LEADER_ANNOTATION: Final = "control-plane.alpha.kubernetes.io/leader"
-"""Endpoints that old leader elections used as a lock: they hold no addresses."""
+"""Marks Endpoints that legacy leader election uses as a lock. They hold no addresses."""
 NOT_COPIED: Final = (ANNOTATION, "kubectl.kubernetes.io/last-applied-configuration")
 MIRROR_INDEX: Final = "mirror"
 
 Group = tuple[str, slice_plan.Ports]
-"""(address family, ports): what one slice holds."""
+"""The (IP family, ports) pair that identifies one slice."""
 
 
 class EndpointSliceMirroringController(Controller):
@@ -87,7 +88,7 @@ class EndpointSliceMirroringController(Controller):
         existing: list[JsonObject],
         groups: Mapping[Group, list[JsonObject]],
     ) -> None:
-        """A slice whose group is gone is taken for another of its family, rather than one made and one deleted."""
+        """Sync the slices with `groups`. Reuse an obsolete slice of the same family to save a create and a delete."""
         spare = list(existing)
         held: dict[Group, JsonObject] = {}
         for each in existing:
@@ -112,7 +113,7 @@ class EndpointSliceMirroringController(Controller):
 
 
 def is_mirrored(endpoints: JsonObject, service: JsonObject) -> bool:
-    """Endpoints of a Service with a selector are made by a controller, and their slices beside them."""
+    """Return whether to mirror the Endpoints. A Service with a selector gets its slices from another controller."""
     return (
         not service_pods.selector_pairs(service)
         and meta.labels(endpoints).get(SKIP_LABEL) != "true"
@@ -121,7 +122,7 @@ def is_mirrored(endpoints: JsonObject, service: JsonObject) -> bool:
 
 
 def mirror(endpoints: JsonObject, most: int) -> tuple[dict[Group, list[JsonObject]], int]:
-    """(endpoints by group, how many addresses were beyond `most` of their subset)."""
+    """Return the endpoints by group, and the number of addresses skipped for exceeding `most` per subset."""
     groups: dict[Group, dict[str, JsonObject]] = {}
     skipped = 0
     for subset in endpoints.get("subsets") or ():
@@ -144,7 +145,7 @@ def _endpoint(address: JsonObject, ip: str, ready: bool) -> JsonObject:
 
 
 def slice_of(endpoints: JsonObject, group: Group, wanted: list[JsonObject], old: JsonObject | None) -> JsonObject:
-    """The slice as it is to be; in the place of `old`, if there is one."""
+    """Build the desired slice, as an update of `old` if that is given."""
     family, ports = group
     labels = {**meta.labels(endpoints), SERVICE_LABEL: meta.name(endpoints), MANAGED_BY_LABEL: MANAGER}
     annotations = _without(meta.annotations(endpoints), NOT_COPIED)

@@ -1,10 +1,13 @@
-"""Load balancers: for each Service that asks, an address of each of its IP families, and a node that answers.
+"""Implements LoadBalancer Services: allocates an address per IP family and elects a node to announce them.
 
-Upstream's service controller (`staging/src/k8s.io/cloud-provider/controllers/service/controller.go`) with the LAN as
-its cloud: finalizer, status, events and node exclusion are its. An address is one node's at a time, as with MetalLB's
-layer 2 mode. A node that stops renewing its lease (`argosy.objects.load_balancer`) loses its addresses; another is
-named when the lease is over, or at once when the node says that it has let go. Switched off, it gives up what it has
-and touches nothing else, so that a cloud's controller can do the work.
+This is upstream's service controller (`staging/src/k8s.io/cloud-provider/controllers/service/controller.go`) with the
+LAN in place of a cloud; the finalizer, status, events and node exclusion are the same. As in MetalLB's layer 2 mode,
+one node announces an address at a time. A node that stops renewing its Lease (`argosy.objects.load_balancer`) loses
+its addresses. Another node is elected when that Lease expires, or as soon as the old node reports that it has
+released them.
+
+When disabled, the controller releases its own Services and leaves all others alone, so that a cloud controller can
+manage them.
 """
 
 from __future__ import annotations
@@ -33,7 +36,7 @@ EXHAUSTED_AGAIN_S: Final = 30.0
 
 
 class ServiceLbController(Controller):
-    """Keys are Services."""
+    """Allocates load balancer addresses and assigns them to nodes. Queue keys are Services."""
 
     name = "service-lb-controller"
     event_source = "service-controller"
@@ -49,9 +52,9 @@ class ServiceLbController(Controller):
         self._slices = self.informer(ENDPOINT_SLICES)
         self._leases = self.informer(LEASES)
         self._given: dict[str, str] = {}
-        """Address to Service, until the cache shows it."""
+        """The Service key for each newly allocated address, kept until the cache shows the allocation."""
         self._renewed: dict[str, tuple[object, float]] = {}
-        """Node to its lease's renewTime and when that was first seen, by this process's clock."""
+        """For each node, its Lease's renewTime and when that value was first seen, by this process's clock."""
         self._services.add_index(ADDRESS_INDEX, load_balancer.addresses)
         self._services.add_index(BALANCER_INDEX, _balancers)
         self._slices.add_index(LOCAL_INDEX, by_service)
@@ -77,7 +80,7 @@ class ServiceLbController(Controller):
         if meta.spec(service).get("type") != "LoadBalancer":
             return
         self._given = {address: key for address, key in self._given.items() if key != meta.key(service)}
-        # Whoever found the pool empty may have its address.
+        # A Service that found the pool exhausted can now get the freed address.
         self._all()
 
     def _all(self) -> None:
@@ -105,7 +108,7 @@ class ServiceLbController(Controller):
         if latest is None:
             self._all()
             return
-        # Addresses that a node let go of may go to another.
+        # The node may have released addresses that another node can now take over.
         for service in self._services.by_index(BALANCER_INDEX, WAITING_KEY):
             self.enqueue(service)
 
@@ -116,7 +119,7 @@ class ServiceLbController(Controller):
         if not load_balancer.needs_address(service) or not self.config.load_balancer:
             return await self._release(service)
         if not self._pools:
-            # Nobody here gives addresses out: the Service stays pending, as upstream without a cloud.
+            # Without a pool the Service stays pending, as it does upstream without a cloud provider.
             return None
         if FINALIZER not in meta.finalizers(service) or not load_balancer.is_ours(service):
             self.events.event(service, "Normal", "EnsuringLoadBalancer", "Ensuring load balancer")
@@ -143,8 +146,10 @@ class ServiceLbController(Controller):
     # ---- addresses
 
     def _addresses_for(self, service: JsonObject) -> tuple[str, ...]:
-        """One for each of its families; none, with an event, when one cannot be had. A Service that only prefers two
-        families does without the one that has no pool."""
+        """Return one address per IP family of the Service. If one is unavailable, record an event and return none.
+
+        A PreferDualStack Service skips a family that has no pool.
+        """
         asked, families = str(meta.spec(service).get("loadBalancerIP") or ""), pods.families(service)
         if meta.spec(service).get("ipFamilyPolicy") == "PreferDualStack":
             families = [each for each in families if any(pool.family == each for pool in self._pools)] or families
@@ -158,7 +163,10 @@ class ServiceLbController(Controller):
         return found if all(found) else ()
 
     def _address_for(self, service: JsonObject, family: str, asked: str) -> str:
-        """The one it asks for, the one it has, or a free one; empty, with an event, when there is none."""
+        """Return the requested address, else the current one, else a free one.
+
+        If none is available, record an event and return "".
+        """
         key, present = meta.key(service), of_family(load_balancer.addresses(service), family)
         pools = [pool for pool in self._pools if pool.family == family]
         if asked:
@@ -207,7 +215,7 @@ class ServiceLbController(Controller):
     # ---- who answers
 
     async def _elect(self, service: JsonObject, addresses: Sequence[str]) -> float | None:
-        """Name a node when there is none, or when the one there is can no longer answer."""
+        """Elect a node to announce the addresses if there is none, or if the current one is no longer eligible."""
         present, leaving = load_balancer.node(service)
         eligible = self._eligible(service)
         if present and not leaving and present in eligible:
@@ -220,9 +228,10 @@ class ServiceLbController(Controller):
         return None
 
     async def _has_let_go(self, service: JsonObject) -> bool:
-        """Whether no node answers for the Service any more; one that may still do is told, and waited for.
+        """Return whether no node announces the Service any more. If one still may, signal it to stop.
 
-        A node has let go when its lease, renewed knowing of that, does not list the address; or when it is over.
+        A node has stopped when its Lease has expired, or when it has renewed the Lease after seeing the signal and
+        the Lease no longer lists the addresses.
         """
         node, leaving = load_balancer.node(service)
         if not node:
@@ -256,7 +265,7 @@ class ServiceLbController(Controller):
         }
 
     def _holders(self, address: str) -> list[str]:
-        """Nodes that may still answer for it, whatever Service they had it from."""
+        """Return the nodes that may still be announcing the address, for any Service."""
         result = []
         for node in self._renewed:
             lease = self._leases.get(f"{LEASE_NAMESPACE}/{load_balancer.lease_name(node)}")
@@ -265,7 +274,7 @@ class ServiceLbController(Controller):
         return result
 
     def _left_s(self, node: str) -> float:
-        """How long the node may still hold addresses, counted from when its last sign was seen here."""
+        """Return the seconds until the node's Lease expires, counted from when its last renewal was seen here."""
         lease = self._leases.get(f"{LEASE_NAMESPACE}/{load_balancer.lease_name(node)}")
         latest = self._renewed.get(node)
         if lease is None or latest is None:
@@ -275,7 +284,10 @@ class ServiceLbController(Controller):
         return max(0.0, latest[1] + duration_s - self.host.clock.monotonic())
 
     async def _patch(self, service: JsonObject, change: JsonObject) -> None:
-        """Finalizer and annotation go with the status, as upstream's do: that is all that the role may write."""
+        """Patch the Service through its status subresource, the only write that the controller's role allows.
+
+        As upstream, this also carries the finalizer and annotation changes.
+        """
         metadata = {**change.get("metadata", {}), "resourceVersion": meta.resource_version(service)}
         try:
             written = await self.writer(SERVICES).patch(
@@ -292,7 +304,7 @@ class ServiceLbController(Controller):
 
 
 def _balancers(service: JsonObject) -> tuple[str, ...]:
-    """Every one that asks for an address, and those that no node answers for."""
+    """Index LoadBalancer Services under ALL_KEY, and also under WAITING_KEY if they are waiting for a node."""
     if meta.spec(service).get("type") != "LoadBalancer":
         return ()
     node, leaving = load_balancer.node(service)
@@ -300,7 +312,7 @@ def _balancers(service: JsonObject) -> tuple[str, ...]:
 
 
 def _usable(node: JsonObject) -> bool:
-    """As upstream's node predicates: not excluded by label, not about to be deleted by the node autoscaler."""
+    """Return whether the node is Ready, not excluded by label and not being removed (upstream's node predicates)."""
     if meta.labels(node).get(EXCLUDE_LABEL, "false") not in booleans.FALSE or meta.is_deleting(node):
         return False
     taints = meta.spec(node).get("taints") or ()

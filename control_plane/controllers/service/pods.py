@@ -1,7 +1,7 @@
-"""Which pods stand behind which Services, and what of them an endpoint tells; pure but for the caches' indexes.
+"""Matches pods to Services and extracts endpoint data from them, using only the informer caches.
 
-Shared by the EndpointSlice and the Endpoints controller. Rules: upstream `staging/src/k8s.io/endpointslice/utils.go`,
-`pkg/controller/util/endpoint/`.
+The EndpointSlice and Endpoints controllers share this code. The rules follow upstream's
+`staging/src/k8s.io/endpointslice/utils.go` and `pkg/controller/util/endpoint/`.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ SELECTOR_INDEX = "selector"
 
 
 class Port(NamedTuple):
-    """A service's port as one pod serves it."""
+    """A Service port with its targetPort resolved for one pod."""
 
     name: str
     port: int
@@ -35,7 +35,7 @@ class Port(NamedTuple):
 
 
 def selector_pairs(service: JsonObject) -> list[str]:
-    """`namespace/key=value` of each label that the Service asks for; empty when it selects no pods."""
+    """Return `namespace/key=value` for each label in the Service's selector, or nothing if it selects no pods."""
     spec = meta.spec(service)
     if spec.get("type") == "ExternalName":
         return []
@@ -44,7 +44,10 @@ def selector_pairs(service: JsonObject) -> list[str]:
 
 
 def by_selector(service: JsonObject) -> Iterable[str]:
-    """The whole selector, and each beginning of it with a comma at its end: many Services may share a label."""
+    """Index a Service by its whole selector and by each prefix of it, with a trailing comma.
+
+    The prefixes let `services_of` find matches without testing all the Services that share one label.
+    """
     pairs = selector_pairs(service)
     return [*accumulate(f"{pair}," for pair in pairs[:-1]), ",".join(pairs)] if pairs else []
 
@@ -56,7 +59,7 @@ def selects(service: JsonObject, pod: JsonObject) -> bool:
 
 
 def services_of(pod: JsonObject, services: Informer) -> list[JsonObject]:
-    """Needs `by_selector` as SELECTOR_INDEX of the services."""
+    """Return the Services that select the pod. `services` must have `by_selector` as its SELECTOR_INDEX."""
     space = meta.namespace(pod)
     found: list[JsonObject] = []
     beginnings = [""]
@@ -69,7 +72,7 @@ def services_of(pod: JsonObject, services: Informer) -> list[JsonObject]:
 
 
 class SelectedPods:
-    """Changes of pods become work for the Services that select them; `enqueue` takes each of those."""
+    """Pod event handlers that call `enqueue` for each Service that selects the pod."""
 
     def __init__(self, services: Informer, enqueue: Callable[[JsonObject], None]) -> None:
         self._services = services
@@ -81,7 +84,7 @@ class SelectedPods:
         pods.add_handler(added=self.changed, updated=self._updated, deleted=self.changed)
 
     def changed(self, pod: JsonObject) -> None:
-        """One without an address is shown nowhere."""
+        """Enqueue the pod's Services, unless the pod has no IP and so appears in no endpoint."""
         for service in services_of(pod, self._services) if addresses(pod) else ():
             self._enqueue(service)
 
@@ -94,7 +97,10 @@ class SelectedPods:
 
 
 def pods_of(service: JsonObject, pods: Informer) -> list[JsonObject]:
-    """By name. Needs `by_labels` as LABEL_INDEX of the pods; looks at the fewest of them."""
+    """Return the Service's pods, sorted by name. `pods` must have `by_labels` as its LABEL_INDEX.
+
+    Only the pods that have the selector's rarest label are scanned.
+    """
     pairs = selector_pairs(service)
     if not pairs:
         return []
@@ -109,26 +115,26 @@ def addresses(pod: JsonObject) -> list[str]:
 
 
 def address(pod: JsonObject, family: str) -> str:
-    """The pod's address of family IPv4 or IPv6; empty when it has none."""
+    """Return the pod's address of `family` (IPv4 or IPv6), or "" if it has none."""
     six = family == "IPv6"
     return next((each for each in addresses(pod) if (":" in each) == six), "")
 
 
 def belongs(pod: JsonObject, *, include_terminating: bool) -> bool:
-    """Whether the pod is to be shown at all."""
+    """Return whether the pod should be listed as an endpoint, ready or not."""
     if pod_status.is_terminal(pod) or not addresses(pod):
         return False
     return include_terminating or not meta.is_deleting(pod)
 
 
 def hostname(service: JsonObject, pod: JsonObject) -> str:
-    """The pod's own DNS name under a headless Service that is its subdomain."""
+    """Return the pod's hostname if its subdomain is the Service's name, which gives it its own DNS record."""
     spec = meta.spec(pod)
     return str(spec.get("hostname") or "") if spec.get("subdomain") == meta.name(service) else ""
 
 
 def ports(service: JsonObject, pod: JsonObject) -> tuple[Port, ...]:
-    """The service's ports as the pod serves them; one whose target the pod does not name is left out."""
+    """Return the Service's ports resolved for the pod, omitting named target ports that the pod does not have."""
     result: list[Port] = []
     for item in meta.spec(service).get("ports") or ():
         protocol = str(item.get("protocol", "TCP"))
@@ -158,7 +164,7 @@ def target_reference(pod: JsonObject) -> JsonObject:
 
 
 def facts(pod: JsonObject) -> tuple[object, ...]:
-    """All of a pod that endpoints depend on, labels aside: nothing else makes work."""
+    """Return the pod fields, other than labels, that endpoints depend on. Other changes need no reconcile."""
     spec = meta.spec(pod)
     return (
         addresses(pod),
@@ -177,7 +183,7 @@ def is_headless(service: JsonObject) -> bool:
 
 
 def families(service: JsonObject) -> list[str]:
-    """The address families that the Service is served in."""
+    """Return the Service's IP families, primary first."""
     spec = meta.spec(service)
     found = [str(family) for family in spec.get("ipFamilies") or ()]
     if found:

@@ -1,6 +1,6 @@
-"""ServiceCIDRs are said to be ready, and stay as long as Services have addresses that are in no other.
+"""Marks ServiceCIDRs as ready, and blocks the deletion of one that alone covers a Service's IP address.
 
-Upstream: `pkg/controller/servicecidrs`. API servers look at the object: one that is going gives out no address.
+The API servers allocate no addresses from a terminating ServiceCIDR. Upstream: `pkg/controller/servicecidrs`.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from argosy.resource_names import IP_ADDRESSES, SERVICE_CIDRS
 
 FINALIZER: Final = "networking.k8s.io/service-cidr-finalizer"
 GRACE_S: Final = 10.0
-"""Until every API server has heard that a range is going, and no address is on its way."""
+"""The time for all API servers to see a ServiceCIDR's deletion and for in-flight allocations to finish."""
 BLOCKED: Final = (
     "There are still IPAddresses referencing the ServiceCIDR, please remove them or create a new ServiceCIDR"
 )
@@ -39,7 +39,7 @@ class ServiceCidrController(Controller):
         self.informer(IP_ADDRESSES).add_handler(deleted=self._look_at_going)
 
     def _look_at_going(self, _obj: JsonObject) -> None:
-        """Whatever came or went may let one go that waits."""
+        """Enqueue all terminating ServiceCIDRs, because the added or deleted object may unblock one."""
         for obj in self.informer(SERVICE_CIDRS).list():
             if meta.is_deleting(obj):
                 self.enqueue(obj)
@@ -69,7 +69,7 @@ class ServiceCidrController(Controller):
         return None
 
     def _is_needed(self, obj: JsonObject) -> bool:
-        """Whether a Service has an address in it that no range covers which stays."""
+        """Return whether the ServiceCIDR contains a Service IP that no other non-terminating ServiceCIDR covers."""
         own = [ipaddress.ip_network(cidr) for cidr in cidrs(obj)]
         others = [
             ipaddress.ip_network(cidr)
@@ -90,7 +90,7 @@ class ServiceCidrController(Controller):
         return await self.writer(SERVICE_CIDRS).update(changed)
 
     async def _say(self, obj: JsonObject, ready: bool, reason: str, message: str) -> None:
-        # A condition of meta/v1 always has its reason.
+        # A meta/v1 condition always has a reason field, even if it is empty.
         new = {**conditions.make("Ready", ready, rfc3339(self.host.clock.now()), message=message), "reason": reason}
         if conditions.same(conditions.get(obj, "Ready"), new):
             return

@@ -1,7 +1,7 @@
-"""Which EndpointSlices to create, update and delete so that they show the wanted endpoints; pure.
+"""Pure functions that plan which EndpointSlices to create, update and delete to publish the desired endpoints.
 
-Every changed slice is sent to every node, so slices are changed as few as possible and never rebalanced (upstream
-`staging/src/k8s.io/endpointslice/reconciler.go`).
+Every changed slice is sent to every node, so the plan changes as few slices as possible and never rebalances them.
+Upstream: `staging/src/k8s.io/endpointslice/reconciler.go`.
 """
 
 from __future__ import annotations
@@ -15,20 +15,20 @@ from argosy.objects.types import JsonObject
 
 Ports = tuple[Port, ...]
 Wanted = Mapping[Ports, Mapping[str, JsonObject]]
-"""Endpoints by the ports they serve, then by the uid of their pod."""
+"""The desired endpoints, keyed by their ports and then by pod UID."""
 
 
 @dataclass
 class SlicePlan:
     create: list[JsonObject] = field(default_factory=list)
-    """Bodies with addressType, endpoints and ports only."""
+    """The new slices, with only addressType, endpoints and ports set."""
     update: list[JsonObject] = field(default_factory=list)
     delete: list[JsonObject] = field(default_factory=list)
 
 
 @dataclass
 class _Draft:
-    """A slice as it would be. `source` is None for a new one."""
+    """The planned content of a slice. `source` is the existing slice, or None for a new one."""
 
     source: JsonObject | None
     ports: Ports
@@ -53,9 +53,10 @@ def uid_of(endpoint: JsonObject) -> str:
 
 
 def plan(existing: Sequence[JsonObject], wanted: Wanted, family: str, most: int) -> SlicePlan:
-    """`existing` are the service's slices of that address family, none being deleted; `most` endpoints fit in one.
+    """Plan the changes to a Service's slices of one IP family, with at most `most` endpoints per slice.
 
-    One slice always remains, empty if need be: it says that the service was looked at.
+    `existing` must not contain terminating slices. One slice always remains, even if empty, to show that the Service
+    has been processed.
     """
     drafts: list[_Draft] = []
     rest = {ports: dict(endpoints) for ports, endpoints in wanted.items() if endpoints}
@@ -85,7 +86,7 @@ def plan(existing: Sequence[JsonObject], wanted: Wanted, family: str, most: int)
 
 
 def _keep(slice_: JsonObject, ports: Ports, rest: dict[str, JsonObject]) -> _Draft:
-    """What stays of a slice; what it shows is taken out of `rest`."""
+    """Return a draft with those of the slice's endpoints that are still wanted, and remove them from `rest`."""
     before = slice_.get("endpoints") or []
     endpoints: list[JsonObject] = []
     changed = False
@@ -100,7 +101,11 @@ def _keep(slice_: JsonObject, ports: Ports, rest: dict[str, JsonObject]) -> _Dra
 
 
 def _place(drafts: Sequence[_Draft], ports: Ports, rest: list[JsonObject], most: int) -> list[_Draft]:
-    """Put `rest` into slices that change anyway, then into the fullest one that takes it all, then into new ones."""
+    """Distribute the endpoints in `rest` and return the new slices.
+
+    First fill slices that change anyway, then create full slices. Put the remainder in the fullest existing slice
+    that has room for all of it, or else in a new one.
+    """
     for draft in sorted((each for each in drafts if each.changed), key=lambda each: -len(each.endpoints)):
         room = max(0, most - len(draft.endpoints))
         draft.endpoints += rest[:room]

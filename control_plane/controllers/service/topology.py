@@ -1,8 +1,9 @@
-"""Zone hints for Services with `service.kubernetes.io/topology-mode: Auto`: each zone gets endpoints by its share of
-the nodes' processors, its own ones first.
+"""Computes zone hints for topology-aware routing (`service.kubernetes.io/topology-mode: Auto`).
 
-Upstream: `staging/src/k8s.io/endpointslice/topologycache/`. The EndpointSlice controller tells of nodes and has each
-plan completed here. Slices that need no change keep their hints, as every changed slice is sent to every node.
+Each zone gets endpoints in proportion to its nodes' allocatable CPU, starting with its own endpoints. The
+EndpointSlice controller reports node changes to this module and passes each plan through it. Slices keep their hints
+where possible, because every changed slice is sent to every node. Upstream:
+`staging/src/k8s.io/endpointslice/topologycache/`.
 """
 
 from __future__ import annotations
@@ -19,13 +20,13 @@ from argosy.objects.types import JsonObject
 
 ANNOTATION: Final = "service.kubernetes.io/topology-mode"
 OLDER_ANNOTATION: Final = "service.kubernetes.io/topology-aware-hints"
-"""Has precedence."""
+"""The deprecated annotation, which takes precedence over ANNOTATION."""
 ZONE_LABEL: Final = "topology.kubernetes.io/zone"
 CONTROL_PLANE: Final = ("node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master")
 FAMILIES: Final = ("IPv4", "IPv6")
 LEAST_ZONES: Final = 2
 OVERLOAD: Final = 0.2
-"""By how much more than its share an endpoint may get at most."""
+"""The maximum fraction by which an endpoint's expected load may exceed its fair share."""
 NO_NODE_INFO: Final = "Insufficient Node information: allocatable CPU or zone not specified on one or more nodes"
 TOO_FEW: Final = "Insufficient number of endpoints"
 OVERLOADED: Final = "Unable to allocate minimum required endpoints to each zone without exceeding overload threshold"
@@ -33,12 +34,12 @@ NO_ZONE: Final = "One or more endpoints do not have a zone specified"
 
 
 class Unhinted(Exception):
-    """No hints are possible; the message says why, in upstream's words."""
+    """Hints cannot be assigned. The message gives the reason in upstream's wording."""
 
 
 @dataclass(frozen=True)
 class Share:
-    """How many endpoints a zone gets."""
+    """The minimum, maximum and ideal number of endpoints for a zone."""
 
     least: int
     most: int
@@ -47,7 +48,7 @@ class Share:
 
 @dataclass(frozen=True)
 class Note:
-    """An event about the Service."""
+    """An event to record on the Service."""
 
     type: str
     reason: str
@@ -60,16 +61,16 @@ def is_auto(service: JsonObject) -> bool:
 
 
 class Zones:
-    """The nodes' processors by zone. A node's change costs that node."""
+    """The allocatable CPU of each zone, updated incrementally as nodes change."""
 
     def __init__(self) -> None:
         self._nodes: dict[str, tuple[str, int]] = {}
         self._milli: Counter[str] = Counter()
         self._unknown = 0
-        """Nodes without a zone or processors: no share is right while there is one."""
+        """The number of nodes without a zone or allocatable CPU. Any such node makes the ratios unknown."""
 
     def set_node(self, name: str, node: JsonObject | None) -> bool:
-        """Whether anything changed."""
+        """Update a node, or remove it if `node` is None. Return whether anything changed."""
         new, old = _capacity(node), self._nodes.get(name)
         if new == old:
             return False
@@ -87,7 +88,7 @@ class Zones:
         return True
 
     def ratios(self) -> dict[str, float]:
-        """Each zone's part of all; empty when that cannot be said, or there is only one."""
+        """Return each zone's fraction of the total CPU, or nothing if that is unknown or there is only one zone."""
         if self._unknown or len(self._milli) < LEAST_ZONES:
             return {}
         total = self._milli.total()
@@ -95,7 +96,7 @@ class Zones:
 
 
 def _capacity(node: JsonObject | None) -> tuple[str, int] | None:
-    """(zone, thousandths of processors) of a node that counts."""
+    """Return the node's (zone, allocatable millicores), or None if it is not ready or is a control plane node."""
     if node is None or not conditions.is_true(node, "Ready"):
         return None
     labels = meta.labels(node)
@@ -106,7 +107,7 @@ def _capacity(node: JsonObject | None) -> tuple[str, int] | None:
 
 
 def shares(ratios: Mapping[str, float], endpoints: int) -> dict[str, Share]:
-    """Raises Unhinted."""
+    """Return each zone's share of the endpoints. Raises Unhinted if the ratios are unknown or endpoints too few."""
     if not ratios:
         raise Unhinted(NO_NODE_INFO)
     counted = f"({endpoints} endpoints, {len(ratios)} zones)"
@@ -126,23 +127,23 @@ def _least(desired: float) -> int:
 
 
 def is_overloaded(hinted: Mapping[str, int], ratios: Mapping[str, float]) -> bool:
-    """Whether a zone has too few endpoints by now."""
+    """Return whether some zone has too few hinted endpoints for the current ratios."""
     total = sum(hinted.values())
     return not ratios or any(hinted.get(zone, 0) < _least(total * ratio) for zone, ratio in ratios.items())
 
 
 class Hints:
-    """Which Services have hints, and which wait for other nodes; by Service and address family."""
+    """Tracks, by Service and IP family, which Services have hints and which could get them if the nodes change."""
 
     def __init__(self) -> None:
         self.zones = Zones()
         self._hinted: dict[tuple[str, str], Mapping[str, int]] = {}
-        """How many endpoints each zone has."""
+        """For each hinted Service and family, the number of endpoints per zone."""
         self._waiting: dict[tuple[str, str], int] = {}
-        """How many ready endpoints there are."""
+        """For each waiting Service and family, the number of ready endpoints."""
 
     def due(self) -> list[str]:
-        """Services for which the nodes of now make a difference."""
+        """Return the keys of the Services whose hints must be recomputed for the current nodes."""
         ratios = self.zones.ratios()
         found = [key for (key, _), hinted in self._hinted.items() if is_overloaded(hinted, ratios)]
         return found + [key for (key, _), endpoints in self._waiting.items() if _fits(ratios, endpoints)]
@@ -155,7 +156,7 @@ class Hints:
     def settle(
         self, service: JsonObject, family: str, steps: SlicePlan, unchanged: Sequence[JsonObject]
     ) -> list[Note]:
-        """Complete a plan by hints, or by taking them away. Slices of `unchanged` may become updates."""
+        """Add hints to the plan or remove them, and return the events. Slices in `unchanged` may become updates."""
         key = meta.key(service)
         had = any((key, each) in self._hinted for each in FAMILIES)
         self._waiting.pop((key, family), None)
@@ -188,7 +189,10 @@ def _fits(ratios: Mapping[str, float], endpoints: int) -> bool:
 
 
 def add_hints(steps: SlicePlan, unchanged: Iterable[JsonObject], wanted: Mapping[str, Share]) -> Counter[str]:
-    """Gives how many endpoints each zone has then. Raises Unhinted, having changed nothing."""
+    """Add hints to the plan and return the number of endpoints per zone.
+
+    Raises Unhinted, without changing the plan, if a ready endpoint has no zone.
+    """
     counts: Counter[str] = Counter()
     outdated = []
     for each in unchanged:
@@ -219,7 +223,7 @@ def add_hints(steps: SlicePlan, unchanged: Iterable[JsonObject], wanted: Mapping
 
 
 def keep_hints(wanted: Wanted, existing: Iterable[JsonObject]) -> None:
-    """Endpoints that are wanted get the hints that they have, which are then no difference between the two."""
+    """Copy existing hints to the ready endpoints in `wanted`, so that hints alone do not count as a change."""
     old = {uid_of(item): item["hints"] for each in existing for item in _endpoints(each) if item.get("hints")}
     for endpoints in wanted.values():
         for uid, item in endpoints.items():
@@ -228,7 +232,7 @@ def keep_hints(wanted: Wanted, existing: Iterable[JsonObject]) -> None:
 
 
 def _kept(slice_: JsonObject, counts: Mapping[str, int], wanted: Mapping[str, Share]) -> Counter[str] | None:
-    """The zones of a slice's hints; None when they cannot stay."""
+    """Return the slice's hint count per zone, or None if its hints must be recomputed."""
     found: Counter[str] = Counter()
     for item in _endpoints(slice_):
         if _is_ready(item):
@@ -243,7 +247,7 @@ def _kept(slice_: JsonObject, counts: Mapping[str, int], wanted: Mapping[str, Sh
 def moves(
     endpoints: Iterable[JsonObject], counts: Mapping[str, int], wanted: Mapping[str, Share]
 ) -> list[tuple[JsonObject, str]]:
-    """Which endpoints serve another zone than their own, and which."""
+    """Return the endpoints to reassign to another zone, each with its new zone."""
     more = {zone: counts.get(zone, 0) - share.desired for zone, share in wanted.items()}
     giving: Counter[str] = Counter()
     receiving: Counter[str] = Counter()
@@ -272,7 +276,7 @@ def _strip(steps: SlicePlan, unchanged: Iterable[JsonObject]) -> None:
 
 
 def _hinted(endpoint: JsonObject, zone: str) -> JsonObject:
-    """A copy, with a hint for that zone if it is ready; without any for none."""
+    """Return a copy of the endpoint with a hint for `zone`, or without hints if it is unready or `zone` is empty."""
     result = {name: value for name, value in endpoint.items() if name != "hints"}
     return {**result, "hints": {"forZones": [{"name": zone}]}} if zone and _is_ready(endpoint) else result
 

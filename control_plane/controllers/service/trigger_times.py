@@ -1,7 +1,7 @@
-"""When what endpoints show last changed, for the annotation from which proxies measure how late they are; pure.
+"""Computes the last-change-trigger-time annotation, from which proxies measure network programming latency.
 
-Upstream: `staging/src/k8s.io/endpointslice/util/trigger_time_tracker.go`. The Endpoints and the EndpointSlice
-controller each have one.
+The Endpoints and EndpointSlice controllers each have their own tracker. Upstream:
+`staging/src/k8s.io/endpointslice/util/trigger_time_tracker.go`.
 """
 
 from __future__ import annotations
@@ -21,13 +21,13 @@ def _of_pod(pod: JsonObject) -> str:
 
 
 class TriggerTimes:
-    """Remembers, by Service, the times seen at its last look. Times are RFC 3339 texts, which sort as times."""
+    """Remembers the timestamps seen in each Service's last sync. They are RFC 3339 strings, compared as text."""
 
     def __init__(self) -> None:
         self._seen: dict[str, tuple[str, dict[str, str]]] = {}
 
     def look(self, service: JsonObject, pods: Iterable[JsonObject]) -> str:
-        """The earliest change since the last look; empty when there was none that has a time."""
+        """Record the current timestamps and return the earliest that is new since the last call, or "" if none is."""
         key = meta.key(service)
         service_before, pods_before = self._seen.get(key, ("", {}))
         times = {meta.name(pod): time for pod in pods if (time := _of_pod(pod))}
@@ -43,6 +43,6 @@ class TriggerTimes:
 
 
 def annotate(annotations: dict[str, str], time: str) -> dict[str, str]:
-    """`annotations` with that time; without any for an empty one."""
+    """Return `annotations` with the trigger time set, or removed if `time` is empty."""
     rest = {name: text for name, text in annotations.items() if name != ANNOTATION}
     return {**rest, ANNOTATION: time} if time else rest

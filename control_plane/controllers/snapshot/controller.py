@@ -1,8 +1,8 @@
-"""The snapshot controller: gives VolumeSnapshots their contents, for any driver, and keeps what they need.
+"""The snapshot controller, which creates and binds VolumeSnapshotContents for any driver and manages finalizers.
 
-It speaks the protocol of external-snapshotter's `snapshot-controller`, whose events these are: a driver's
-csi-snapshotter takes and removes the snapshot that a content stands for. While upstream's controller holds its lease,
-this one serves local-path alone, whose volumes that one takes for no driver's.
+It follows the protocol and events of external-snapshotter's `snapshot-controller`: the driver's csi-snapshotter
+sidecar takes and deletes the actual snapshots. While upstream's controller holds its Lease, this one handles only
+local-path volumes, which upstream's does not recognize as CSI volumes.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ def _restored(claim: JsonObject) -> list[str]:
 
 
 class SnapshotController(Controller):
-    """One worker: a claim's finalizer is never taken away while another snapshot adds it."""
+    """Uses a single worker, so that a PVC's finalizer is never removed while another snapshot is adding it."""
 
     name = "volume-snapshot-controller"
     event_source = "snapshot-controller"
@@ -60,7 +60,7 @@ class SnapshotController(Controller):
         follow(self._claims, self._claim_changed)
         follow(self.informer(VOLUMES), self._volume_changed)
 
-    # What happens
+    # Event handlers.
 
     def _snapshot_changed(self, snapshot: JsonObject) -> None:
         self.queue.add(SNAPSHOT + meta.key(snapshot))
@@ -105,7 +105,7 @@ class SnapshotController(Controller):
         return None
 
     def _upstream_leads_s(self) -> float:
-        """For how long upstream's controller holds its lease yet."""
+        """Return the seconds until the Lease of upstream's controller expires. It is not positive if none is held."""
         held = [meta.spec(lease) for lease in self.informer(UPSTREAM_LEASES).list()]
         ends = [
             parse_rfc3339(spec["renewTime"]) + spec.get("leaseDurationSeconds", 0)
@@ -143,7 +143,7 @@ class SnapshotController(Controller):
         await self._report(snapshot, await self._bind(content, snapshot))
 
     async def _with_class(self, snapshot: JsonObject) -> JsonObject:
-        """The default class of its claim's driver, where it names none. Raises Problem."""
+        """Set the default VolumeSnapshotClass of the PVC's driver if none is set. Raises Problem if that fails."""
         spec = meta.spec(snapshot)
         if spec.get("volumeSnapshotClassName") or not _claim_keys(snapshot):
             return snapshot
@@ -158,7 +158,7 @@ class SnapshotController(Controller):
         return await self.writer(SNAPSHOTS).update({**snapshot, "spec": {**spec, "volumeSnapshotClassName": name}})
 
     def _source(self, snapshot: JsonObject) -> tuple[JsonObject, JsonObject]:
-        """Its claim, and the volume of that. Raises ValueError."""
+        """Return the snapshot's source PVC and its PV. Raises ValueError if the PVC is missing or not bound."""
         name = snapshots.source(snapshot, "persistentVolumeClaimName")
         claim = self._claims.get(f"{meta.namespace(snapshot)}/{name}")
         if claim is None:
@@ -169,7 +169,11 @@ class SnapshotController(Controller):
         return claim, volume
 
     async def _create_content(self, snapshot: JsonObject) -> JsonObject:
-        """Never for one that was taken before: it would be of another moment. Raises Problem."""
+        """Create the snapshot's VolumeSnapshotContent. Raises Problem if that is not possible.
+
+        The content of a snapshot that was already taken is never recreated, since it would capture a different point
+        in time.
+        """
         if not _claim_keys(snapshot) or "creationTime" in meta.status(snapshot):
             raise Problem("SnapshotContentMissing", "VolumeSnapshotContent is missing")
         name = meta.spec(snapshot)["volumeSnapshotClassName"]
@@ -198,7 +202,7 @@ class SnapshotController(Controller):
         return content
 
     async def _bind(self, content: JsonObject, snapshot: JsonObject) -> JsonObject:
-        """A content that somebody made gets the uid of the snapshot that it names."""
+        """Bind a pre-provisioned content by setting the snapshot's UID in its volumeSnapshotRef."""
         if snapshots.is_bound_to(content, snapshot):
             return content
         reference = {**snapshots.reference(content), "uid": meta.uid(snapshot)}
@@ -219,7 +223,11 @@ class SnapshotController(Controller):
             self.events.event(snapshot, "Normal", "SnapshotReady", f"Snapshot {key} is ready to use.")
 
     async def _fail(self, snapshot: JsonObject, problem: Problem) -> None:
-        """Beside upstream's controller each would write its message over the other's for ever."""
+        """Report the problem in an event and in the status.
+
+        Skip the status while upstream's controller is running, or the two would overwrite each other's message
+        forever.
+        """
         if snapshots.error_message(snapshot) == problem.message:
             return
         self.events.event(snapshot, "Warning", problem.reason, problem.message)
@@ -229,7 +237,11 @@ class SnapshotController(Controller):
             await self.writer(SNAPSHOTS).update_status({**snapshot, "status": status})
 
     async def _let_go(self, snapshot: JsonObject, content: JsonObject | None) -> None:
-        """With the policy Delete it stays until its content is gone, so that its user sees when the data are."""
+        """Release a terminating snapshot's content and remove the snapshot's finalizers.
+
+        With the Delete policy the snapshot stays until its content is gone, so the user can see when the data is
+        deleted.
+        """
         gone = [snapshots.SOURCE_PROTECTION, snapshots.BOUND_PROTECTION]
         if content is not None:
             if self._claims.is_indexed(BY_SNAPSHOT, meta.key(snapshot)) and not snapshots.is_released(content):
@@ -245,7 +257,7 @@ class SnapshotController(Controller):
                     gone.remove(snapshots.BOUND_PROTECTION)
         await with_finalizers(self.writer(SNAPSHOTS), snapshot, remove=gone)
 
-    # Contents and claims
+    # VolumeSnapshotContents and PVCs
 
     async def _sync_content(self, content: JsonObject) -> None:
         if not snapshots.reference(content).get("uid"):
@@ -253,7 +265,7 @@ class SnapshotController(Controller):
         if not meta.is_deleting(content):
             await with_finalizers(self.writer(SNAPSHOT_CONTENTS), content, add=[snapshots.CONTENT_PROTECTION])
         elif not snapshots.is_released(content):
-            # Its snapshot may have gone without a word, when somebody took its finalizers away.
+            # The snapshot may have disappeared without releasing the content, if its finalizers were removed by hand.
             snapshot = await self._find(SNAPSHOTS, snapshots.snapshot_key(content))
             if snapshot is None or not snapshots.is_bound_to(content, snapshot):
                 await self._release(content)
@@ -268,7 +280,7 @@ class SnapshotController(Controller):
             await with_finalizers(self.writer(PERSISTENT_VOLUME_CLAIMS), claim, remove=[snapshots.CLAIM_PROTECTION])
 
     async def _find(self, resource: ResourceName, key: str) -> JsonObject | None:
-        """That there is none, only the API itself may say."""
+        """Return the object from the cache, or None once the API server confirms that it does not exist."""
         space, name = meta.split_key(key)
         try:
             return self.informer(resource).get(key) or await self.reader(resource).get(name, namespace=space)

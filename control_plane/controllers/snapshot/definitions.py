@@ -1,6 +1,6 @@
-"""The CustomResourceDefinitions of snapshot.storage.k8s.io/v1, and the class of local-path. Pure.
+"""The CRDs of snapshot.storage.k8s.io/v1 and the VolumeSnapshotClass for local-path, as plain data.
 
-Fields, rules and their messages are those of external-snapshotter 8.6, whose own definitions can take their place.
+The fields, validation rules and messages match external-snapshotter 8.6, so its own CRDs can replace these.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ def _about(schema: JsonObject, description: str) -> JsonObject:
 
 
 def _checked(schema: JsonObject, rules: dict[str, str]) -> JsonObject:
-    """`rules`: by its message, what must hold, in CEL."""
+    """Return the schema with CEL validation rules added. `rules` maps each error message to its expression."""
     return {**schema, "x-kubernetes-validations": [{"message": said, "rule": rule} for said, rule in rules.items()]}
 
 
@@ -44,7 +44,7 @@ def _kept(*names: str) -> dict[str, str]:
 
 
 def _source(**fields: str) -> JsonObject:
-    """One of two fields, for good; each with its description."""
+    """Build the schema of a source with exactly one of two immutable fields. `fields` maps names to descriptions."""
     one, other = fields
     record = _record(**{name: _immutable(name, description) for name, description in fields.items()})
     either = {f"exactly one of {one} and {other} must be set": f"has(self.{one}) != has(self.{other})"}
@@ -75,7 +75,7 @@ _REFERENCE: Final = _checked(
 def _definition(
     kind: str, plural: str, short: list[str], schema: JsonObject, columns: dict[str, tuple[str, str]]
 ) -> JsonObject:
-    """`columns`: by its name, the type and the path of each."""
+    """Build a CRD. `columns` maps the name of each printer column to its type and JSONPath."""
     common = {"apiVersion": _TEXT, "kind": _TEXT, "metadata": {"type": "object"}}
     shown = columns | {"Age": ("date", ".metadata.creationTimestamp")}
     version = {

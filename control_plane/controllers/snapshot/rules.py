@@ -1,6 +1,6 @@
-"""What a VolumeSnapshot's content is to be, and what its status says of that content. Pure.
+"""Pure functions that build and validate a VolumeSnapshot's content and derive the snapshot's status from it.
 
-Rules and messages: external-snapshotter's `pkg/common-controller` and `pkg/utils`.
+The rules and messages follow external-snapshotter's `pkg/common-controller` and `pkg/utils`.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ _VARIABLE: Final = re.compile(r"\$\{([^}]*)\}|\$(\w+)")
 
 
 class Problem(Exception):
-    """Why a snapshot does not get on: its event's reason, and the message that its status has too."""
+    """A snapshot cannot make progress. `reason` goes into the event, and `message` also into the status."""
 
     def __init__(self, reason: str, message: str) -> None:
         super().__init__(message)
@@ -27,7 +27,7 @@ class Problem(Exception):
 
 
 def default_class(classes: Iterable[JsonObject], driver: str) -> JsonObject:
-    """Raises ValueError."""
+    """Return the driver's default VolumeSnapshotClass. Raises ValueError unless there is exactly one."""
     found = [
         each
         for each in classes
@@ -41,7 +41,10 @@ def default_class(classes: Iterable[JsonObject], driver: str) -> JsonObject:
 
 
 def new_content(snapshot: JsonObject, class_: JsonObject, volume: JsonObject) -> JsonObject:
-    """Raises ValueError."""
+    """Build the VolumeSnapshotContent for a snapshot of `volume`.
+
+    Raises ValueError if the volume has no driver, the class is for another driver, or its parameters are invalid.
+    """
     driver, handle = snapshots.driver_of(volume)
     if not driver:
         raise ValueError(f"cannot find CSI PersistentVolumeSource for volume {meta.name(volume)}")
@@ -76,14 +79,17 @@ def new_content(snapshot: JsonObject, class_: JsonObject, volume: JsonObject) ->
 
 
 def _secret_notes(parameters: dict[str, str], content_name: str, snapshot: JsonObject) -> dict[str, str]:
-    """Where the sidecar finds the driver's secret, also once the class is gone. Raises ValueError."""
+    """Return the annotations that let the sidecar find the driver's Secret even after the class is deleted.
+
+    Raises ValueError if the class's secret parameters are incomplete or invalid.
+    """
     name, space = parameters.get(f"{_SECRET}name"), parameters.get(f"{_SECRET}namespace")
     if name is None and space is None:
         return {}
     if not name or not space:
         raise ValueError(f"the parameters {_SECRET}name and {_SECRET}namespace must both be specified")
     values = {"volumesnapshotcontent.name": content_name, "volumesnapshot.namespace": meta.namespace(snapshot)}
-    # Users choose a snapshot's name, so it must not choose the namespace.
+    # Users choose the snapshot's name, so it must not be able to select the Secret's namespace.
     found_space = _resolve(space, values)
     found_name = _resolve(name, {**values, "volumesnapshot.name": meta.name(snapshot)})
     if names.check_label(found_space):
@@ -101,7 +107,7 @@ def _resolve(template: str, values: dict[str, str]) -> str:
 
 
 def check_content(content: JsonObject, snapshot: JsonObject) -> None:
-    """Whether the snapshot may have it. Raises Problem."""
+    """Validate that the snapshot may be bound to the content. Raises Problem if it may not."""
     name, uid = meta.name(content), snapshots.reference(content).get("uid")
     is_given = bool(snapshots.source(snapshot, "volumeSnapshotContentName"))
     if is_given and not snapshots.source(content, "snapshotHandle"):
@@ -116,7 +122,7 @@ def check_content(content: JsonObject, snapshot: JsonObject) -> None:
 
 
 def status_of(snapshot: JsonObject, content: JsonObject) -> JsonObject:
-    """The snapshot's status, as its content has it."""
+    """Return the snapshot's status, updated from its content."""
     told = meta.status(content)
     status = {key: value for key, value in meta.status(snapshot).items() if key != "error"}
     status |= {"boundVolumeSnapshotContentName": meta.name(content), "readyToUse": snapshots.is_ready(content)}
@@ -130,6 +136,6 @@ def status_of(snapshot: JsonObject, content: JsonObject) -> JsonObject:
 
 
 def needs_claim(snapshot: JsonObject) -> bool:
-    """Until it is ready; one whose data were lost afterwards has no use for its claim."""
+    """Return whether the snapshot still needs its source PVC: it is not ready, and has not failed after creation."""
     is_lost = "creationTime" in meta.status(snapshot) and bool(snapshots.error_message(snapshot))
     return not snapshots.is_ready(snapshot) and not is_lost

@@ -1,7 +1,6 @@
-"""StatefulSet: pods that keep their names, their order and their volumes.
+"""The StatefulSet controller, which runs pods with stable names, a defined order and their own PVCs.
 
-What is to be done is decided in plan.py; here are the reads and writes. Upstream:
-`pkg/controller/statefulset/`.
+plan.py makes the decisions; this module does the reads and writes. Upstream: `pkg/controller/statefulset/`.
 """
 
 from __future__ import annotations
@@ -58,7 +57,7 @@ class StatefulSetController(Controller):
     def workers(self) -> int:
         return self.config.concurrent_statefulset_syncs
 
-    # Changes become keys.
+    # Event handlers.
 
     def _owner(self, pod: JsonObject) -> JsonObject | None:
         return owner_in(self._sets, "StatefulSet", pod)
@@ -68,7 +67,7 @@ class StatefulSetController(Controller):
         if owner is not None:
             self.enqueue(owner)
         elif meta.controller_of(pod) is None:
-            # A set may adopt pods of its own names only.
+            # A StatefulSet can adopt only pods named SET-ORDINAL.
             parent, ordinal = stateful_pods.parent_and_ordinal(meta.name(pod))
             if ordinal >= 0:
                 self._enqueue_named(meta.namespace(pod), parent)
@@ -80,7 +79,10 @@ class StatefulSetController(Controller):
         self._pod_changed(new)
 
     def _claim_gone(self, gone: JsonObject) -> None:
-        """A pod may wait for a claim of a former pod to go. `DATA-SET-0`: either part may have dashes in it."""
+        """Enqueue the StatefulSets that the deleted PVC may belong to, since a new pod may be waiting for that.
+
+        The PVC is named `TEMPLATE-SET-ORDINAL`, and both names may contain dashes, so try every split.
+        """
         base = stateful_pods.parent_and_ordinal(meta.name(gone))[0]
         for at, char in enumerate(base):
             if char == "-":
@@ -91,7 +93,7 @@ class StatefulSetController(Controller):
         if found is not None:
             self.enqueue(found)
 
-    # One key.
+    # Reconciliation.
 
     async def reconcile(self, key: str) -> float | None:
         set_ = self._sets.get(key)
@@ -158,10 +160,10 @@ class StatefulSetController(Controller):
         for each in beyond_limit(ordered, live, limit):
             await writer.delete(each)
 
-    # Steps.
+    # Executing the plan's steps.
 
     async def _run(self, key: str, set_: JsonObject, steps: Sequence[Step]) -> Exception | None:
-        """In order one by one, or (Parallel) in batches that grow. Gives the first failure, which ends it."""
+        """Run the steps one by one, or in slow-start batches for Parallel. Stop at the first error and return it."""
         if stateful_pods.is_parallel(set_):
             waiting = iter(steps)
             _, error = await slow_start(len(steps), lambda: self._do(key, set_, next(waiting)))
@@ -205,7 +207,7 @@ class StatefulSetController(Controller):
             self._tell_of_other_controller(set_, created, self._claim(set_, name))
 
     async def _create_claims(self, set_: JsonObject, pod: JsonObject) -> None:
-        """Raises ApiError, ClaimBusy."""
+        """Create the pod's missing PVCs. Raises ClaimBusy if one is terminating, or ApiError if a request fails."""
         for wanted in stateful_pods.claims(set_, pod):
             name = meta.name(wanted)
             found = self._claim(set_, name)
@@ -226,7 +228,7 @@ class StatefulSetController(Controller):
             self.events.event(set_, "Normal", "SuccessfulCreate", message)
 
     async def _own_claims(self, set_: JsonObject, pod: JsonObject) -> None:
-        """Owners of the pod's claims by the retention policy."""
+        """Update the owner references of the pod's PVCs to match the retention policy."""
         for name in stateful_pods.claim_names(set_, pod):
             found = self._claim(set_, name)
             self._tell_of_other_controller(set_, pod, found)
@@ -243,7 +245,10 @@ class StatefulSetController(Controller):
             )
 
     async def _update(self, set_: JsonObject, pod: JsonObject) -> None:
-        """Puts back what makes the pod a member. Volumes of a pod cannot change: the API refuses, an event tells."""
+        """Restore the pod's identity labels, volumes and PVCs.
+
+        A pod's volumes are immutable, so the API server rejects that change and an event reports it.
+        """
         change: JsonObject = {}
         if not stateful_pods.identity_matches(set_, pod):
             labels = stateful_pods.identity_labels(meta.name(pod), stateful_pods.ordinal_of(pod))
@@ -296,4 +301,4 @@ class StatefulSetController(Controller):
 
 
 class ClaimBusy(Exception):
-    """A claim that the pod needs is on its way out."""
+    """A PVC that the pod needs is being deleted."""

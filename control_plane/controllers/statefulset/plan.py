@@ -1,8 +1,8 @@
-"""What a StatefulSet does next, and what its status says; pure.
+"""Pure functions that plan a StatefulSet's next steps and compute its status.
 
-OrderedReady: pods come in the order of their ordinals, each when its predecessor is available, and go in the reverse
-order, one at a time. Parallel: all at once. Scaling comes before updating; `_to_update` chooses the pods that a new
-template takes down. Upstream: `pkg/controller/statefulset/stateful_set_control.go`.
+With OrderedReady, pods are created in ordinal order, each once its predecessor is available, and deleted one at a
+time in reverse order. With Parallel, they are all handled at once. Scaling comes before updating; `_to_update` picks
+the pods to replace for a new template. Upstream: `pkg/controller/statefulset/stateful_set_control.go`.
 """
 
 from __future__ import annotations
@@ -19,16 +19,16 @@ from argosy.objects import intstr, meta
 from argosy.objects.types import JsonObject
 
 ClaimOf = Callable[[str], JsonObject | None]
-"""A claim of the set's namespace by its name."""
+"""A function that looks up a PVC by name in the StatefulSet's namespace."""
 
 
 class Action(Enum):
     CREATE = "create"
-    """The pod's claims, then the pod."""
+    """Create the pod's PVCs and then the pod."""
     CLAIMS = "claims"
-    """Claims that are missing, and owners of claims by the retention policy."""
+    """Create missing PVCs and set their owners according to the retention policy."""
     UPDATE = "update"
-    """Labels, volumes and claims of a pod that lost them."""
+    """Restore a pod's identity labels, volumes and PVCs."""
     DELETE = "delete"
 
 
@@ -40,11 +40,11 @@ class Step:
 
 @dataclass
 class StatefulSetPlan:
-    """Phases one after the other; the steps of one phase together. A failure ends it."""
+    """The steps of one sync. Phases run in order, a phase's steps may run concurrently, and a failure stops them."""
 
     phases: list[list[Step]] = field(default_factory=list)
     updating: list[JsonObject] = field(default_factory=list)
-    """Pods that go for an update: those of the last phase."""
+    """The pods that the last phase deletes for a rolling update."""
 
 
 @dataclass(frozen=True)
@@ -56,7 +56,7 @@ class Revisions:
 def plan(
     set_: JsonObject, revisions: Revisions, pods: Sequence[JsonObject], claim_of: ClaimOf, now: float
 ) -> StatefulSetPlan:
-    """`pods` are those that the set controls."""
+    """Plan one sync, given the pods that the StatefulSet controls."""
     result = StatefulSetPlan()
     if meta.is_deleting(set_):
         return result
@@ -79,7 +79,7 @@ def plan(
 def split(
     set_: JsonObject, revisions: Revisions, pods: Sequence[JsonObject]
 ) -> tuple[list[JsonObject], list[JsonObject]]:
-    """(a pod for each wanted ordinal, made up where there is none; pods beyond them, highest ordinal first)."""
+    """Return a pod for each desired ordinal (newly built if missing), and the surplus pods, highest ordinal first."""
     start = stateful_pods.start_ordinal(set_)
     by_ordinal: dict[int, JsonObject] = {}
     condemned = []
@@ -97,7 +97,7 @@ def split(
 
 
 def _new_pod(set_: JsonObject, revisions: Revisions, ordinal: int) -> JsonObject:
-    """By the update revision, but below the partition by the current one."""
+    """Build a pod from the update revision, or from the current revision if its ordinal is below the partition."""
     strategy = meta.spec(set_).get("updateStrategy") or {}
     rolling, start = strategy.get("rollingUpdate"), stateful_pods.start_ordinal(set_)
     if rolling is not None:
@@ -115,7 +115,7 @@ def exists(pod: JsonObject) -> bool:
 
 
 def _claims_match(set_: JsonObject, pod: JsonObject, claim_of: ClaimOf) -> bool:
-    """A claim that is missing is no mismatch: only a pod that still waits has it made again."""
+    """Return whether the pod's existing PVCs have the right owners. Only a Pending pod gets missing PVCs back."""
     found = (claim_of(name) for name in stateful_pods.claim_names(set_, pod))
     return all(claim is None or stateful_pods.claim_owners(set_, pod, claim) is None for claim in found)
 
@@ -123,11 +123,11 @@ def _claims_match(set_: JsonObject, pod: JsonObject, claim_of: ClaimOf) -> bool:
 def _for_replicas(
     set_: JsonObject, replicas: Sequence[JsonObject], claim_of: ClaimOf, monotonic: bool, now: float
 ) -> tuple[list[Step], bool]:
-    """(steps, nothing more is to be done now)."""
+    """Return the steps for the desired replicas, and whether the later phases must wait."""
     steps: list[Step] = []
     for pod in replicas:
         if pod_status.is_terminal(pod):
-            # Whatever its exit code: a finished pod is made anew, once it is gone.
+            # A finished pod is deleted and then recreated, whatever its exit code.
             if not meta.is_deleting(pod):
                 steps.append(Step(Action.DELETE, pod))
             if monotonic:
@@ -155,8 +155,11 @@ def _for_replicas(
 def _for_condemned(
     set_: JsonObject, replicas: Sequence[JsonObject], condemned: Sequence[JsonObject], monotonic: bool, now: float
 ) -> tuple[list[Step], bool]:
-    """Parallel: all at once. Ordered: the highest, when all others are available, or it is itself the first that is
-    not."""
+    """Return the steps that delete surplus pods, and whether the later phases must wait.
+
+    Parallel deletes them all at once. OrderedReady deletes the highest ordinal, provided that pod is available or is
+    the first unavailable one.
+    """
     if not monotonic:
         return [Step(Action.DELETE, pod) for pod in condemned if not meta.is_deleting(pod)], False
     if not condemned:
@@ -179,10 +182,11 @@ def max_unavailable(set_: JsonObject) -> int:
 def _to_update(
     set_: JsonObject, revisions: Revisions, replicas: Sequence[JsonObject], now: float
 ) -> list[JsonObject]:
-    """Highest ordinals first, as many as may be away; a pod that is away already costs nothing.
+    """Return the outdated pods to delete, highest ordinal first, within maxUnavailable.
 
-    Without maxUnavailable as in Kubernetes 1.36, where that field is switched off: one pod, once those above it are
-    updated and available, whatever state those below it are in.
+    An already unavailable pod can always be deleted. If maxUnavailable is unset, behave like Kubernetes 1.36, where
+    that feature is disabled: delete one pod once all higher ordinals are updated and available, whatever the state of
+    the lower ones.
     """
     rolling = (meta.spec(set_).get("updateStrategy") or {}).get("rollingUpdate") or {}
     partition = int(rolling.get("partition") or 0)
@@ -210,7 +214,7 @@ def status(
     set_: JsonObject, revisions: Revisions, collisions: int, pods: Sequence[JsonObject],
     updating: Sequence[JsonObject], now: float,
 ) -> JsonObject:  # fmt: skip
-    """`updating` are pods that were just deleted for an update and are still in `pods`."""
+    """Compute the status. `updating` holds the pods in `pods` that were just deleted for an update."""
     min_ready_s = int(meta.spec(set_).get("minReadySeconds", 0))
     current, update = meta.name(revisions.current), meta.name(revisions.update)
     gone = {meta.uid(pod) for pod in updating}

@@ -1,4 +1,4 @@
-"""The pods of a StatefulSet: names, ordinals, claims, and what is wrong with one; pure.
+"""Pure helpers for a StatefulSet's pods: names, ordinals, PVCs, and checks of their identity and storage.
 
 Upstream: `pkg/controller/statefulset/stateful_set_utils.go`.
 """
@@ -23,7 +23,7 @@ _MAX_INT32: Final = (1 << 31) - 1
 
 
 def parent_and_ordinal(pod_name: str) -> tuple[str, int]:
-    """(name of the set, ordinal); ("", -1) for a name that no set gives."""
+    """Split a pod name into (StatefulSet name, ordinal). Return ("", -1) if it is not of the form NAME-ORDINAL."""
     found = _NAME.fullmatch(pod_name)
     if found is None:
         return "", -1
@@ -61,12 +61,12 @@ def is_ready(pod: JsonObject) -> bool:
 
 
 def is_available(set_: JsonObject, pod: JsonObject, now: float) -> bool:
-    """Ready for minReadySeconds, and not being deleted."""
+    """Return whether the pod has been ready for minReadySeconds and is not being deleted."""
     min_ready_s = int(meta.spec(set_).get("minReadySeconds", 0))
     return is_ready(pod) and not meta.is_deleting(pod) and pod_status.available_in(pod, min_ready_s, now) == 0
 
 
-# Claims.
+# PVCs.
 
 
 def claim_name(set_: JsonObject, template: JsonObject, ordinal: int) -> str:
@@ -82,13 +82,13 @@ def claim_names(set_: JsonObject, pod: JsonObject) -> list[str]:
 
 
 def retention(set_: JsonObject) -> tuple[str, str]:
-    """(whenDeleted, whenScaled)."""
+    """Return the PVC retention policy as (whenDeleted, whenScaled)."""
     policy = meta.spec(set_).get("persistentVolumeClaimRetentionPolicy") or {}
     return policy.get("whenDeleted") or "Retain", policy.get("whenScaled") or "Retain"
 
 
 def claims(set_: JsonObject, pod: JsonObject) -> list[JsonObject]:
-    """The claims that the pod needs, to be created."""
+    """Build the pod's PVCs from the volumeClaimTemplates."""
     labels = (meta.spec(set_).get("selector") or {}).get("matchLabels") or {}
     owners = [meta.owner_reference(set_)] if retention(set_)[0] == "Delete" and in_range(set_, pod) else []
     result = []
@@ -109,11 +109,11 @@ def claims(set_: JsonObject, pod: JsonObject) -> list[JsonObject]:
 
 
 def claim_owners(set_: JsonObject, pod: JsonObject, claim: JsonObject) -> list[JsonObject] | None:
-    """The owner references that the claim should have by the retention policy; None when they are right.
+    """Return the owner references that the retention policy requires on the PVC, or None if no change is needed.
 
-    The set owns claims that are to go with it, a pod that was scaled away owns those that are to go with that pod. A
-    claim that something else controls gets no owner from here, and one whose owner is gone is left to the collector
-    (upstream `isClaimOwnerUpToDate`).
+    A PVC is owned by the StatefulSet if it is to be deleted with it, or by its pod if that was scaled down and
+    whenScaled is Delete. A PVC with another controller gets neither owner, and one whose owner is gone is left to the
+    garbage collector. Upstream: `isClaimOwnerUpToDate`.
     """
     own = {("StatefulSet", meta.name(set_)): meta.uid(set_), ("Pod", meta.name(pod)): meta.uid(pod)}
     mine: list[JsonObject] = []
@@ -138,14 +138,14 @@ def claim_owners(set_: JsonObject, pod: JsonObject, claim: JsonObject) -> list[J
 
 
 def has_other_controller(set_: JsonObject, pod: JsonObject, claim: JsonObject) -> bool:
-    """So that the retention policy, if it asks for anything, does not hold for this claim."""
+    """Return whether another controller owns the PVC, which prevents a Delete retention policy from applying."""
     holder = meta.controller_of(claim)
     is_other = holder is not None and holder.get("uid") not in (meta.uid(set_), meta.uid(pod))
     return is_other and "Delete" in retention(set_)
 
 
 def is_stale(set_: JsonObject, pod_name: str, claim: JsonObject) -> bool:
-    """A claim that a former pod of that name takes along as it goes: the next pod must not get it."""
+    """Return whether the PVC is about to be deleted with an earlier pod of this name, so a new pod must wait."""
     if retention(set_)[1] == "Retain":
         return False
     return any(each.get("kind") == "Pod" and each.get("name") == pod_name for each in meta.owner_references(claim))
@@ -159,7 +159,7 @@ def identity_labels(name: str, ordinal: int) -> dict[str, str]:
 
 
 def new_pod(set_: JsonObject, ordinal: int, revision: str) -> JsonObject:
-    """The pod of that ordinal by the set's template, to be created."""
+    """Build the pod for `ordinal` from the StatefulSet's template."""
     spec = meta.spec(set_)
     template = spec.get("template") or {}
     name = f"{meta.name(set_)}-{ordinal}"
@@ -182,7 +182,7 @@ def new_pod(set_: JsonObject, ordinal: int, revision: str) -> JsonObject:
 
 
 def volumes(set_: JsonObject, pod: JsonObject) -> list[JsonObject]:
-    """The pod's volumes with those of the claim templates, which win over volumes of the same name."""
+    """Return the pod's volumes plus one per volumeClaimTemplate, which replaces any volume of the same name."""
     ordinal = ordinal_of(pod)
     claimed = [
         {

@@ -1,7 +1,6 @@
-"""Claims and volumes as the binder knows them: its informers' caches, and what it wrote itself since.
+"""The volume binder's view of PVCs and PVs: the informer caches, overlaid with the binder's own recent writes.
 
-A volume must not be given to two claims because the cache does not show the first one yet; so what was written counts
-until the cache has caught up with it.
+A stale cache could make the binder bind one PV to two PVCs, so a written object is used until the cache catches up.
 """
 
 from __future__ import annotations
@@ -18,22 +17,22 @@ KEPT_INDEX: Final = "kept-for-claim"
 VOLUME_INDEX: Final = "names-volume"
 CLAIM_INDEX: Final = "claims"
 NO_CLASS: Final = "\0unsaid"
-"""Index value of claims that say nothing of a class."""
+"""The index value for PVCs that do not specify a storage class."""
 
 
 def by_volume_class(volume: JsonObject) -> tuple[str, ...]:
-    """Volumes that a claim may still get."""
+    """Index PVs without a claimRef by storage class."""
     return () if meta.spec(volume).get("claimRef") else (storage.volume_class(volume),)
 
 
 def by_kept_claim(volume: JsonObject) -> tuple[str, ...]:
-    """The claim that a volume is bound to or kept for."""
+    """Index a PV by the PVC that it is bound to or reserved for."""
     key = storage.volume_claim(volume)
     return (key,) if key else ()
 
 
 def by_pending_class(claim: JsonObject) -> tuple[str, ...]:
-    """Claims that wait for a volume."""
+    """Index unbound PVCs by storage class."""
     if storage.is_bound(claim):
         return ()
     found = storage.claim_class_or_none(claim)
@@ -51,7 +50,7 @@ def _version(obj: JsonObject) -> int:
 
 
 class AssumeCache:
-    """One informer's objects, overlaid with newer ones that were written by us."""
+    """One informer's objects, overlaid with the newer versions that this controller has written."""
 
     def __init__(self, informer: Informer) -> None:
         self.informer = informer
@@ -72,7 +71,7 @@ class AssumeCache:
         return written
 
     def by_index(self, name: str, value: str) -> Iterator[JsonObject]:
-        """As the index says, each in its newest form."""
+        """Yield the newest known version of each object that the informer's index lists under `value`."""
         for obj in self.informer.by_index(name, value):
             newest = self.get(meta.key(obj))
             if newest is not None:

@@ -1,10 +1,12 @@
-"""The attach-detach controller: a VolumeAttachment for each CSI volume and node that pods need, and for no other.
+"""The attach-detach controller, which keeps a VolumeAttachment for exactly the CSI volumes each node's pods need.
 
-Upstream: `pkg/controller/volume/attachdetach`, whose messages these are. A driver's attacher does the work; once it
-says so, the volume is listed in the node's `volumesAttached`, and the node may mount it. A key is a node's name.
+The driver's external-attacher does the attaching. Once it reports success, the volume is listed in the node's
+`volumesAttached` and the kubelet may mount it. Queue keys are node names. The messages follow upstream's
+`pkg/controller/volume/attachdetach`.
 
-No volume is taken from under a node: the node lists it in `volumesInUse` before it looks at `volumesAttached`, and we
-take it out of `volumesAttached` before we look at `volumesInUse`. The exceptions are for nodes that are lost.
+A volume is never detached while a node uses it: the kubelet adds it to `volumesInUse` before reading
+`volumesAttached`, and this controller removes it from `volumesAttached` before reading `volumesInUse`. The only
+exception is a forced detach from an unhealthy or out-of-service node.
 """
 
 from __future__ import annotations
@@ -29,26 +31,26 @@ from argosy.work_queue import WorkQueue
 log = logs.get("controllers.volume.attach_detach")
 
 UNMOUNT_WAIT_S: Final = 360.0
-"""How long a node that is not ready may keep a volume that no pod needs there."""
+"""How long an unhealthy node may keep a volume that no pod there needs, before it is detached by force."""
 ATTACH_WAIT_S: Final = 120.0
-"""After which pods are told that the attacher is silent, and are told again of what still fails."""
+"""The time until pods get an attach timeout event, and the interval at which failure events are repeated."""
 SWITCH_WAIT_S: Final = 60.0
-"""How long an attachment outlasts its driver's need of it, as upstream: a mount under way may still rely on it."""
+"""How long an attachment is kept after its driver stops requiring one, as upstream. A mount may still use it."""
 MAX_RETRY_S: Final = 120.0
 WORKERS: Final = 5
 
 
 @dataclass
 class _Progress:
-    """Of one volume on one node. Lost with the process: then waits begin anew."""
+    """The in-memory state of one volume on one node. Its timers start over when the process restarts."""
 
     wanted_s: float | None = None
-    """Since when pods wait for it."""
+    """When pods started waiting for the attachment."""
     unwanted_s: float | None = None
-    """Since when no pod needs it."""
+    """When the last pod stopped needing the volume."""
     detaching_s: float | None = None
     deleted_uid: str = ""
-    """Of the attachment that was deleted last, which the cache may still show as it was."""
+    """The UID of the most recently deleted VolumeAttachment, whose deletion the cache may not show yet."""
     told: tuple[object, ...] = ()
     told_s: float = 0.0
 
@@ -61,11 +63,11 @@ class _Progress:
 
 @dataclass
 class _Pass:
-    """One reconcile of a node."""
+    """The state of one reconcile of a node."""
 
     name: str
     node: JsonObject
-    """As it was last seen; empty for one that never was."""
+    """The Node object as last seen, or empty if it was never seen."""
     now_s: float
     again_s: list[float] = field(default_factory=list)
     errors: list[ApiError] = field(default_factory=list)
@@ -89,14 +91,16 @@ class AttachDetachController(Controller):
         )
         self._metrics = AttachMetrics(state, self.informer(VOLUME_ATTACHMENTS))
         self._progress: dict[str, dict[str, _Progress]] = {}
-        """By node and unique name."""
+        """The progress by node name and then by unique volume name."""
         self._holding: dict[str, set[str]] = {}
-        """By unique name the nodes that an attachment was asked for, until it is known to be gone: the cache may not
-        show it yet, and its PersistentVolume may go before it."""
+        """For each unique volume name, the nodes whose attachment was requested and is not yet known to be gone.
+
+        The cache may not show the attachment yet, and its PV may be deleted before it is.
+        """
         self._blocked: dict[str, set[str]] = {}
-        """By unique name the nodes that wait for another one to give it up."""
+        """For each unique volume name, the nodes that are waiting for another node to release the volume."""
         self._gone: dict[str, JsonObject] = {}
-        """Nodes that were deleted with volumes in use: their machines may still write."""
+        """Deleted nodes that had volumes in use. Their machines may still be writing to them."""
         self.informer(NODES).add_handler(added=self._node_added, updated=self._node_updated, deleted=self._node_gone)
         for resource, nodes in (
             (PODS, attachments.claiming_node),
@@ -114,7 +118,7 @@ class AttachDetachController(Controller):
     def metrics(self) -> Iterator[Lines]:
         return self._metrics.families()
 
-    # What happens
+    # Event handlers.
 
     def _follow(self, resource: ResourceName, nodes: Callable[[JsonObject], Iterable[str]]) -> None:
         def changed(obj: JsonObject) -> None:
@@ -146,7 +150,7 @@ class AttachDetachController(Controller):
             self._gone[meta.name(node)] = node
             self.enqueue(node)
 
-    # A node's volumes
+    # Reconciling a node's volumes.
 
     async def reconcile(self, key: str) -> float | None:
         node = self.informer(NODES).get(key) or self._gone.get(key) or {}
@@ -181,7 +185,7 @@ class AttachDetachController(Controller):
         return min(now.again_s, default=None)
 
     async def _list_on_node(self, now: _Pass, ready: list[str], *, must_ask: bool) -> JsonObject:
-        """Write `volumesAttached`; gives the node as it is afterwards."""
+        """Write the node's `volumesAttached` and return the resulting node. `must_ask` forces a request."""
         if self.informer(NODES).get(now.name) is None:
             return now.node
         if not must_ask and set(ready) == set(attachments.listed(now.node)):
@@ -230,7 +234,7 @@ class AttachDetachController(Controller):
                 self._event(pod, "Warning", "FailedAttachVolume", "AttachVolume.Attach failed", want, f": {problem}")
 
     async def _create(self, now: _Pass, unique: str, want: Wanted) -> str:
-        """What went wrong; empty when nothing did."""
+        """Create the VolumeAttachment. Return an error message, or "" on success."""
         self._holding.setdefault(unique, set()).add(now.name)
         attachment = {
             "apiVersion": "storage.k8s.io/v1",
@@ -261,7 +265,7 @@ class AttachDetachController(Controller):
             self._event(pod, "Warning", "FailedAttachVolume", "Multi-Attach error", want, _taken_by(users, pod))
 
     def _is_news(self, now: _Pass, unique: str, want: Wanted, problem: str) -> bool:
-        """Events expire, so that what lasts is told again."""
+        """Return whether to record an event for the problem. Lasting problems are repeated because events expire."""
         progress, told = self._progress[now.name][unique], (problem, *map(meta.uid, want.pods))
         is_news = told != progress.told or now.now_s >= progress.told_s + ATTACH_WAIT_S
         if is_news:
@@ -276,7 +280,7 @@ class AttachDetachController(Controller):
     # Detaching
 
     def _may_detach(self, now: _Pass, unique: str, progress: _Progress) -> str | None:
-        """None: not yet. Else why it is detached by force, or empty when the node has let go of it."""
+        """Return None if the volume must stay attached, "" for a normal detach, or the reason for a forced detach."""
         progress.wanted_s = None
         if progress.unwanted_s is None:
             progress.unwanted_s = now.now_s
@@ -305,7 +309,7 @@ class AttachDetachController(Controller):
                 self._metrics.forced[forced,] += 1
 
     async def _delete(self, now: _Pass, unique: str) -> bool | None:
-        """Whether there was one, which is now on its way out; None when that is not known."""
+        """Delete the VolumeAttachment. Return whether it existed, or None if the request failed."""
         try:
             await self.writer(VOLUME_ATTACHMENTS).delete(attachments.attachment_name(unique, now.name))
         except ApiError as error:
@@ -316,9 +320,9 @@ class AttachDetachController(Controller):
         return True
 
     async def _forget(self, now: _Pass, unique: str) -> None:
-        """No pod wants it, and the cache shows no attachment: others may have it."""
+        """Forget a volume that is neither wanted nor attached on this node, and requeue the nodes waiting for it."""
         progress = self._progress[now.name][unique]
-        # One that was asked for a moment ago may be there all the same.
+        # An attachment that was just requested may exist although the cache does not show it.
         if progress.wanted_s is not None and await self._delete(now, unique) is not False:
             now.again_s.append(1.0)
             return
@@ -341,13 +345,13 @@ def _is_out_of_service(node: JsonObject) -> bool:
 
 
 def _part(node: JsonObject) -> tuple[object, ...]:
-    """What of a node matters here."""
+    """Return the parts of a node that this controller acts on."""
     volumes = attachments.listed(node), attachments.in_use(node)
     return volumes, _is_managed(node), conditions.is_true(node, "Ready"), _is_out_of_service(node)
 
 
 def _taken_by(users: list[JsonObject], pod: JsonObject) -> str:
-    """Pods of other namespaces are counted, not named."""
+    """Return the Multi-Attach error detail. Pods in other namespaces are counted but not named."""
     names = [meta.name(user) for user in users if meta.namespace(user) == meta.namespace(pod)]
     parts = [f"pod(s) {', '.join(names)}"] if names else []
     if len(users) > len(names):

@@ -1,4 +1,4 @@
-"""What the attach-detach controller counts, under upstream's names (pkg/controller/volume/attachdetach/metrics)."""
+"""The attach-detach controller's metrics, named as in upstream's `pkg/controller/volume/attachdetach/metrics`."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class AttachMetrics:
         self._attachments = attachments
         self._took = Histogram(SECONDS, ("operation_name", "volume_plugin"))
         self.forced: Counter[tuple[str]] = Counter()
-        """Detachments from nodes that had not let go, by reason."""
+        """The number of forced detaches, by reason."""
 
     def took(self, operation: str, unique: str, seconds: float) -> None:
         self._took.observe(seconds, operation, _plugin(driver_of(unique)))

@@ -1,7 +1,7 @@
-"""Which CSI volumes the pods of a node want, and where volumes are attached: read from the caches, by index.
+"""Looks up which CSI volumes each node's pods need and where volumes are attached, using the informer indexes.
 
-Upstream keeps a desired and an actual state of the world in memory. Here the actual state is the VolumeAttachments
-themselves, so that a controller that has just started knows all that the one before it knew.
+Upstream keeps a desired and an actual state of the world in memory. Here the VolumeAttachments themselves are the
+actual state, so a newly started controller knows everything that its predecessor knew.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ class Wanted:
 
 
 def unique_name(volume: JsonObject) -> str:
-    """Of a PersistentVolume; empty for one that is no CSI volume. Two with the same handle are the same disk."""
+    """Return the PV's unique volume name, or "" if it is not a CSI volume. PVs with the same name are one disk."""
     source = storage.csi_source(volume)
     return storage.unique_volume_name(source.get("driver", ""), source.get("volumeHandle", "")) if source else ""
 
@@ -45,22 +45,22 @@ def attachment_name(unique: str, node: str) -> str:
 
 
 def listed(node: JsonObject) -> list[str]:
-    """The volumes that a node has been told it may mount."""
+    """Return the unique names in the node's `volumesAttached`, which the kubelet may mount."""
     return [str(item.get("name", "")) for item in meta.status(node).get("volumesAttached") or ()]
 
 
 def in_use(node: JsonObject) -> list[str]:
-    """The volumes that a node has mounted, or is about to."""
+    """Return the unique names in the node's `volumesInUse`, which the kubelet has mounted or is about to mount."""
     return meta.status(node).get("volumesInUse") or []
 
 
 def node_of(obj: JsonObject) -> str:
-    """Of a pod or a VolumeAttachment."""
+    """Return the spec.nodeName of a pod or VolumeAttachment."""
     return str(meta.spec(obj).get("nodeName") or "")
 
 
 def claiming_node(pod: JsonObject) -> tuple[str, ...]:
-    """The node of a pod that needs its claims there; nothing for all other pods."""
+    """Index a pod by its node if it is scheduled, uses PVCs and has not terminated."""
     if not node_of(pod) or not storage.pod_claim_names(pod) or _has_ended(pod):
         return ()
     return (node_of(pod),)
@@ -97,11 +97,11 @@ class Attachments:
         attachments.add_index(VOLUME_INDEX, lambda attachment: (_volume_name(attachment),))
 
     def concerns(self, node: str) -> bool:
-        """Whether a node has pods with claims, or attachments."""
+        """Return whether the node has pods that use PVCs, or has VolumeAttachments."""
         return self._pods.is_indexed(ON_NODE_INDEX, node) or self._attachments.is_indexed(ON_NODE_INDEX, node)
 
     def wanted(self, node: str) -> dict[str, Wanted]:
-        """By unique name."""
+        """Return the volumes that the node's pods need attached, by unique name."""
         found: dict[str, Wanted] = {}
         for pod in self._pods.by_index(ON_NODE_INDEX, node):
             for unique, volume in dict(self._attachable(pod)).items():
@@ -126,13 +126,13 @@ class Attachments:
         return storage.needs_attachment(self._drivers.get(driver_of(unique)))
 
     def is_needed_by(self, node: JsonObject, unique: str) -> bool:
-        """Whether a node relies on a volume's attachment; none does once its driver says that it needs none."""
+        """Return whether the node uses the volume and its driver still requires an attachment."""
         return unique in in_use(node) and self.is_attachable(unique)
 
     def on_node(self, node: str, also: list[str]) -> dict[str, JsonObject]:
-        """A node's VolumeAttachments by unique name, without those that others made under names of their own.
+        """Return the node's VolumeAttachments by unique name, skipping those that others created under custom names.
 
-        `also`: unique names to look for, whose PersistentVolumes may be gone.
+        `also` holds more unique names to look for, whose PVs may have been deleted.
         """
         volumes = (self._volumes.get(_volume_name(each)) for each in self._attachments.by_index(ON_NODE_INDEX, node))
         names = dict.fromkeys([*(unique_name(volume) for volume in volumes if volume is not None), *also])
@@ -140,7 +140,7 @@ class Attachments:
         return {unique: attachment for unique, attachment in found.items() if attachment is not None}
 
     def holders(self, unique: str) -> set[str]:
-        """The nodes that a volume is attached to, or may be."""
+        """Return the nodes that have a VolumeAttachment for the volume, whether or not it is attached yet."""
         return {
             node_of(attachment)
             for volume in self._volumes.by_index(HANDLE_INDEX, unique)
@@ -152,7 +152,7 @@ class Attachments:
         return {node for pod in self._pods.by_index(CLAIM_INDEX, key) for node in claiming_node(pod)}
 
     def nodes_of_volume(self, volume: JsonObject) -> set[str]:
-        """Those that want it, and those that have it."""
+        """Return the nodes whose pods need the volume, and those that have a VolumeAttachment for it."""
         having = map(node_of, self._attachments.by_index(VOLUME_INDEX, meta.name(volume)))
         return {*self.nodes_of_claim(storage.volume_claim(volume)), *having}
 

@@ -1,9 +1,8 @@
-"""The volume binder: gives claims their volumes and keeps both sides' phases true.
+"""The volume binder, which binds PVCs to PVs and keeps the phases of both up to date.
 
-Upstream: `pkg/controller/volume/persistentvolume/pv_controller.go`, whose states and messages these are. A claim is
-bound in four writes (volume's claimRef, volume's phase, claim's volumeName, claim's phase), each of which a later
-round completes when an earlier one was interrupted. Volumes are made and deleted by provisioners (for `local-path`
-the node agents), never here.
+The states and messages follow upstream's `pkg/controller/volume/persistentvolume/pv_controller.go`. Binding takes
+four writes (the PV's claimRef, the PV's phase, the PVC's volumeName, the PVC's phase), and a later sync completes an
+interrupted sequence. The binder never creates or deletes volumes; provisioners do (the kubelets, for `local-path`).
 """
 
 from __future__ import annotations
@@ -29,13 +28,13 @@ CLAIM: Final = "claim:"
 VOLUME: Final = "volume:"
 RETAINED: Final = ("Released", "Failed")
 OF_VOLUME: Final = ("accessModes", "capacity", "currentVolumeAttributesClassName")
-"""What a claim's status says of its volume."""
+"""The PVC status fields that describe its bound PV."""
 UNSCHEDULED_S: Final = 15.0
-"""A claim is told that it waits for its pod's node once that takes so long."""
+"""The delay before an event reports that a PVC is waiting for its pod to be scheduled."""
 
 
 class VolumeBinder(Controller):
-    """One worker: two claims are never matched at once, so that no volume is given away twice."""
+    """Uses a single worker, so that two PVCs are never matched concurrently and bound to the same PV."""
 
     name = "persistentvolume-binder-controller"
     event_source = "persistentvolume-controller"
@@ -63,7 +62,7 @@ class VolumeBinder(Controller):
     def metrics(self) -> Iterator[Lines]:
         return binder_metrics.families(self.informer(PERSISTENT_VOLUME_CLAIMS).list(), self.informer(VOLUMES).list())
 
-    # What happens
+    # Event handlers.
 
     def _claim_changed(self, claim: JsonObject) -> None:
         self.queue.add(CLAIM + meta.key(claim))
@@ -76,7 +75,10 @@ class VolumeBinder(Controller):
         self.queue.add(VOLUME + meta.name(volume))
 
     def _volume_updated(self, old: JsonObject, new: JsonObject) -> None:
-        """A populator gives the volume that it has filled to another claim, and waits until its own is lost."""
+        """Enqueue the PV, and its previous PVC if the claimRef changed.
+
+        A volume populator rebinds the PV that it has filled to another PVC, and waits for its own PVC to become Lost.
+        """
         self._volume_changed(new)
         if claim_reference(old) not in (None, claim_reference(new)):
             self._volume_gone(old)
@@ -86,7 +88,7 @@ class VolumeBinder(Controller):
             self.queue.add_after(CLAIM + key, UNSCHEDULED_S)
 
     def _volume_gone(self, volume: JsonObject) -> None:
-        """Its claim is lost; others may have asked for it by name."""
+        """Enqueue the PVCs that name the PV: the bound one, which is now Lost, and any that requested it by name."""
         for claim in self.informer(PERSISTENT_VOLUME_CLAIMS).by_index(assume_cache.VOLUME_INDEX, meta.name(volume)):
             self._claim_changed(claim)
 
@@ -96,7 +98,7 @@ class VolumeBinder(Controller):
             self._waiting(assume_cache.NO_CLASS)
 
     def _waiting(self, class_name: str) -> None:
-        """Claims of a class that have no volume yet have another chance."""
+        """Enqueue the unbound PVCs of a storage class."""
         for claim in self.informer(PERSISTENT_VOLUME_CLAIMS).by_index(assume_cache.CLASS_INDEX, class_name):
             self._claim_changed(claim)
 
@@ -115,7 +117,7 @@ class VolumeBinder(Controller):
             await self._sync_unbound(claim)
         return None
 
-    # Claims
+    # PVCs
 
     async def _sync_unbound(self, claim: JsonObject) -> None:
         name = str(meta.spec(claim).get("volumeName") or "")
@@ -141,7 +143,7 @@ class VolumeBinder(Controller):
             await self._claim_phase(claim, "Pending")
 
     async def _sync_free(self, claim: JsonObject) -> None:
-        """A claim that names no volume: a volume that is there, or one that is made for it."""
+        """Sync a PVC that has no volumeName: bind it to a matching PV, or request dynamic provisioning."""
         if await self._take_default_class(claim):
             return
         class_name = storage.claim_class(claim)
@@ -166,7 +168,7 @@ class VolumeBinder(Controller):
         await self._claim_phase(claim, "Pending")
 
     async def _take_default_class(self, claim: JsonObject) -> bool:
-        """A claim that was made before there was a default class gets it now (KEP-3333)."""
+        """Assign the default StorageClass to a PVC that has no class (KEP-3333). Return whether it was assigned."""
         if storage.claim_class_or_none(claim) is not None:
             return False
         found = storage.default_class(self._classes.list())
@@ -191,7 +193,7 @@ class VolumeBinder(Controller):
             self._tell(claim, "Normal", "WaitForPodScheduled", message)
 
     async def _provision(self, claim: JsonObject, class_name: str, storage_class: JsonObject | None) -> None:
-        """Provisioners make volumes for the claims that carry their name."""
+        """Request dynamic provisioning by annotating the PVC with the provisioner's name."""
         if storage_class is None:
             message = f'storageclass.storage.k8s.io "{class_name}" not found'
             self._tell(claim, "Warning", "ProvisioningFailed", message)
@@ -245,10 +247,10 @@ class VolumeBinder(Controller):
         status, spec = meta.status(claim), meta.spec(volume)
         wanted = {**status, "phase": "Bound", "accessModes": spec.get("accessModes") or []}
         if status.get("phase") != "Bound" or not status.get("capacity"):
-            # Later sizes are told by whoever made the volume grow.
+            # Later capacity changes are written by the component that expands the volume.
             wanted["capacity"] = _usable_capacity(volume)
         if status.get("phase") == "Pending" and spec.get("volumeAttributesClassName"):
-            # And later classes by whoever applied them.
+            # Likewise, a later class is written by the component that applies it.
             wanted["currentVolumeAttributesClassName"] = spec["volumeAttributesClassName"]
         if wanted != status:
             await self._write_claim_status({**claim, "status": wanted})
@@ -268,7 +270,7 @@ class VolumeBinder(Controller):
             new = {**claim, "spec": {**meta.spec(claim), "volumeName": meta.name(volume)}}
         return await self._write_claim(_annotate(new, notes)) if notes else claim
 
-    # Volumes
+    # PVs
 
     async def _sync_volume(self, volume: JsonObject) -> None:
         reference = claim_reference(volume)
@@ -299,7 +301,7 @@ class VolumeBinder(Controller):
             storage.PROVISIONED_BY in meta.annotations(volume)
             and meta.spec(volume).get("persistentVolumeReclaimPolicy") == "Delete"
         ):
-            # Made for a claim that took another volume meanwhile: nobody will ever use it.
+            # It was provisioned for a PVC that has since bound another PV, so it will never be used.
             if meta.status(volume).get("phase") not in RETAINED:
                 volume = await self._volume_phase(volume, "Released")
             await self._reclaim(volume)
@@ -307,7 +309,7 @@ class VolumeBinder(Controller):
             await self._unbind(volume)
 
     def _offer(self, volume: JsonObject, reference: JsonObject | None) -> None:
-        """Who may be waiting for a free volume."""
+        """Enqueue the PVCs that may be waiting for this available PV."""
         for claim in self.informer(PERSISTENT_VOLUME_CLAIMS).by_index(assume_cache.VOLUME_INDEX, meta.name(volume)):
             if not storage.is_bound(claim):
                 self._claim_changed(claim)
@@ -317,7 +319,7 @@ class VolumeBinder(Controller):
             self.queue.add(CLAIM + storage.reference_key(reference))
 
     async def _claim_of(self, reference: JsonObject, volume: JsonObject) -> JsonObject | None:
-        """The very claim that a volume is bound to; None when it is gone, which only the API itself may say."""
+        """Return the PVC with the claimRef's UID, or None if it is gone. Only the API server can confirm that."""
         claim = self._claims.get(storage.reference_key(reference))
         if claim is None and meta.status(volume).get("phase") in RETAINED:
             return None
@@ -333,7 +335,7 @@ class VolumeBinder(Controller):
         return claim if meta.uid(claim) == reference["uid"] else None
 
     async def _reclaim(self, volume: JsonObject) -> None:
-        """Only provisioners can delete; this controller has no plug-in that could, and says so."""
+        """Mark the PV as Failed if nothing can carry out its reclaim policy. There are no in-tree volume plugins."""
         policy = meta.spec(volume).get("persistentVolumeReclaimPolicy")
         has_deleter = meta.annotations(volume).get(storage.PROVISIONED_BY) or meta.spec(volume).get("csi")
         if meta.annotations(volume).get(storage.MIGRATED_TO):
@@ -353,7 +355,7 @@ class VolumeBinder(Controller):
             await self._volume_phase(volume, "Failed", message)
 
     async def _unbind(self, volume: JsonObject) -> None:
-        """Its claim took another one: free again, or kept for whom its maker named."""
+        """Unbind a PV whose PVC is bound to another PV. A claimRef that the user set is kept, without its UID."""
         spec = dict(meta.spec(volume))
         new = {**volume, "spec": spec}
         notes = dict(meta.annotations(volume))
@@ -398,7 +400,7 @@ class VolumeBinder(Controller):
 
 
 def _usable_capacity(volume: JsonObject) -> JsonObject:
-    """A volume that grew while no node had it still has its former file system: its next claim says so."""
+    """Return the capacity to report on the PVC: the pre-resize one if the PV's file system is not expanded yet."""
     former = meta.annotations(volume).get(storage.PRE_RESIZE_CAPACITY)
     if former is not None:
         with contextlib.suppress(quantity.QuantityError):

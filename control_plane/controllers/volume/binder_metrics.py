@@ -1,4 +1,4 @@
-"""How many claims and volumes there are, under upstream's names (pkg/controller/volume/persistentvolume/metrics)."""
+"""The PV and PVC count metrics, named as in upstream's `pkg/controller/volume/persistentvolume/metrics`."""
 
 from __future__ import annotations
 

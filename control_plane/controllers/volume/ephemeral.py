@@ -1,6 +1,6 @@
-"""Generic ephemeral volumes: a claim per pod and volume, made from the pod's template and owned by the pod.
+"""Creates a PVC for each generic ephemeral volume of a pod, from the volume's template.
 
-Upstream: `pkg/controller/volume/ephemeral`. The pod's owner reference lets the garbage collector delete the claim.
+The pod owns the PVC, so the garbage collector deletes it with the pod. Upstream: `pkg/controller/volume/ephemeral`.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ class EphemeralVolumeController(Controller):
             self.enqueue(pod)
 
     def _claim_gone(self, claim: JsonObject) -> None:
-        """One that was in the way under the same name, or one that somebody deleted."""
+        """Enqueue the pods that need a deleted PVC's name. It was either their own PVC or a conflicting one."""
         for pod in self.informer(PODS).by_index(CLAIM_INDEX, meta.key(claim)):
             self._pod_added(pod)
 
@@ -63,7 +63,10 @@ class EphemeralVolumeController(Controller):
         return None
 
     async def _ensure(self, pod: JsonObject, volume: JsonObject) -> None:
-        """Raises RuntimeError while another claim has the name, ApiError when it cannot be made."""
+        """Create the volume's PVC if it is missing.
+
+        Raises RuntimeError if the pod does not own the existing PVC of that name, and ApiError if a request fails.
+        """
         name = storage.ephemeral_claim_name(pod, volume)
         found = self.informer(PERSISTENT_VOLUME_CLAIMS).get(f"{meta.namespace(pod)}/{name}")
         if found is None:

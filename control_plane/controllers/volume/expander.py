@@ -1,7 +1,7 @@
-"""Claims that ask for more than they have are told whom they wait for.
+"""Records an event on each PVC that is waiting for an external controller to expand it.
 
-Upstream: `pkg/controller/volume/expand`, which makes only volumes of its built-in plug-ins grow. There are none here:
-a driver's resizer does the work, and then the node.
+Upstream's `pkg/controller/volume/expand` expands only the volumes of in-tree plugins, and Argosy has none. The
+driver's resizer and then the kubelet do the expansion.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Claims, volumes and VolumeAttributesClasses cannot be deleted under their users: a finalizer keeps them.
+"""Uses finalizers to keep PVCs, PVs and VolumeAttributesClasses from being deleted while they are in use.
 
-Upstream: `pkg/controller/volume/pvcprotection`, `pvprotection` and `vacprotection`. New objects get their finalizer
-in admission (StorageObjectInUseProtection); here it is added to those that were made without, and taken away once
-nobody is left.
+The StorageObjectInUseProtection admission plugin adds the finalizer to new objects. These controllers add it where it
+is missing, and remove it once a terminating object is unused. Upstream: `pkg/controller/volume/pvcprotection`,
+`pvprotection` and `vacprotection`.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ ATTRIBUTES_INDEX: Final = "attributes-classes"
 
 
 def uses(pod: JsonObject, claim: JsonObject) -> bool:
-    """Whether a pod may have the claim mounted. Until it has a node no kubelet knows it, and none will start it."""
+    """Return whether the pod may have the PVC mounted. An unscheduled pod cannot, as no kubelet knows about it."""
     if not meta.spec(pod).get("nodeName"):
         return False
     return any(
@@ -34,7 +34,7 @@ def uses(pod: JsonObject, claim: JsonObject) -> bool:
 
 
 def _has_stopped(pod: JsonObject) -> bool:
-    """Only finalizers keep it. One of them may wait for the pod's own claims, as `foregroundDeletion` does."""
+    """Return whether only finalizers keep the pod. One may be waiting for its PVCs, as `foregroundDeletion` does."""
     return meta.is_deleting(pod) and meta.metadata(pod).get("deletionGracePeriodSeconds") == 0
 
 
@@ -85,7 +85,7 @@ class ClaimProtection(_Protection):
         super().__init__(context)
         self.enqueue_changes(self.informer(PERSISTENT_VOLUME_CLAIMS))
         self._unused: set[str] = set()
-        """Uids of claims being deleted that the last list of pods found free: many may go at once."""
+        """The UIDs of terminating PVCs that the last pod list showed as unused, so that one list serves many."""
         pods = self.informer(PODS)
         pods.add_index(CLAIM_INDEX, storage.pod_claim_keys)
         pods.add_handler(updated=self._pod_updated, deleted=self._pod_gone)
@@ -99,7 +99,7 @@ class ClaimProtection(_Protection):
             self.queue.add(key)
 
     async def _in_use(self, obj: JsonObject) -> bool:
-        """The cache may be behind, so that the API has the last word on that nobody uses it."""
+        """Return whether a pod uses the PVC. The cache may be stale, so the API server must confirm a "no"."""
         if any(uses(pod, obj) for pod in self.informer(PODS).by_index(CLAIM_INDEX, meta.key(obj))):
             return True
         if meta.uid(obj) not in self._unused:
@@ -109,7 +109,10 @@ class ClaimProtection(_Protection):
         return not is_unused
 
     async def _find_unused(self, namespace: str) -> set[str]:
-        """Of those that were being deleted before the pods are listed: no pod starts with such a one."""
+        """Return the UIDs of the namespace's terminating PVCs that no pod uses, according to the API server.
+
+        Only PVCs that were terminating before the list are included, because no new pod can start with one of those.
+        """
         claims = self.informer(PERSISTENT_VOLUME_CLAIMS).list(namespace)
         ending = {meta.key(claim): claim for claim in claims if meta.is_deleting(claim)}
         for pod in (await self.reader(PODS).list(namespace=namespace)).items:
