@@ -1,1 +1,1 @@
-"""Ingress: what the Ingress objects say, as the configuration of an nginx that this process keeps."""
+"""The ingress controller, which translates Ingress objects into the configuration of an nginx that it manages."""

@@ -1,4 +1,4 @@
-"""`python -m control_plane.ingress`: keeps an nginx by the cluster's Ingresses."""
+"""The entry point of the ingress controller: `python -m control_plane.ingress`."""
 
 from __future__ import annotations
 

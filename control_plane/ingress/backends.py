@@ -1,4 +1,4 @@
-"""The addresses behind a Service's port that requests are sent to. Pure."""
+"""Pure functions that resolve a Service port to the endpoint addresses that requests are sent to."""
 
 from __future__ import annotations
 
@@ -10,21 +10,24 @@ from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 SERVICE_INDEX: Final = "service"
-"""Of the informer of EndpointSlices."""
+"""The index of EndpointSlices by Service."""
 
 
 class BackendError(Exception):
-    """A backend that cannot be served; the message says why."""
+    """A backend cannot be served. The message explains why."""
 
 
 def addresses(service: JsonObject, slices: Sequence[JsonObject], port: JsonObject) -> tuple[str, ...]:
-    """`IP:PORT` of the ready endpoints; of the first port where `port` names none. Raises BackendError."""
+    """Return the `IP:PORT` of each ready endpoint of `port`, or of the first TCP port if `port` is empty.
+
+    Raises BackendError if the Service is of type ExternalName or has no such TCP port.
+    """
     if meta.spec(service).get("type") == "ExternalName":
         raise BackendError(f"service {meta.key(service)} is of type ExternalName, which is not supported")
     for item in meta.spec(service).get("ports") or ():
         by_name = port.get("name") and item.get("name") == port["name"]
         by_number = port.get("number") and item.get("port") == port["number"]
-        # One number may be there twice, as for HTTP/3.
+        # The same number may appear for both TCP and UDP, as with HTTP/3.
         if (by_name or by_number or not port) and item.get("protocol", "TCP") == "TCP":
             return ready_addresses(service, slices, str(item.get("name") or ""))
     raise BackendError(
@@ -35,10 +38,10 @@ def addresses(service: JsonObject, slices: Sequence[JsonObject], port: JsonObjec
 def ready_addresses(
     service: JsonObject, slices: Sequence[JsonObject], port_name: str, protocol: str = "TCP"
 ) -> tuple[str, ...]:
-    """Endpoints that get traffic; draining ones when there are no others.
+    """Return the addresses of the ready endpoints or, if there are none, of terminating ones that still serve.
 
-    Slices may be anybody's: host names and ports without a number are left out, for nginx would refuse them, and
-    with them the configuration of everybody. A pod of a Service with two IP families counts once, by the first.
+    Users can write EndpointSlices too, so skip FQDNs and ports without a number: nginx would reject the whole shared
+    configuration. A pod of a dual-stack Service is listed once, in the first IP family that has endpoints.
     """
     for family in meta.spec(service).get("ipFamilies") or ():
         if found := _ready([piece for piece in slices if piece.get("addressType") == family], port_name, protocol):

@@ -1,4 +1,4 @@
-"""The ingress process's flags."""
+"""The ingress controller's flags."""
 
 from __future__ import annotations
 

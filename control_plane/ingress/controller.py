@@ -1,8 +1,8 @@
-"""The ingress process: watches Ingresses and what they name, keeps nginx by them, tells their status.
+"""The ingress controller, which watches Ingresses and their dependencies, configures nginx and writes status.
 
-Each replica serves; the leader of them writes status and events. `deploy` makes the IngressClass that is ours, the
-default one. An Ingress in deletion is served until it is gone, as by ingress-nginx. With `--gateway-api` the same
-nginx also serves what `gateway.controller` adds.
+Every replica serves traffic, but only the leader writes status and events. `deploy` creates this controller's
+IngressClass and makes it the default. As in ingress-nginx, a terminating Ingress is served until it is gone. With
+`--gateway-api`, the same nginx also serves the configuration from `gateway.controller`.
 """
 
 from __future__ import annotations
@@ -39,11 +39,11 @@ GATHER_S: Final = 0.05
 RETRY_S: Final = 5.0
 CHECK_S: Final = 5.0
 CROWD: Final = 5
-"""Generations of nginx's workers at a time that nobody minds."""
+"""The number of generations of nginx workers that may coexist before reloads are slowed down."""
 
 
 class Ingress:
-    """`run` lasts until cancelled."""
+    """The ingress controller. `run` serves until it is cancelled."""
 
     def __init__(self, config: Config, host: Host, client: Client, nginx: Nginx) -> None:
         self._config = config
@@ -60,13 +60,13 @@ class Ingress:
         self._events = EventRecorder(client, host, "argosy-ingress")
         text = functools.partial(_text, config, nginx.folder, own_log(), resolvers())
         self._addition = NOTHING
-        """What nginx has of Gateways."""
+        """The Gateway API part of nginx's configuration."""
         self._refusals = Refusals(nginx, lambda found: text(found, self._addition), text)
         self._own_certificate = b""
         self._found = routes.Routes({}, {}, {})
-        """What is served."""
+        """The routes that are currently served."""
         self._refused: Mapping[str, tuple[str, ...]] = {}
-        """Complaints about those that nginx refuses, by `namespace/name`."""
+        """The warnings for Ingresses whose configuration nginx rejected, by `namespace/name`."""
         self._wake = asyncio.Event()
         self._status = asyncio.Event()
         self.reloads = 0
@@ -175,7 +175,7 @@ class Ingress:
 
     async def _tell_of_ingresses(self) -> None:
         last: dict[str, tuple[str, ...]] = {}
-        """By uid, what is wrong with each; an event tells of it once."""
+        """The problems already reported for each Ingress, by UID, so that each causes only one event."""
         self._status.set()
         while True:
             await self._status.wait()
@@ -191,7 +191,7 @@ class Ingress:
                         self._events.event(ingress, "Warning", "Rejected", text)
 
     async def _publish(self, ingress: JsonObject, *, served: bool) -> None:
-        """Our addresses into the status of what we serve; out of it, if they are ours, when it is not for us."""
+        """Publish our addresses in the status of an Ingress that we serve, or remove them if it is no longer ours."""
         shown = (meta.status(ingress).get("loadBalancer") or {}).get("ingress") or []
         wanted: list[JsonObject] | None = None
         if is_ours(ingress, self._classes.list()):
@@ -201,7 +201,7 @@ class Ingress:
         elif not shown or not has_our_status(ingress):
             return
         change = {
-            # What somebody else has written meanwhile is not ours to overwrite: the informer will tell.
+            # Do not overwrite a concurrent write. After a conflict, the informer triggers a retry.
             "metadata": {"resourceVersion": meta.resource_version(ingress)},
             "status": {"loadBalancer": {"ingress": wanted}},
         }
@@ -239,9 +239,9 @@ def _text(
 
 
 def _pause_s(config: Config, workers: int) -> float:
-    """Until the next reload: longer, the more workers of before there are.
+    """Return the delay before the next reload, which grows with the number of old workers still running.
 
-    A WebSocket keeps its worker for minutes, and an endpoint that comes and goes all the time would fill the memory
-    with them.
+    A WebSocket keeps its worker alive for minutes, so a flapping endpoint could otherwise fill the memory with old
+    workers.
     """
     return config.reload_period_s * max(1.0, workers / (config.workers * CROWD))

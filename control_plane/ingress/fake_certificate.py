@@ -1,4 +1,4 @@
-"""The certificate of hosts that are to have TLS and have none of their own. Imported when the first one comes."""
+"""Generates the fallback certificate for TLS hosts without their own. It is imported only when first needed."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from argosy import pki
 from argosy.host import Host
 
 NAME: Final = "Kubernetes Ingress Controller Fake Certificate"
-"""As ingress-nginx calls its own: people look for it when they ask why theirs does not serve."""
+"""The same name as in ingress-nginx, which users search for when their own certificate is not served."""
 
 
 def make(host: Host) -> bytes:
-    """A new one that no client trusts, with its key, PEM. It lasts as long as the process that has it."""
+    """Generate an untrusted certificate and return it with its key as PEM. It is used until the process ends."""
     made = pki.Authority.create("Argosy ingress", host).issue(
         NAME,
         organizations=("Acme Co",),

@@ -1,8 +1,8 @@
-"""Whose an Ingress is to serve, and whose status it has. Pure.
+"""Pure functions that decide whether this controller serves an Ingress, and whether it wrote its status.
 
-As ingress-nginx decides: `ingressClassName` names a class whose controller is ours, or else the older annotation says
-`nginx`, for which there need be no such class. An Ingress with neither was made before there was a default class: it
-belongs to that as if it had been made later, unless another controller serves it.
+As in ingress-nginx, an Ingress is ours if `ingressClassName` names a class with our controller, or else if the legacy
+annotation says `nginx`, even when no such class exists. An Ingress with neither was created before there was a
+default class. It is treated as having the default class, unless another controller already serves it.
 """
 
 from __future__ import annotations
@@ -16,12 +16,12 @@ from argosy.objects.types import JsonObject
 
 CONTROLLER: Final = "argosy.dev/ingress-nginx"
 ANNOTATED: Final = "nginx"
-"""What the annotation has to say; the value of ingress-nginx's `--ingress-class`."""
+"""The value that the legacy annotation must have. It corresponds to ingress-nginx's `--ingress-class`."""
 FIELD_MANAGER: Final = "argosy-ingress"
 
 
 def is_ours(ingress: JsonObject, classes: Iterable[JsonObject]) -> bool:
-    """`classes`: those of the cluster."""
+    """Return whether this controller serves the Ingress, given all the cluster's IngressClasses."""
     own = [item for item in classes if meta.spec(item).get("controller") == CONTROLLER]
     name = meta.spec(ingress).get("ingressClassName")
     if name is not None:
@@ -33,7 +33,7 @@ def is_ours(ingress: JsonObject, classes: Iterable[JsonObject]) -> bool:
 
 
 def has_our_status(ingress: JsonObject) -> bool:
-    """Whether we wrote its addresses, and nobody since: the list is one field, which its last writer manages."""
+    """Return whether this controller last wrote the Ingress's addresses, an atomic list owned by its last writer."""
     managers = [
         entry.get("manager")
         for entry in meta.metadata(ingress).get("managedFields") or ()

@@ -1,4 +1,4 @@
-"""nginx's configuration for routes: pure, and the same text for the same routes."""
+"""Renders the Ingress routes as nginx configuration. The same routes always produce the same text."""
 
 from __future__ import annotations
 
@@ -18,15 +18,15 @@ from argosy.control_plane.ingress.routes import Location, Routes, Server
 from argosy.ip_families import host_port
 
 KEPT_CONNECTIONS: Final = 64
-"""Idle ones to a Service's pods, of each worker."""
+"""The number of idle connections that each nginx worker keeps to a Service's pods."""
 HTTPS_PORT: Final = 443
 OWN_HTTP, OWN_HTTPS = "own_http", "own_https"
-"""Upstreams: this nginx, for servers of `auth-url` that it serves itself."""
+"""The upstreams that point at this nginx, for an `auth-url` on a host that it serves itself."""
 END: Final = r"\z"
-"""Of a text, in a regular expression; `$` would also be before a newline."""
+"""Matches the end of the string in a regular expression. `$` would also match before a newline."""
 
-# Bodies are kept where Debian's nginx has them, on disk: {folder} is often in memory.
-# No multi_accept: the worker that wakes first would take a whole burst of connections, and keep them all.
+# Request bodies are buffered in Debian's default location on disk, because {folder} is often in memory.
+# multi_accept stays off, because the first worker to wake would take a whole burst of connections and keep them.
 HEAD: Final = """\
 user www-data;
 worker_processes {workers};
@@ -77,31 +77,34 @@ http {{
 """
 SESSIONS: Final = "ssl_session_cache shared:tls:4m;"
 NO_SESSIONS: Final = "ssl_session_cache off; ssl_session_tickets off;"
-"""Where hosts ask for client certificates: a session of one host must not open another."""
+"""Used if any host requires client certificates, so that a TLS session of one host cannot be used for another."""
 
 TLS_PORT: Final = """\
   map $http_host $tls_port {{ default "{default}"; "~:(?!{http_port}$)(?<port_there>[0-9]+)$" ":$port_there"; }}"""
-"""Who names a port came by one of the machine's, and those take HTTP and TLS alike."""
+"""Picks the port for HTTPS redirects.
+
+A request with another port in its Host header came through a port published on the machine. Those accept both HTTP
+and TLS, so the redirect keeps that port.
+"""
 
 
 @dataclass(frozen=True)
 class Machine:
-    """Where nginx runs."""
+    """The address, ports and DNS servers of the machine that nginx runs on."""
 
     ip: str
     http_port: int
     https_port: int
     resolvers: tuple[str, ...] = ()
-    """Addresses of the DNS servers."""
+    """The addresses of the DNS servers."""
 
 
 @dataclass(frozen=True)
 class Addition:
-    """What nginx serves besides Ingresses, as its text."""
+    """Extra configuration for what nginx serves besides Ingresses: text before, inside and after the `http` block."""
 
     first: str = ""
     http: str = ""
-    """Within that block."""
     last: str = ""
 
 
@@ -122,10 +125,10 @@ def text(
     client_address: str = "",
     addition: Addition = NOTHING,
 ) -> str:
-    """`folder` is nginx's own; `ip` may be several, with commas. The first server of each port answers 404 to hosts
-    that nobody claims.
+    """Render the whole configuration. Each port's default server responds with 404 to unknown hosts.
 
-    With a `local_domain` each HOST is also served as HOST.LOCAL_DOMAIN, unless that is another's.
+    `folder` is nginx's working directory, and `ip` may be a comma-separated list. With `local_domain`, each HOST is
+    also served as HOST.LOCAL_DOMAIN unless that is a host of its own.
     """
     clients = any(server.clients for server in routes.servers.values())
     log = access_log if access_log == "off" else f"{access_log} ingress buffer=32k flush=1s"
@@ -168,7 +171,7 @@ def _upstream(name: str, addresses: Sequence[str], hashed: str = "") -> Iterator
 
 
 def _shared(routes: Routes, machine: Machine) -> Iterator[str]:
-    """Variables and upstreams of what routes have besides their Services, each once."""
+    """Yield the variables and extra upstreams for affinity, CORS, forwarded prefixes and external auth, each once."""
     locations = [location for server in routes.servers.values() for location in server.locations.values()]
     served = [location for location in locations if location.upstream]
     for sessions in {each.sessions.key: each.sessions for each in served if each.sessions}.values():
@@ -188,7 +191,7 @@ def _shared(routes: Routes, machine: Machine) -> Iterator[str]:
 
 
 def _names(server: Server, local_domain: str, routes: Routes) -> list[str]:
-    """How nginx knows a host."""
+    """Return the `server_name` values for a host, including its aliases and local domain names."""
     found = []
     for host in (server.host, *server.aliases):
         found.append(_name(host))
@@ -201,7 +204,7 @@ def _names(server: Server, local_domain: str, routes: Routes) -> list[str]:
 def _server(
     server: Server, names: Sequence[str], listen: Sequence[str], routes: Routes, machine: Machine, redirect: str = ""
 ) -> Iterator[str]:
-    """`redirect` is where plain HTTP is sent that should have been HTTPS; without it this is HTTPS."""
+    """Yield a server block. It serves plain HTTP if `redirect`, the HTTPS redirect target, is given, else HTTPS."""
     yield "  server {"
     yield from (f"    listen {each};" for each in listen)
     yield from (f"    server_name {name};" for name in names)
@@ -225,10 +228,10 @@ def _server(
 
 
 def _refusing(hosts: Sequence[tuple[str, Sequence[str]]], listen: Sequence[str]) -> Iterator[str]:
-    """Hosts, with their names, without a certificate: else a wildcard's or the default server would answer for them.
+    """Yield a server that rejects TLS for hosts without a certificate, which a wildcard or default would get.
 
-    One server for all of them, as each costs nginx a TLS context: a thousand took most of a reload's time. 421 is for
-    requests that come by a connection for another host.
+    One server covers them all, because each costs nginx a TLS context and a thousand would dominate the reload time.
+    The 421 is for requests that arrive on a connection established for another host.
     """
     if hosts:
         yield "  server {"
@@ -241,17 +244,17 @@ def _refusing(hosts: Sequence[tuple[str, Sequence[str]]], listen: Sequence[str])
 
 
 def _name(host: str) -> str:
-    """A wildcard stands for one label, where nginx's own would take several."""
+    """Return the `server_name` for a host. An Ingress wildcard matches one label, whereas nginx's matches several."""
     if host.startswith("*."):
         return f'"~^[^.]+{re.escape(host[1:])}$"'
     return host or "_"
 
 
 def _locations(server: Server) -> list[tuple[str, Location | None]]:
-    """Patterns as nginx has them; of two that are the same the first has the requests."""
+    """Return the nginx location patterns with their locations. If two patterns are equal, the first one wins."""
     found: dict[str, Location | None] = {}
     if server.expressions:
-        # nginx takes the first that fits, so the longest stands first.
+        # nginx uses the first expression that matches, so put the longest first.
         by_length = sorted(server.locations.values(), key=lambda each: -len(each.place.expression))
         for location in by_length:
             found.setdefault(_expression(location.place), location)
@@ -260,7 +263,7 @@ def _locations(server: Server) -> list[tuple[str, Location | None]]:
     for location in server.locations.values():
         place = location.place
         if place.exact and place.path.endswith("/") and place.path != "/":
-            # With `=` nginx would send the path without the slash to this one.
+            # With `=`, nginx would redirect the path without the trailing slash to this one.
             found.setdefault(f"~ {quote('^' + re.escape(place.path) + END)}", location)
         elif place.exact:
             found.setdefault(f"= {quote(place.path)}", location)
@@ -273,7 +276,7 @@ def _locations(server: Server) -> list[tuple[str, Location | None]]:
         elif place.loose:
             found.setdefault(quote(place.path), location)
         else:
-            # Whole path elements: the path itself, and what is below it.
+            # Match whole path segments: the path itself, and everything below it.
             found.setdefault(f"= {quote(place.path)}", location)
             found.setdefault(quote(place.path + "/"), location)
     found.setdefault("/", None)
@@ -326,7 +329,7 @@ def _location(
 def _asked(
     asks: ExternalAuth, location: Location, server: Server, routes: Routes, machine: Machine
 ) -> tuple[str, bool]:
-    """Where the server of `auth-url` is, and whether it is this nginx; empty: nobody can say."""
+    """Return the base URL of the `auth-url` server ("" if it cannot be resolved), and whether it is this nginx."""
     if location.asked:
         return f"{asks.scheme}://{location.asked}", False
     wildcard = f"*.{asks.host.partition('.')[2]}"

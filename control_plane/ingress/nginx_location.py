@@ -1,6 +1,6 @@
-"""What nginx does with the requests of one path: directives for a route. Pure.
+"""Renders the nginx directives that handle the requests for one Ingress path.
 
-Only what a route has otherwise than nginx_config.HEAD is written, so that a thousand plain ones are read quickly.
+Only settings that differ from nginx_config.HEAD are written, so that nginx loads a thousand plain routes quickly.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ HEADERS: Final = {
     "X-Request-ID": "$asked_id",
     "Proxy": '""',
 }
-"""What pods are told of a request. nginx has them for a route as a whole, or not at all."""
+"""The request headers sent to pods. A location that sets any header inherits none, and must repeat them all."""
 CLIENT_HEADERS: Final = {
     "ssl-client-verify": "$ssl_client_verify",
     "ssl-client-subject-dn": "$ssl_client_s_dn",
@@ -47,16 +47,16 @@ CLIENT_HEADERS: Final = {
 
 @dataclass(frozen=True)
 class Asking:
-    """Where nginx asks whether somebody is let in."""
+    """The names of the nginx locations that implement a route's external authentication."""
 
     path: str
-    """Of the location that asks; nobody comes there from outside."""
+    """The path of the internal location that sends the auth subrequest. Clients cannot reach it."""
     page: str
-    """The location that leads to the sign-in page; empty: there is none."""
+    """The location that redirects to the sign-in page, or "" if there is none."""
 
 
 def proxied(location: Location, server: Server, asking: Asking | None, *, tls: bool) -> Iterator[str]:
-    """For a route that leads to pods."""
+    """Yield the directives for a route that proxies to pods."""
     options, module = location.options, location.options.proxying.module
     yield f"set $proxy_upstream_name {'-'.join(location.service)};"
     if not options.logged:
@@ -91,7 +91,7 @@ def proxied(location: Location, server: Server, asking: Asking | None, *, tls: b
 
 
 def _other_headers(location: Location, server: Server, *, tls: bool) -> dict[str, str]:
-    """What pods are told otherwise than HEADERS."""
+    """Return the request headers that this route sets in addition to HEADERS, or instead of them."""
     options: Options = location.options
     headers: dict[str, str] = {}
     if options.host_header:
@@ -111,7 +111,7 @@ def _other_headers(location: Location, server: Server, *, tls: bool) -> dict[str
 
 
 def has_prefix(location: Location) -> bool:
-    """As ingress-nginx: pods are told of what was cut off only where something was."""
+    """Return whether to send X-Forwarded-Prefix. As in ingress-nginx, that requires a rewrite."""
     return bool(location.options.prefix_header and location.rewrite[0])
 
 
@@ -120,13 +120,13 @@ def prefix_key(location: Location) -> str:
 
 
 def prefix_map(location: Location) -> str:
-    """The prefix with the groups of the path; asked for before the path is rewritten."""
+    """Return the map that fills the path's capture groups into the prefix. It must be read before the rewrite."""
     pattern, value = quote(f"~{location.rewrite[0]}"), quote(location.options.prefix_header)
     return f'  map $uri $prefix_{prefix_key(location)} {{ default ""; {pattern} {value}; }}'
 
 
 def _asking(asks: ExternalAuth, asking: Asking, headers: dict[str, str], answers: list[str]) -> Iterator[str]:
-    """Adds to the headers for the pods, and to those of the answer."""
+    """Yield the auth_request directives, and add to the request `headers` and the response directives `answers`."""
     yield f"if ($http_{LOOP_HEADER.lower().replace('-', '_')}) {{ return 508; }}"
     yield f"auth_request {asking.path};"
     yield "auth_request_set $auth_cookie $upstream_http_set_cookie;"
@@ -139,7 +139,10 @@ def _asking(asks: ExternalAuth, asking: Asking, headers: dict[str, str], answers
 
 
 def asking_locations(asks: ExternalAuth, asking: Asking, target: str, host: str, *, loop: bool) -> Iterator[str]:
-    """`target` is where the server is, `host` what it is called; `loop`: it is this nginx."""
+    """Yield the locations for the auth subrequest and the sign-in redirect.
+
+    `target` is the auth server's base URL and `host` its hostname. `loop` means that the server is this nginx.
+    """
     headers = {
         "Host": host,
         "Content-Length": '""',

@@ -25,7 +25,7 @@ def version() -> tuple[int, ...]:
 
 
 def stream() -> str | None:
-    """The file to load for TLS, TCP and UDP; empty: it is built in. None: there is no such module, or no nginx."""
+    """Return the stream module's file (for TLS, TCP and UDP), "" if it is built in, or None if it is unavailable."""
     built = _build()
     if "--with-stream" in built.split():
         return ""

@@ -1,7 +1,7 @@
-"""The nginx that serves: started as a child that ends with this process, and reloaded when its configuration changes.
+"""Runs nginx as a child process that ends with this one, and reloads it when its configuration changes.
 
-A configuration takes effect only when `nginx -t` accepts it; until then the one before is served. A reload drops no
-request: old workers finish what they have.
+A configuration takes effect only if `nginx -t` accepts it; otherwise the previous one stays. A reload drops no
+requests, because the old workers finish theirs.
 """
 
 from __future__ import annotations
@@ -31,23 +31,26 @@ TEST_S: Final = 30.0
 STOP_S: Final = 5.0
 SHOWN_CHARS: Final = 500
 USER: Final = "www-data"
-"""Whom its workers run as."""
+"""The user that nginx's workers run as."""
 FILES: Final = 65536
-"""Connections and files that each of its workers may have open, where the machine allows as many."""
+"""The limit on open files and connections for each worker, if the hard limit allows it."""
 _REASON: Final = re.compile(r"\[emerg\] (?:\d+#\d+: )?(.+?)(?: in \S+:\d+)?$", re.MULTILINE)
-"""Without the place: people who read it have no such file, and its lines move."""
+"""Extracts nginx's error without the file and line, which users cannot see and which keep changing."""
 
 
 class NginxError(Exception):
-    """nginx refuses a configuration or does not run; the message says why."""
+    """nginx rejected a configuration or cannot be run. The message explains why."""
 
 
 class RefusedError(NginxError):
-    """`nginx -t` does not accept a configuration; the message is nginx's own."""
+    """`nginx -t` rejected a configuration. The message is nginx's own."""
 
 
 class Nginx:
-    """`folder` is its own: configuration, certificates, pid. nginx runs in it, as its workers may not look for it."""
+    """Manages one nginx and its directory `folder`, which holds the configuration, certificates and PID file.
+
+    It is also nginx's working directory, because the workers may lack permission to reach it by its absolute path.
+    """
 
     def __init__(self, folder: str) -> None:
         self.folder = folder
@@ -71,18 +74,21 @@ class Nginx:
 
     @property
     def workers(self) -> int:
-        """Those of now, and those of before that still have connections to finish."""
+        """The number of worker processes, including old ones that are still draining connections."""
         if self._process is None:
             return 0
         pid = self._process.pid
         return len((_read(f"/proc/{pid}/task/{pid}/children") or b"").split())
 
     def stream_module(self) -> str | None:
-        """The file to load for TLS, TCP and UDP; empty: it is built in. None: this nginx has none."""
+        """Return the stream module's file (for TLS, TCP and UDP), "" if it is built in, or None if unavailable."""
         return nginx_modules.stream()
 
     async def apply(self, text: str) -> bool:
-        """Serve by this configuration; whether anything changed. Raises RefusedError, NginxError."""
+        """Start or reload nginx with this configuration, and return whether anything changed.
+
+        Raises RefusedError if nginx rejects the configuration, and NginxError if nginx cannot be run.
+        """
         if text == self._applied and self.alive:
             return False
         if why := await self.refusal(text):
@@ -93,13 +99,13 @@ class Nginx:
             self._process.send_signal(signal.SIGHUP)
         else:
             self._start()
-        # nginx may still be reading the one before.
+        # Keep the previous configuration's files too, because nginx may still be reading them.
         await asyncio.to_thread(self._sweep, self._applied, text)
         self._applied = text
         return True
 
     async def refusal(self, text: str) -> str:
-        """Why nginx does not accept this configuration; empty: it does. Raises NginxError when it cannot be asked."""
+        """Return nginx's error for this configuration, or "" if valid. Raises NginxError if `nginx -t` cannot run."""
         return await asyncio.to_thread(self._refusal, text)
 
     def _refusal(self, text: str) -> str:
@@ -124,12 +130,12 @@ class Nginx:
             return ""
         reason = _REASON.search(done.stderr)
         if done.returncode < 0 or reason is None:
-            # Killed, or no word about the configuration: that says nothing about anybody's Ingress.
+            # nginx was killed or reported no configuration error, so no Ingress is to blame.
             raise NginxError(f"nginx -t ended with {done.returncode}: {done.stderr.strip()[:SHOWN_CHARS]}")
         return reason[1][:SHOWN_CHARS]
 
     def _start(self) -> None:
-        """From the main thread: the kernel sends the signal when the thread that started it ends."""
+        """Start nginx. Call this from the main thread: the parent-death signal fires when that thread ends."""
         _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (min(FILES, most), most))
         command = ["setpriv", "--pdeathsig", "TERM", "nginx", "-p", ".", "-c", os.path.basename(self.config_file)]
@@ -141,7 +147,7 @@ class Nginx:
             raise NginxError(f"nginx cannot be started: {error}") from None
 
     async def stop(self) -> None:
-        """Let it finish what it has for a moment."""
+        """Shut nginx down gracefully, and terminate it if that takes longer than STOP_S."""
         process = self._process
         if process is None or process.poll() is not None:
             return
@@ -154,7 +160,7 @@ class Nginx:
     # ---- files of Secrets
 
     async def keep_files(self, wanted: Mapping[SecretFile, bytes]) -> dict[SecretFile, str]:
-        """Gives those that are what they should be, with their paths."""
+        """Write the files and return the paths of those whose content is valid."""
         return await asyncio.to_thread(self._keep, wanted)
 
     def _keep(self, wanted: Mapping[SecretFile, bytes]) -> dict[SecretFile, str]:
@@ -164,7 +170,7 @@ class Nginx:
             if not content:
                 continue
             by_workers = want.kind in READ_BY_WORKERS
-            # What changes is a new file, so that the configuration changes with it.
+            # Name the file after its content, so that new content also changes the configuration.
             name = f"{hashlib.sha256(content).hexdigest()}.{want.kind}"
             path = f"{self._worker_folder() if by_workers else self._tls}/{name}"
             if _read(path) != content:
@@ -187,7 +193,7 @@ class Nginx:
         return self._passwords
 
     def _sweep(self, *served: str) -> None:
-        """Remove the files that none of these configurations names."""
+        """Remove the files that none of these configurations refers to."""
         for folder in (self._tls, self._passwords):
             with contextlib.suppress(FileNotFoundError):
                 for name in os.listdir(folder):
@@ -199,7 +205,7 @@ class Nginx:
 
 
 def own_log() -> str:
-    """Where nginx can write what this process would: into the same log. `off` where that is none it could open."""
+    """Return the path at which nginx can write to this process's log, or `off` if it cannot be opened."""
     try:
         os.close(os.open(STDERR, os.O_WRONLY | os.O_APPEND))
     except OSError:
@@ -208,7 +214,7 @@ def own_log() -> str:
 
 
 def resolvers(file: str = "/etc/resolv.conf") -> list[str]:
-    """The machine's DNS servers, as nginx writes addresses; those of one link only are nothing for it."""
+    """Return the machine's DNS servers in nginx syntax, skipping addresses with a zone ID, which it cannot use."""
     found = []
     for words in map(str.split, (_read(file) or b"").decode(errors="replace").splitlines()):
         if len(words) > 1 and words[0] == "nameserver" and "%" not in words[1]:
@@ -225,7 +231,7 @@ def _read(path: str) -> bytes | None:
 
 
 def _usable(kind: str, path: str) -> bool:
-    """Whether a TLS server can be made with it: a certificate and its own key, or authorities."""
+    """Return whether the file holds valid CA certificates or, for other kinds, a certificate with its key."""
     try:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         if kind == AUTHORITY:

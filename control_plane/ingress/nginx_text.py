@@ -1,4 +1,4 @@
-"""Text of users with variables in it: only those that are known stay variables, everything else is text. Pure."""
+"""Pure helpers that put user text into nginx's configuration safely, allowing only known variables in it."""
 
 from __future__ import annotations
 
@@ -10,20 +10,20 @@ REQUEST: Final = {
     name: "$" + name
     for name in ("host", "http_host", "scheme", "request_uri", "escaped_request_uri", "request_method", "remote_addr")
 }
-"""What auth-url and auth-signin may say of a request, by ingress-nginx's names."""
+"""The request variables that auth-url and auth-signin may use, under ingress-nginx's names."""
 DOLLAR: Final = "dollar"
-"""A variable for the one character that nginx has no escape for. Who uses `literal` defines it."""
+"""The name of a variable that holds "$", which nginx cannot escape. Users of `literal` must define it."""
 MAX_WORD_BYTES: Final = 3900
-"""nginx reads words of up to 4096; the rest is for what stands around a user's text."""
+"""The limit for user text. nginx reads tokens of up to 4096 bytes, and the rest is left for surrounding text."""
 _VARIABLE: Final = re.compile(r"\$(?:\{(\w+)\}|(\w+))|(\$)", re.ASCII)
 
 
 class TemplateError(Exception):
-    """The message says what is wrong."""
+    """A text uses a variable that is not allowed. The message names it."""
 
 
 def fill(text: str, variables: Mapping[str, str]) -> str:
-    """With what `variables` has for each name in it. Raises TemplateError."""
+    """Replace each `$name` or `${name}` with its value in `variables`. Raises TemplateError for an unknown name."""
 
     def replace(found: re.Match[str]) -> str:
         name = found[1] or found[2] or ""
@@ -35,11 +35,11 @@ def fill(text: str, variables: Mapping[str, str]) -> str:
 
 
 def literal(text: str) -> str:
-    """For where nginx reads variables: it finds none of the text's."""
+    """Escape every "$" so that nginx expands no variables in the text."""
     return text.replace("$", f"${{{DOLLAR}}}")
 
 
 def quote(value: str) -> str:
-    """A word of nginx's configuration."""
+    """Return the value as one quoted token of nginx's configuration."""
     escaped = value.replace("\\", "\\\\").replace('"', '\\"')
     return f'"{escaped}"'

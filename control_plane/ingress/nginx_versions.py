@@ -17,14 +17,14 @@ OLDEST: Final = (1, 18, 0)
 
 @dataclass(frozen=True)
 class Substitute:
-    """What an older nginx gets in place of a directive."""
+    """A replacement for a directive that older nginx versions lack."""
 
     since: Version
     pattern: str
     """Matches the directive only where we write it, never inside a user's quoted value."""
     replacement: str
     effect: str
-    """What users notice."""
+    """The difference in behaviour that users notice."""
 
 
 SUBSTITUTES: Final = (

@@ -1,6 +1,6 @@
-"""Paths that are regular expressions, and which of them nginx can be given. Pure.
+"""Pure functions that recognize regular expression paths and decide which are safe to pass to nginx.
 
-nginx refuses a whole configuration for one bad expression, so only what both Python and PCRE understand gets there.
+One bad expression makes nginx reject the whole configuration, so only syntax common to Python and PCRE is allowed.
 """
 
 from __future__ import annotations
@@ -15,19 +15,19 @@ MAX_REPEATS: Final = 1000
 _SPECIAL: Final = re.compile(r"[()\[\]*+?|^$\\{}]")
 _GROUP: Final = re.compile(r"\([^()\[\]\\]*\)")
 _LITERAL: Final = re.compile(r"/(?:[\w~@:,;=&!'/-](?![*?{])){0,900}", re.ASCII)
-"""How an expression begins, as long as it stands for itself: `b` of `/ab*` may be left out."""
+"""Matches an expression's literal prefix. The `b` of `/ab*` is not part of it, because it is optional."""
 _FOREIGN: Final = re.compile(r"\(\?(?![:=!])|\\[^\W\d_dDwWsSbB]|\\0|\[\[:|[*+?}]\+|\{,")
-"""What PCRE and Python read differently, or what would name a variable of nginx."""
+"""Matches syntax that PCRE and Python read differently, or that would define an nginx variable."""
 
 
 def is_expression(path: str) -> bool:
-    """Whether a path can only be meant as a regular expression."""
+    """Return whether the path has special characters, and so must be meant as a regular expression."""
     return _SPECIAL.search(path) is not None
 
 
 @functools.lru_cache(4096)
 def is_valid(text: str) -> bool:
-    """Whether nginx can be given it as an expression."""
+    """Return whether the text is a regular expression that is safe to pass to nginx."""
     if len(text) > MAX_CHARS or not text.isascii() or not text.isprintable() or _FOREIGN.search(text):
         return False
     if any(int(number) > MAX_REPEATS for number in re.findall(r"[{,]([0-9]+)(?=[,}])", text)):
@@ -43,12 +43,12 @@ def is_valid(text: str) -> bool:
 
 @functools.lru_cache(4096)
 def groups(text: str) -> int:
-    """How many groups of a valid expression capture something."""
+    """Return the number of capture groups in a valid expression."""
     return re.compile(text).groups
 
 
 def literal_start(expression: str) -> str:
-    """What every path that it matches begins with, or less of that."""
+    """Return a prefix that every matching path starts with. It may not be the longest such prefix."""
     rest, before = expression, ""
     while rest != before:
         rest, before = _GROUP.sub("", rest), rest

@@ -1,8 +1,8 @@
-"""What a path of a rule means to nginx: which requests it takes, and how they are rewritten. Pure.
+"""Pure functions that translate an Ingress path into the requests that it matches and how they are rewritten.
 
-A host's paths are plain text, as the Ingress API has them, until one of its Ingresses has regular expressions. From
-then on all of them are expressions, whoever's they are, which ignore case and of which the longest has a request
-first: so does ingress-nginx.
+A host's paths are literal, as the Ingress API defines them, unless one of its Ingresses uses regular expressions.
+Then, as in ingress-nginx, the paths of all the host's Ingresses become case-insensitive expressions, and the longest
+is tried first.
 """
 
 from __future__ import annotations
@@ -18,30 +18,30 @@ from argosy.control_plane.ingress.annotations.reader import REWRITE
 from argosy.objects.types import JsonObject
 
 REST: Final = "(/|$)(.*)"
-"""What a path often ends with to have its rest as `$2`. It needs no expression: it is a prefix."""
+"""A common path suffix that captures the rest as `$2`. Such a path is treated as a prefix, not an expression."""
 MAX_PATH_BYTES: Final = 900
-"""A word of nginx's configuration has room for 4096, and escaping may make four of one."""
+"""An nginx token is limited to 4096 bytes, and escaping can turn one byte into four."""
 _GROUPS: Final = re.compile(r"\$([1-9])")
 
 
 class PathError(Exception):
-    """The path cannot be served; the message says why."""
+    """The path cannot be served. The message explains why."""
 
 
 @dataclass(frozen=True)
 class PathMatch:
-    """What requests a path takes."""
+    """The requests that an Ingress path matches."""
 
     path: str
-    """Decoded. That of a prefix has no slash at its end, but for `/` itself."""
+    """The decoded path. A prefix has no trailing slash, except for `/` itself."""
     exact: bool = False
     loose: bool = False
-    """It also takes what goes on after the path without a slash, as `/ab` does after `/a`."""
+    """Whether it is a plain string prefix, so that `/a` also matches `/ab`."""
     expression: str = ""
-    """In place of all that, where the host's paths are expressions."""
+    """The regular expression that replaces the other fields if the host's paths are expressions."""
 
     def key(self, *, by_expression: bool) -> tuple[object, ...]:
-        """The same for two paths that take the same requests."""
+        """Return a key that is equal for paths that match the same requests."""
         if by_expression:
             return self.expression, self.exact and self.path == "/"
         return self.path, self.exact, self.loose
@@ -51,7 +51,7 @@ ROOT: Final = PathMatch("/", expression="/")
 
 
 def place(item: JsonObject, options: Options) -> PathMatch:
-    """Raises PathError."""
+    """Return the match for an Ingress path. Raises PathError if the path cannot be served."""
     text, kind = _text(item), item.get("pathType")
     exact = kind == "Exact"
     plain = text.removesuffix(REST) if not exact else text
@@ -67,7 +67,7 @@ def place(item: JsonObject, options: Options) -> PathMatch:
 
 
 def refusing_place(item: JsonObject) -> PathMatch:
-    """All that a path may mean, also where we could not serve it: else a `/` of others would."""
+    """Return a match for everything a refused path could mean, so that another Ingress's `/` does not serve it."""
     text, exact = _text(item), item.get("pathType") == "Exact"
     plain = text if exact else text.removesuffix(REST)
     path = None if path_expressions.is_expression(plain) else _decode(plain)
@@ -79,13 +79,16 @@ def refusing_place(item: JsonObject) -> PathMatch:
 
 
 def needs_expressions(item: JsonObject, options: Options) -> bool:
-    """Whether this path makes all of its host's expressions."""
+    """Return whether this path turns all paths of its host into regular expressions."""
     text = _text(item)
     return options.expressions or bool(options.rewrite and path_expressions.is_expression(text.removesuffix(REST)))
 
 
 def rewrite(item: JsonObject, options: Options, place: PathMatch, *, by_expression: bool) -> tuple[str, str]:
-    """An expression and what is put in its place; empty: nothing is. Raises PathError."""
+    """Return the rewrite's (pattern, replacement), or empty strings if there is none.
+
+    Raises PathError if the rewrite target is invalid or uses a capture group that the path lacks.
+    """
     target = options.rewrite
     if target is None:
         raise PathError("")
@@ -112,7 +115,7 @@ def _text(item: JsonObject) -> str:
 
 
 def _decode(path: str) -> str | None:
-    """As nginx compares it. None: it cannot be written."""
+    """Return the percent-decoded path that nginx compares, or None if it cannot go into the configuration."""
     try:
         text = unquote(path, errors="strict")
     except UnicodeDecodeError:

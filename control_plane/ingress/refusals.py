@@ -1,7 +1,7 @@
-"""What becomes of Ingresses that nginx refuses: they are left out, and all others are served.
+"""Isolates the Ingresses that nginx rejects, so that all the others are still served.
 
-nginx takes a configuration whole or not at all, so without this one Ingress that our own checks did not foresee would
-keep everybody's changes from taking effect. The controller gives its Ingresses to `Refusals.apply`.
+nginx accepts or rejects a configuration as a whole. Without this, one bad Ingress that passed our validation would
+block every other change. The controller applies its Ingresses through `Refusals.apply`.
 """
 
 from __future__ import annotations
@@ -20,42 +20,43 @@ log = logs.get("ingress.refusals")
 
 Build = Callable[[Sequence[JsonObject]], Routes]
 Check = Callable[[Sequence[JsonObject]], Awaitable[str]]
-"""Why nginx refuses these Ingresses together; empty: it does not."""
+"""A function that returns nginx's error for these Ingresses together, or "" if it accepts them."""
 
 
 @dataclass(frozen=True)
 class _Refusal:
     ingress: str
-    """`namespace/name`."""
+    """The `namespace/name` of the Ingress."""
     why: str
     own_text: str
-    """The configuration of this Ingress alone. While that is the same, so is nginx's answer."""
+    """The configuration of this Ingress alone. While it is unchanged, nginx would still reject it."""
 
 
 class Refusals:
-    """Remembers which Ingresses are refused, and what was served of them before."""
+    """Tracks which Ingresses nginx rejects, and the last version of each that it accepted."""
 
     def __init__(
         self, nginx: Nginx, text: Callable[[Routes], str], own_text: Callable[[Routes], str] | None = None
     ) -> None:
-        """`text` writes nginx's configuration; `own_text` the same without what else nginx serves."""
+        """`text` renders nginx's whole configuration, and `own_text` only the part for Ingresses."""
         self._nginx = nginx
         self._text = text
         self._own_text = own_text or text
         self._refused: dict[str, _Refusal] = {}
         self._accepted: dict[str, JsonObject] = {}
-        """As nginx took them last. Both by uid."""
+        """The last version of each Ingress that nginx accepted. Both dicts are keyed by UID."""
 
     async def apply(self, ingresses: Sequence[JsonObject], build: Build) -> tuple[Routes, bool]:
-        """Serve them, but for what nginx refuses: of that, as it was before. Raises NginxError.
+        """Serve the Ingresses, using the last accepted version of any that nginx rejects.
 
-        Gives what is served now, and whether nginx had to be told of a change.
+        Return the routes now served, and whether nginx was started or reloaded. Raises NginxError for a failure that
+        no Ingress caused.
         """
         own_texts = {
             meta.uid(item): self._own_text(build([item])) for item in ingresses if meta.uid(item) in self._refused
         }
         self._refused = {uid: each for uid, each in self._refused.items() if own_texts.get(uid) == each.own_text}
-        # Each round leaves out one more, or what was served of it before.
+        # Each round excludes at least one more Ingress or its last accepted version, so the loop ends.
         while True:
             served = self._without_refused(ingresses)
             found = build(served)
@@ -69,11 +70,11 @@ class Refusals:
 
     @property
     def served_ingresses(self) -> Iterable[JsonObject]:
-        """What is served now, which for refused ones is what they were before."""
+        """The Ingresses that are being served. A rejected one appears in its last accepted version."""
         return self._accepted.values()
 
     def complaints(self) -> dict[str, tuple[str, ...]]:
-        """Of each refused Ingress (`namespace/name`), what to tell people."""
+        """Return the warning for each rejected Ingress, by `namespace/name`."""
         result: dict[str, tuple[str, ...]] = {}
         for uid, refusal in self._refused.items():
             instead = "its rules of before are still served" if uid in self._accepted else "it is not served"
@@ -85,7 +86,7 @@ class Refusals:
         return [item for item in chosen if item is not None]
 
     def _before(self, ingress: JsonObject) -> JsonObject | None:
-        """What was served of it, but not without the protection that it asks for by now."""
+        """Return the Ingress's last accepted version, with its current annotations if their protection differs."""
         uid, annotations = meta.uid(ingress), meta.annotations(ingress)
         before = self._accepted.get(uid)
         if before is None or protection.asked(annotations) == protection.asked(meta.annotations(before)):
@@ -114,15 +115,16 @@ class Refusals:
                 log.warning("nginx refuses an Ingress, the others are served", ingress=name, error=why)
 
     def _rank(self, ingress: JsonObject) -> tuple[bool, str, str]:
-        """Where two do not go together, what is served stays, else the older."""
+        """Return a sort key under which, in a conflict, the Ingress already served wins, and otherwise the older."""
         new = self._accepted.get(meta.uid(ingress)) is not ingress
         return new, str(meta.metadata(ingress).get("creationTimestamp") or ""), meta.key(ingress)
 
 
 async def culprits(ingresses: Sequence[JsonObject], check: Check) -> list[tuple[JsonObject, str]]:
-    """Those that are refused by themselves, or else one that does not go with those before it; and why.
+    """Return the objects that nginx rejects on their own, or else one that conflicts with earlier ones, with errors.
 
-    By halving: one among a thousand costs as much as three or four checks of all. Others may be left to find.
+    This bisects, so finding one among a thousand costs as much as three or four full checks. It may not find them
+    all.
     """
     why = await check(ingresses)
     if not why:

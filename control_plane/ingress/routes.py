@@ -1,8 +1,9 @@
-"""What Ingress objects mean: servers by host, their locations and where these lead. Pure.
+"""Pure code that translates Ingress objects into servers by host, their locations and their upstreams.
 
-Semantics: the Ingress API's documentation (hosts, path types, precedence). What cannot be served is a complaint about
-its Ingress and answers 503; it never keeps others from being served. Of two Ingresses that claim one path of one
-host the older has it. What asks for protection that is not there (annotations/protection.py) is served to nobody.
+Hosts, path types and precedence follow the Ingress API's documentation. A path that cannot be served responds with
+503 and causes a warning on its Ingress, but never affects other Ingresses. If two Ingresses claim the same path on a
+host, the older wins. A route whose access control cannot be honoured (annotations/protection.py) is closed to all
+clients.
 """
 
 from __future__ import annotations
@@ -29,35 +30,35 @@ from argosy.objects.types import JsonObject
 
 SOMEBODY_ASKS: Final = "another Ingress asks for protection that cannot be had"
 ACME: Final = "/.well-known/acme-challenge"
-"""Below it certificate authorities look by plain HTTP, whether there is a certificate yet or not."""
+"""The path of ACME challenges. CAs fetch them over plain HTTP, whether or not a certificate exists yet."""
 DEFAULT_CERTIFICATE: Final = SecretFile(CERTIFICATE, "", "")
-"""For hosts that are to have TLS and have no certificate of their own."""
+"""The fallback certificate for TLS hosts that have none of their own."""
 _SERVICE_HOST: Final = re.compile(r"([a-z0-9-]+)\.([a-z0-9-]+)\.svc(?:\.cluster\.local)?")
 
 
 @dataclass(frozen=True)
 class Location:
-    """Where requests for a path go."""
+    """How the requests for one path are handled."""
 
     place: PathMatch
     upstream: str = ""
-    """Empty: 503."""
+    """The nginx upstream. If empty, the location responds with 503 unless it redirects."""
     rewrite: tuple[str, str] = ("", "")
-    """A regular expression and what is put in its place."""
+    """The rewrite's regular expression and replacement."""
     options: Options = DEFAULT
     redirect: bool = False
-    """Plain HTTP is sent to HTTPS."""
+    """Whether plain HTTP is redirected to HTTPS."""
     closed: bool = False
-    """Something is asked for and cannot be had: 503, and why."""
+    """Whether the location responds with 503 and an explanation, because an annotation was refused."""
     moved: tuple[int, str] | None = None
-    """Status and address that requests are answered with."""
+    """The status code and URL of a redirect that applies to every request."""
     sessions: Sessions | None = None
     asked: str = ""
-    """The upstream of the Service that says who is let in."""
+    """The upstream of the external auth Service."""
     service: tuple[str, str, str] = ("", "", "")
-    """Namespace, name and port, for headers and the log."""
+    """The backend Service's namespace, name and port, for headers and the access log."""
     pages: Pages | None = None
-    """In place of errors; without an `upstream` for the 503 that this is."""
+    """The custom error pages. Without an `upstream`, they replace this location's own 503."""
 
 
 CLOSED: Final = Location(ROOT, closed=True)
@@ -65,41 +66,41 @@ CLOSED: Final = Location(ROOT, closed=True)
 
 @dataclass
 class Server:
-    """One host; empty: all that have none of their own."""
+    """The configuration of one host. The empty host is the default for all hosts without a server of their own."""
 
     host: str
     locations: dict[tuple[object, ...], Location] = field(default_factory=dict)
-    """By what requests they take."""
+    """The locations by `PathMatch.key`."""
     certificate: str = ""
-    """Path of a PEM file with certificate and key."""
+    """The path of the PEM file with the certificate and key."""
     expressions: bool = False
-    """All of its paths are regular expressions."""
+    """Whether all the host's paths are regular expressions."""
     clients: ClientCertificates | None = None
     aliases: list[str] = field(default_factory=list)
     moved_to: str = ""
-    """Another host, which has everything."""
+    """The host to which all requests are redirected, if any."""
 
 
 @dataclass(frozen=True)
 class Routes:
     servers: Mapping[str, Server]
     upstreams: Mapping[str, tuple[str, ...]]
-    """Name to `IP:PORT` of the ready endpoints."""
+    """The `IP:PORT` of each ready endpoint, by upstream name."""
     complaints: Mapping[str, tuple[str, ...]]
-    """Of each Ingress (`namespace/name`), what of it cannot be served."""
+    """Warnings about what cannot be served, by the `namespace/name` of the Ingress."""
     hashed: Mapping[str, str] = field(default_factory=dict)
-    """By upstream, what decides which of its addresses a request goes to; others take turns."""
+    """The hash key of each upstream that uses consistent hashing. The others use round-robin."""
 
 
 Endpoints = Callable[[str, str, JsonObject], tuple[str, ...]]
-"""(namespace, service, backend port) to ready `IP:PORT`s. Raises BackendError."""
+"""A function from (namespace, Service, backend port) to ready `IP:PORT`s. It may raise BackendError."""
 
 
 def build(ingresses: Iterable[JsonObject], endpoints: Endpoints, files: Files) -> Routes:
-    """`ingresses` are ours only, in any order.
+    """Build the routes for this controller's Ingresses, which may be in any order.
 
-    Each pass is over all of them, for it needs what the one before found out about whole hosts: who has HTTPS, then
-    whether paths are expressions there and whose client certificates are asked for, then paths, then the rest.
+    Each pass covers all Ingresses, because it depends on the host-wide results of the previous one: first TLS, then
+    regular expressions and client certificates, then paths, and finally default backends and aliases.
     """
     claims = sorted((_Claim(ingress, files) for ingress in ingresses), key=_rank)
     writer = _Writer(endpoints, files, {host for claim in claims for host in claim.closed_hosts()})
@@ -109,7 +110,7 @@ def build(ingresses: Iterable[JsonObject], endpoints: Endpoints, files: Files) -
         writer.prepare(claim)
     for claim in claims:
         writer.add_rules(claim)
-    # Only now: a default backend takes what no rule of anybody takes.
+    # Default backends come after all rules, because they get only what no Ingress's rule matches.
     for claim in claims:
         writer.add_default(claim)
     for claim in claims:
@@ -119,7 +120,7 @@ def build(ingresses: Iterable[JsonObject], endpoints: Endpoints, files: Files) -
 
 
 def wanted_files(ingress: JsonObject) -> set[SecretFile]:
-    """What `build` will ask for."""
+    """Return the Secret files that `build` will request for this Ingress."""
     found: set[SecretFile] = set()
 
     def note(want: SecretFile) -> str:
@@ -133,20 +134,20 @@ def wanted_files(ingress: JsonObject) -> set[SecretFile]:
 
 
 def _rank(claim: _Claim) -> tuple[bool, str, str]:
-    """The older first. A canary never takes the place of what it stands beside."""
+    """Return a sort key that puts older Ingresses first and canaries last, so a canary never displaces another."""
     made = str(meta.metadata(claim.ingress).get("creationTimestamp") or "")
     return claim.options.canary, made, meta.key(claim.ingress)
 
 
 class _Claim:
-    """One Ingress, and what was found to complain about."""
+    """One Ingress with its parsed options and the warnings collected for it."""
 
     def __init__(self, ingress: JsonObject, files: Files) -> None:
         self.ingress = ingress
         self.options, self.found, self.refused = read_options(
             meta.annotations(ingress), meta.namespace(ingress), files
         )
-        """`refused` are annotations that cannot be done, and why."""
+        """`refused` maps each annotation that cannot be honoured to the reason."""
         if self.refused:
             where = " with all of its hosts" if protection.covers_hosts(self.refused) else ""
             reasons = ", ".join(f"{name} ({why})" for name, why in sorted(self.refused.items()))
@@ -156,10 +157,10 @@ class _Claim:
         self.tls: Sequence[JsonObject] = spec.get("tls") or ()
         self.default: JsonObject | None = spec.get("defaultBackend")
         self.secured: set[str] = set()
-        """Hosts that are to have HTTPS."""
+        """The hosts for which the Ingress requests TLS."""
 
     def hosts(self) -> dict[str, None]:
-        """All that it is for. The default backend also serves what is named only under `tls`, and any other."""
+        """Return the Ingress's hosts. With a default backend, these include the `tls` hosts and the default host."""
         found = dict.fromkeys(self.rule_hosts())
         if self.default is not None:
             found |= {str(host): None for item in self.tls for host in item.get("hosts") or ()} | {"": None}
@@ -169,13 +170,13 @@ class _Claim:
         return [str(rule.get("host") or "") for rule in self.rules]
 
     def closed_hosts(self) -> set[str]:
-        """Those that nobody may serve, as this Ingress asks for protection of all of them."""
+        """Return the hosts to close entirely, because this Ingress requests host-wide protection that was refused."""
         return set(self.rule_hosts()) if protection.covers_hosts(self.refused) else set()
 
 
 class _Writer:
     def __init__(self, endpoints: Endpoints, files: Files, closed: AbstractSet[str]) -> None:
-        """`closed` are the hosts that nobody may serve."""
+        """`closed` holds the hosts that no Ingress may serve."""
         self._endpoints = endpoints
         self._files = files
         self._closed = closed
@@ -187,7 +188,7 @@ class _Writer:
     # ---- whole hosts
 
     def secure(self, claim: _Claim) -> None:
-        """Who has no rule for a host says nothing about its certificate."""
+        """Assign the Ingress's TLS certificates. It cannot set the certificate of a host that it does not serve."""
         offered: list[tuple[Sequence[str], str]] = []
         for item in claim.tls:
             secret = str(item.get("secretName") or "")
@@ -207,7 +208,7 @@ class _Writer:
                 claim.found.append(f"host {host!r} has the certificate of another Ingress")
 
     def prepare(self, claim: _Claim) -> None:
-        """What is decided for a host before its paths are."""
+        """Apply the host-wide settings that paths depend on: fallback and client certificates, and expressions."""
         for host in claim.secured:
             self._secure_anyhow(host)
         for rule, host in zip(claim.rules, claim.rule_hosts(), strict=True):
@@ -223,7 +224,7 @@ class _Writer:
         server.certificate = server.certificate or self._files(DEFAULT_CERTIFICATE)
 
     def add_names(self, claim: _Claim) -> None:
-        """Other names that lead to its hosts, unless they are somebody's."""
+        """Add the aliases and www redirects of the Ingress's hosts, unless those names are already taken."""
         for host in claim.rule_hosts():
             if not host or host in self._closed:
                 continue
@@ -276,7 +277,7 @@ class _Writer:
                 claim.found.append("what no rule takes is served by another Ingress")
 
     def _add_root(self, claim: _Claim, server: Server) -> None:
-        """`app-root`, where `/` itself is not another's."""
+        """Add the `app-root` redirect, unless `/` belongs to an Ingress with different options."""
         there = (each for each in server.locations.values() if each.place.path == "/")
         if claim.options.app_root and not claim.refused and all(each.options == claim.options for each in there):
             place = PathMatch("/", exact=True, expression="/")
@@ -285,7 +286,7 @@ class _Writer:
             )
 
     def _has_other_clients(self, claim: _Claim, server: Server) -> bool:
-        """Whether it asks for client certificates, and the host has those of another Ingress."""
+        """Return whether the Ingress's client certificate settings conflict with the host's. If so, add a warning."""
         if not claim.options.clients or claim.options.clients == server.clients:
             return False
         claim.found.append(f"host {server.host!r} asks for the client certificates of another Ingress")
@@ -297,17 +298,17 @@ class _Writer:
             claim.found.append(f"host {host!r} answers 503, as {SOMEBODY_ASKS}")
 
     def _put(self, host: str, location: Location) -> Location:
-        """Who has the path: this one, or who had it before."""
+        """Add the location unless its path is taken, and return the location that has the path."""
         server = self._server(host)
         return server.locations.setdefault(location.place.key(by_expression=server.expressions), location)
 
     def _location(self, claim: _Claim, server: Server, item: JsonObject) -> Location | None:
-        """None: the path cannot even be named."""
+        """Return the location for one Ingress path, or None if the path is invalid and unprotected."""
         try:
             place = paths.place(item, claim.options)
         except PathError as error:
             claim.found.append(str(error))
-            # Where a password is asked for, nobody else's `/` is to serve it.
+            # A protected path must not fall through to another Ingress's `/`.
             protects = protection.protecting_annotations(meta.annotations(claim.ingress))
             return Location(paths.refusing_place(item), closed=True) if protects else None
         redirect = _redirects(claim, server.host, place)
@@ -321,7 +322,7 @@ class _Writer:
     def _leading(
         self, claim: _Claim, place: PathMatch, backend: JsonObject, rewrite: tuple[str, str], *, redirect: bool
     ) -> Location:
-        """Where requests go that are let in."""
+        """Return the location that forwards permitted requests to the backend, or redirects them."""
         options = claim.options
         nowhere = Location(place, options=options, redirect=redirect, moved=options.moved)
         if options.moved:
@@ -335,7 +336,7 @@ class _Writer:
         upstream = self._upstream(claim, namespace, name, port, options.proxying.pool)
         asked, pages = self._asked(claim, options.asks), self._pages(claim, options.errors)
         if not upstream or asked is None:
-            # Nobody is asked for a password before a 503, so nobody's page may stand there either.
+            # The 503 is returned before authentication, so a protected route must not show its error page.
             is_open = pages and not options.access and not options.asks
             return (
                 replace(nowhere, service=shown, pages=replace(pages, codes=(503,))) if is_open and pages else nowhere
@@ -365,7 +366,7 @@ class _Writer:
         return Pages(upstream, errors.codes, meta.name(claim.ingress)) if upstream else None
 
     def _asked(self, claim: _Claim, asks: ExternalAuth | None) -> str | None:
-        """The upstream of the Service that says who is let in; empty: nobody, or no Service. None: it has no pods."""
+        """Return the external auth Service's upstream, "" if no Service is used, or None if it has no endpoints."""
         found = _SERVICE_HOST.fullmatch(asks.host) if asks else None
         if asks is None or found is None:
             return ""
@@ -379,21 +380,21 @@ class _Writer:
             return ""
         if not addresses:
             return ""
-        # No name holds an underscore, and no port's name is a number.
+        # This is unambiguous because names contain no underscores and port names are never numbers.
         upstream = f"{namespace}_{name}_{port.get('name') or port.get('number')}{pool and f'_{pool}'}"
         self.upstreams[upstream] = addresses
         return upstream
 
 
 def _redirects(claim: _Claim, host: str, place: PathMatch) -> bool:
-    """Whether plain HTTP is sent to HTTPS."""
+    """Return whether plain HTTP is redirected to HTTPS."""
     if place.path.startswith(ACME):
         return False
     return (host in claim.secured and claim.options.ssl_redirect) or claim.options.force_redirect
 
 
 def _fit(names: Sequence[str], host: str) -> int:
-    """How well an entry of `tls` is for a host: by its name, by a wildcard, as all hosts; 0: not at all."""
+    """Rate how well a `tls` entry matches a host: 3 by name, 2 by wildcard, 1 if it lists no hosts, else 0."""
     if not names:
         return 1
     if host in names:

@@ -1,4 +1,4 @@
-"""Files that nginx needs of Secrets: certificates, authorities and passwords. Pure: nginx_process.py writes them."""
+"""Extracts the certificate, CA and password files that nginx needs from Secrets. nginx_process.py writes them."""
 
 from __future__ import annotations
 
@@ -9,17 +9,17 @@ from typing import Final, NamedTuple
 from argosy.objects.types import JsonObject
 
 SECRETS: Final = "type!=helm.sh/release.v1,type!=kubernetes.io/service-account-token"
-"""Any may have certificates or passwords, but for these, of which there are many and large ones."""
+"""The field selector for the Secrets to watch. It excludes only these types, which are numerous and large."""
 CERTIFICATE: Final = "certificate"
-"""`tls.crt` and `tls.key`, of a Secret of any type."""
+"""The file kind made from `tls.crt` and `tls.key`, in a Secret of any type."""
 AUTHORITY: Final = "authority"
-"""`ca.crt`: whose certificates are trusted."""
+"""The file kind made from `ca.crt`, which holds the trusted CA certificates."""
 PASSWORDS: Final = "passwords"
-"""`auth`: a file as htpasswd writes it."""
+"""The file kind made from `auth`, which is in htpasswd format."""
 PASSWORD_MAP: Final = "password-map"  # noqa: S105  # a kind of file
-"""Each key a user, its value the hashed password."""
+"""The file kind made from a Secret whose keys are users and whose values are password hashes."""
 READ_BY_WORKERS: Final = (PASSWORDS, PASSWORD_MAP)
-"""nginx opens these for each request, when it is not root any more."""
+"""The file kinds that nginx's unprivileged workers open for each request."""
 
 
 class SecretFile(NamedTuple):
@@ -29,7 +29,7 @@ class SecretFile(NamedTuple):
 
 
 def content(want: SecretFile, secret: JsonObject | None) -> bytes:
-    """Empty: the Secret is missing or does not have it."""
+    """Return the file's content, or no bytes if the Secret is missing or lacks valid data for it."""
     data: Mapping[str, str] = (secret or {}).get("data") or {}
     try:
         if want.kind == CERTIFICATE:

@@ -1,11 +1,12 @@
-"""The annotations of ingress-nginx, a subject a file: what each asks for, and what nginx is told. Pure.
+"""Pure code that parses ingress-nginx annotations and renders nginx directives, with one module per topic.
 
-The way of an annotation into nginx's configuration:
+An annotation reaches nginx's configuration in these steps:
 
-1. supported.py says whether it is done, ignored or refused; protection.py, when a route without it must stay closed.
-2. The file of its subject, such as cors.py, reads it by a `Reader` (reader.py) and checks every text that gets into
-   the configuration: whoever may write an Ingress must not be able to write a directive.
-3. options.py gathers what one Ingress asks for as `Options`. Those of no subject of their own are read there.
-4. Where all Ingresses of a host are joined (routes.py, in the folder above), options become those of locations.
-5. nginx_location.py and nginx_config.py write them, with directives from the subject's own file where it has any.
+1. supported.py says whether it is supported, ignored or refused. protection.py decides when a route must stay closed
+   because the annotation cannot be honoured.
+2. The topic's module, such as cors.py, parses it with a `Reader` (reader.py) and validates all text that ends up in
+   the configuration, so that the author of an Ingress cannot inject a directive.
+3. options.py collects an Ingress's settings as `Options`, and parses those that have no module of their own.
+4. routes.py, in the parent directory, merges all Ingresses of a host and attaches the options to locations.
+5. nginx_location.py and nginx_config.py render them, using the directives from the topic's module if it has any.
 """

@@ -1,6 +1,6 @@
-"""Who is let in by address and by password, as nginx's directives. Pure.
+"""Translates the source IP range and basic auth annotations into nginx directives.
 
-What is asked for and cannot be had is refused by the reader: then the route answers 503.
+A setting that cannot be honoured is refused through the `Reader`, which makes the route respond with 503.
 """
 
 from __future__ import annotations
@@ -61,5 +61,5 @@ def _password(reader: Reader) -> list[str]:
         return []
     path = reader.file("auth-secret", FILES[form])
     realm = reader.matching("auth-realm", "", _REALM, "realm: it has a character that is not allowed there")
-    # The word `off` would let everybody in.
+    # A realm of `off` would disable authentication.
     return [f'auth_basic "{realm if realm != "off" else "off "}"', f"auth_basic_user_file {path}"]

@@ -1,7 +1,7 @@
-"""Sessions that stay with their pod, by a cookie: `affinity` and `session-cookie-*`. Pure.
+"""Implements cookie-based session affinity: the `affinity` and `session-cookie-*` annotations.
 
-The cookie names the pod, in a form that tells nothing of it. Who has none, or that of a pod that is gone, gets one at
-random. So a session moves only when its pod goes, also when others come, in either `affinity-mode`.
+The cookie holds an opaque hash that identifies the pod. A client without a cookie, or whose pod is gone, gets a
+random pod. In either `affinity-mode`, a session therefore moves only when its pod goes away, not when pods are added.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from argosy.control_plane.ingress.annotations.reader import Reader
 from argosy.control_plane.ingress.nginx_text import quote
 
 STAND_INS: Final = 2
-"""Pods that are asked when the session's own does not answer: with it as many as nginx tries."""
+"""The number of backup pods for a session. Together with its own pod, they match nginx's number of tries."""
 _NAME: Final = re.compile(r"[A-Za-z0-9_.~-]{1,64}")
 _PATH: Final = re.compile(r"/[\w.~/:-]*", re.ASCII)
 _DOMAIN: Final = re.compile(r"[A-Za-z0-9.-]+")
@@ -27,15 +27,15 @@ _SECONDS: Final = re.compile(r"0|-?[1-9][0-9]{0,9}")
 class Affinity:
     name: str = "INGRESSCOOKIE"
     path: str = ""
-    """Empty: that of the route."""
+    """The cookie's path. If empty, it is derived from the route's path."""
     attributes: str = ""
     secure: bool = False
-    """Always, not only by HTTPS."""
+    """Whether the cookie is always marked Secure, rather than only over HTTPS."""
 
 
 @dataclass(frozen=True)
 class Sessions:
-    """Those of a route, which are the same for all that have the same pods and cookie."""
+    """The affinity settings of a route. Routes with the same pods and cookie share one set of nginx blocks."""
 
     cookie: Affinity
     path: str
@@ -57,7 +57,7 @@ def read(reader: Reader) -> Affinity | None:
     reader.choice("affinity-mode", "balanced", ("balanced", "persistent"))
     attributes = ""
     age = reader.matching("session-cookie-max-age", "", _SECONDS, "number of seconds")
-    # nginx knows no date to come for Expires, and browsers go by Max-Age first.
+    # nginx cannot compute a future date for Expires, and browsers prefer Max-Age anyway.
     age = age or reader.matching("session-cookie-expires", "", _SECONDS, "number of seconds")
     if age:
         attributes += f"; Max-Age={age}"
@@ -76,14 +76,14 @@ def read(reader: Reader) -> Affinity | None:
 
 
 def default_path(path: str) -> str:
-    """That of the route, or what stands above its first character that a cookie's path cannot have."""
+    """Return the cookie path for a route: its path, cut at the last "/" before any character a cookie cannot have."""
     found = _PATH.match(path)
     whole = found is not None and found[0] == path
     return path if whole else (found[0] if found else "/").rpartition("/")[0] + "/"
 
 
 def blocks(sessions: Sessions, kept_connections: int) -> Iterator[str]:
-    """`$pod_KEY` is the upstream of a request's session, `$cookie_KEY` the cookie that it gets."""
+    """Yield the upstreams and maps that define `$pod_KEY` (the session's pod) and `$cookie_KEY` (its cookie)."""
     key, cookie = sessions.key, sessions.cookie
     pods = {_digest(f"{sessions.upstream} {address}"): address for address in sessions.addresses}
     for number, (pod, address) in enumerate(pods.items()):

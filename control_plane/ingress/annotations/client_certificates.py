@@ -1,4 +1,4 @@
-"""Client certificates that a host asks for: `auth-tls-*`, which ingress-nginx has for whole hosts. Pure."""
+"""Implements client certificate authentication (`auth-tls-*`), which as in ingress-nginx covers a whole host."""
 
 from __future__ import annotations
 
@@ -17,15 +17,15 @@ _PAGE: Final = re.compile(r"https?://[\w.-]+(:[0-9]{1,5})?(/[\w.-]+)*/?|(/[\w.-]
 @dataclass(frozen=True)
 class ClientCertificates:
     lines: tuple[str, ...]
-    """nginx's directives for the host."""
+    """The nginx directives for the host's server block."""
     subject: str = ""
-    """An expression that the certificate's subject has to match."""
+    """A regular expression that the certificate's subject must match."""
     passed: bool = False
-    """Pods get the certificate."""
+    """Whether the certificate is passed on to the pods."""
 
 
 def read(reader: Reader) -> ClientCertificates | None:
-    """What is wrong is refused with the whole host."""
+    """Parse the `auth-tls-*` annotations. A refusal here closes the whole host."""
     verify = reader.choice("auth-tls-verify-client", "on", ("on", "off", "optional", "optional_no_ca"))
     if not reader.text("auth-tls-secret") or verify == "off":
         return None
@@ -46,5 +46,5 @@ def read(reader: Reader) -> ClientCertificates | None:
 
 
 def check(subject: str) -> str:
-    """Refuses certificates with another subject."""
+    """Return the directive that responds with 403 if the certificate's subject does not match."""
     return f"if ($ssl_client_s_dn !~ {quote(subject)}) {{ return 403; }}"

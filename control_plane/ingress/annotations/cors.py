@@ -1,7 +1,7 @@
-"""Cross-origin requests: `enable-cors` and `cors-*`. Pure.
+"""Implements CORS: the `enable-cors` and `cors-*` annotations.
 
-nginx-light cannot replace headers of an answer, so those of the pods are hidden, and given again where this has none.
-Preflight requests are answered here, before anybody is asked for a password.
+nginx-light cannot replace response headers, so the pods' CORS headers are hidden, and added back for origins that the
+annotations do not allow. nginx responds to preflight requests itself, before any authentication.
 """
 
 from __future__ import annotations
@@ -29,9 +29,9 @@ _EXPOSED: Final = re.compile(r"[A-Za-z0-9_, *-]*")
 @dataclass(frozen=True)
 class Cors:
     origins: tuple[str, ...]
-    """Empty: any."""
+    """The allowed origins. Empty means any origin."""
     headers: tuple[tuple[str, str], ...]
-    """Name after `Access-Control-`, and value."""
+    """The (name, value) pairs of the response headers, without the `Access-Control-` prefix."""
 
     @property
     def key(self) -> str:
@@ -59,7 +59,7 @@ def read(reader: Reader) -> Cors | None:
 
 
 def maps(cors: Cors) -> Iterator[str]:
-    """What the server's variables are made of; nothing for routes that let any origin in."""
+    """Yield the nginx maps that define the per-origin variables. None are needed if any origin is allowed."""
     if not cors.origins:
         return
     allowed = "|".join(_expression(origin) for origin in cors.origins)
@@ -71,7 +71,7 @@ def maps(cors: Cors) -> Iterator[str]:
 
 
 def lines(cors: Cors, module: str) -> Iterator[str]:
-    """For a route; `module` is that which asks the pods."""
+    """Yield a route's CORS directives. `module` is the nginx module that proxies to the pods."""
     values = [("Allow-Origin", "*"), *cors.headers]
     for name, value in values:
         shown = f"${_variable(name)}_{cors.key}" if cors.origins else quote(value)

@@ -1,4 +1,4 @@
-"""Pages of another Service in place of errors: `custom-http-errors` and `default-backend`. Pure."""
+"""Serves error pages from another Service: the `custom-http-errors` and `default-backend` annotations."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from argosy.control_plane.ingress.annotations.reader import Reader
 _CODES: Final = re.compile(r"[45][0-9]{2}(\s*,\s*[45][0-9]{2})*\s*,?")
 _SERVICE: Final = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
 UNKNOWN: Final = 499
-"""nginx has it for clients that are gone, and takes no page for it."""
+"""nginx reserves this status for clients that disconnected, and allows no error page for it."""
 
 
 @dataclass(frozen=True)
@@ -23,7 +23,7 @@ class ErrorPages:
 
 @dataclass(frozen=True)
 class Pages:
-    """Where those of a route are."""
+    """A route's error page settings, with the Service resolved to an nginx upstream."""
 
     upstream: str
     codes: tuple[int, ...]
@@ -42,19 +42,19 @@ def read(reader: Reader) -> ErrorPages | None:
 
 
 def place(number: int, code: int) -> str:
-    """The location that has the page; `number` is the route's."""
+    """Return the named location that serves the error page for `code`. `number` identifies the route."""
     return f"@error_{number}_{code}"
 
 
 def lines(pages: Pages, number: int, module: str) -> Iterator[str]:
-    """For the route; `module` is that which asks the pods."""
+    """Yield a route's error page directives. `module` is the nginx module that proxies to the pods."""
     if pages.codes:
         yield f"{module}_intercept_errors on;"
     yield from (f"error_page {code} = {place(number, code)};" for code in pages.codes)
 
 
 def locations(pages: Pages, number: int, service: tuple[str, str, str], headers: dict[str, str]) -> Iterator[str]:
-    """They are asked for `/`, and told what was asked for."""
+    """Yield the locations that fetch `/` from the error backend, with headers describing the original request."""
     about = {
         "X-Format": "$http_accept",
         "X-Original-URI": "$request_uri",

@@ -1,7 +1,7 @@
-"""A server that says of each request whether it is let in: `auth-url` and what belongs to it. Pure.
+"""Implements external authentication, where a server approves each request: `auth-url` and related annotations.
 
-nginx asks it by its module auth_request. The server is a Service (`NAME.NAMESPACE.svc`), a host that this ingress
-serves itself (`$host` above all), an address, or any other name, which nginx then looks up by DNS.
+nginx calls the server through its auth_request module. The URL's host can be a Service (`NAME.NAMESPACE.svc`), a host
+that this ingress serves itself (usually `$host`), an IP address, or any other name, which nginx resolves through DNS.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from argosy.control_plane.ingress.nginx_text import REQUEST, TemplateError, fill
 
 METHODS: Final = ("GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "CONNECT", "OPTIONS", "TRACE")
 LOOP_HEADER: Final = "X-Argosy-Asking"
-"""Of requests by which this ingress asks itself: who answers them must not ask again."""
+"""Marks auth requests that this ingress sends to itself, so that they cannot trigger another one and loop."""
 _URL: Final = re.compile(
     r"(?P<scheme>https?)://(?P<host>\$\{?(?:http_)?host\}?|[A-Za-z0-9._-]+|\[[0-9a-fA-F:.]+\])(?::(?P<port>[0-9]{1,5}))?"
     r"(?P<path>(?:[/?][\w.~/:,?&=%+@!*${}-]*)?)",
@@ -27,21 +27,21 @@ _WORD: Final = re.compile(r"[\w.~-]+", re.ASCII)
 _LINK: Final = re.compile(r"[\w.~/:,?&=%+-]+", re.ASCII)
 SPECIAL: Final = {"%": "%25", "&": "%26", "+": "%2B", "#": "%23", ";": "%3B"}
 MAX_SPECIAL: Final = 40
-"""Characters of an address that are escaped for the sign-in page; who has more comes back to `/`."""
+"""The most special characters that are escaped in the return URI for the sign-in page. With more, it is `/`."""
 
 
 @dataclass(frozen=True)
 class ExternalAuth:
     scheme: str
     host: str
-    """Empty: that of the request."""
+    """The auth server's host. If empty, the request's own host is used."""
     port: int
     path: str
-    """With nginx's variables, as all texts here."""
+    """The path to request. Like the other strings here, it may contain nginx variables."""
     method: str = ""
     signin: str = ""
     headers: tuple[str, ...] = ()
-    """Of its answer, for the pods."""
+    """The headers of the auth response that are passed on to the pods."""
     request_redirect: str = "$request_uri"
     always_cookie: bool = False
 
@@ -79,7 +79,7 @@ def read(reader: Reader) -> ExternalAuth | None:
 
 
 def _signin(reader: Reader) -> str:
-    """Where browsers are sent that are not let in; it is told where they came from."""
+    """Return the sign-in URL for unauthenticated browsers, with the original URL as a query parameter."""
     url = reader.text("auth-signin")
     if not url:
         return ""
@@ -99,9 +99,9 @@ def _signin(reader: Reader) -> str:
 
 
 def escaping_maps() -> Iterator[str]:
-    """`$escaped_request_uri`: nginx has nothing that escapes, so each of these does one character.
+    """Yield the maps that define `$escaped_request_uri`. nginx cannot URL-escape, so each map does one character.
 
-    A space, which no address has, stands between what is done and what is left.
+    A space, which cannot occur in a URI, separates the escaped part from the rest.
     """
     kept = f"[^{''.join(SPECIAL)}]*"
     yield '  map "" $escaped_0 { default " $request_uri"; }'

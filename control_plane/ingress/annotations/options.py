@@ -1,4 +1,4 @@
-"""All that the annotations of one Ingress ask for, read once a change. Pure."""
+"""Parses all the annotations of one Ingress into `Options`, once per configuration change."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from argosy.control_plane.ingress.nginx_text import TemplateError, fill
 
 REDIRECTS: Final = ("301", "302", "303", "307", "308")
 _TARGET: Final = re.compile(r"(?:/|\$[1-9])(?:[\x21\x23\x25-\x7e]|\$[1-9](?![0-9]))*")
-"""Any text but quotes, with groups."""
+"""Matches a rewrite target: printable ASCII without double quotes, with `$` only in `$1` to `$9`."""
 _ROOT: Final = re.compile(r"/[\w.~/:,?&=%+@!*-]*", re.ASCII)
 _URL: Final = re.compile(r"https?://[\w.~/:,?&=%+@!*#-]+", re.ASCII)
 _ALIAS: Final = re.compile(r"(\*\.)?[a-z0-9]([a-z0-9.-]*[a-z0-9])?")
@@ -39,27 +39,27 @@ _HOST: Final = re.compile(r"(?:[\w.:-]|\$\{?\w+\}?)+", re.ASCII)
 
 @dataclass(frozen=True)
 class Options:
-    """What an Ingress asks for all of its paths, or for all of its hosts."""
+    """The settings that an Ingress's annotations apply to all of its paths or hosts."""
 
     rewrite: str | None = ""
-    """The path that is asked for instead, which may have `$1` to `$9`. None: what was written cannot be done."""
+    """The rewrite target, which may contain `$1` to `$9`. It is None if the annotation is invalid."""
     expressions: bool = False
-    """Paths are regular expressions."""
+    """Whether the paths are regular expressions."""
     ssl_redirect: bool = True
     force_redirect: bool = False
     proxying: Proxying = field(default_factory=Proxying)
     access: tuple[str, ...] = ()
-    """nginx's directives that let people in or not."""
+    """The nginx directives that allow or deny access."""
     asks: ExternalAuth | None = None
     clients: ClientCertificates | None = None
     cors: Cors | None = None
     errors: ErrorPages | None = None
     affinity: Affinity | None = None
     moved: tuple[int, str] | None = None
-    """Status and address that every request is answered with."""
+    """The status code and URL of a redirect that applies to every request."""
     app_root: str = ""
     www: bool = False
-    """`www.HOST` leads to HOST, or HOST to what it is without `www.`."""
+    """Whether to redirect `www.HOST` to HOST, or the bare name to HOST if that starts with `www.`."""
     aliases: tuple[str, ...] = ()
     host_header: str = ""
     prefix_header: str = ""
@@ -74,7 +74,10 @@ DEFAULT: Final = Options()
 def read_options(
     annotations: Mapping[str, str], namespace: str, files: Files
 ) -> tuple[Options, list[str], dict[str, str]]:
-    """With complaints about what is left out, and the annotations for which its routes answer 503, and why."""
+    """Parse the annotations. Return the options, warnings about ignored values, and refusals by annotation.
+
+    A refusal holds the reason why the Ingress's routes respond with 503.
+    """
     ours = tuple(sorted(item for item in annotations.items() if item[0].lower().startswith(PREFIX)))
     if not ours:
         return DEFAULT, [], {}
@@ -83,7 +86,7 @@ def read_options(
 
 
 class _NeedsSecretsError(Exception):
-    """What annotations ask for depends on Secrets."""
+    """The annotations refer to a Secret, so the result of parsing them cannot be cached."""
 
 
 class _Alone(Reader):
@@ -95,7 +98,10 @@ class _Alone(Reader):
 
 @functools.lru_cache(8192)
 def _read_alone(annotations: tuple[tuple[str, str], ...]) -> tuple[Options, list[str], dict[str, str]] | None:
-    """Most ask for nothing else, and many for the same, at each change again. None: Secrets are needed."""
+    """Parse annotations that need no Secret, or return None if they do.
+
+    The result is cached because many Ingresses have the same annotations, and all are parsed again on every change.
+    """
     try:
         return _read(_Alone(dict(annotations), "", lambda _: ""))
     except _NeedsSecretsError:

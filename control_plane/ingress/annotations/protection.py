@@ -1,7 +1,7 @@
-"""Which annotations of an Ingress ask for protection, and which for something that is not there. Pure.
+"""Finds the annotations that restrict access to an Ingress, and those that request unsupported features.
 
-Names, and which values ask for nothing, are those of ingress-nginx; a name in other letters counts here too, as
-whoever wrote it believes in it.
+The names, and the values that count as "off", follow ingress-nginx. Here a name also counts if its case differs,
+because its author believes that the route is protected.
 """
 
 from __future__ import annotations
@@ -25,29 +25,29 @@ _OTHERS: Final = (
 )  # fmt: skip
 _NAMES: Final = frozenset((*_EMPTY_LETS_NOBODY_IN, *_OTHERS))
 _WHOLE_HOST: Final = ("auth-tls-", "server-snippet")
-"""ingress-nginx has these for a host, and with it for the paths that other Ingresses have there."""
+"""ingress-nginx applies these to a whole host, including the paths that other Ingresses define on it."""
 
 
 def knows(name: str) -> bool:
-    """Whether this annotation is for protection, whatever its value."""
+    """Return whether the annotation is related to access control, whatever its value."""
     short = _short(name)
     return short in _NAMES or short.startswith(_FAMILIES)
 
 
 def protecting_annotations(annotations: Mapping[str, str]) -> tuple[str, ...]:
-    """The annotations that ask for protection, as they are written."""
+    """Return the names of the annotations that request access control, as the user spelled them."""
     off = _switched_off(annotations)
     asking = (name for name, value in annotations.items() if knows(name) and _asks(_short(name), value))
     return tuple(sorted(name for name in asking if not _is(name, off)))
 
 
 def asked(annotations: Mapping[str, str]) -> dict[str, str]:
-    """The same, with what they ask for."""
+    """Return the annotations that request access control, with their values."""
     return {name: annotations[name] for name in protecting_annotations(annotations)}
 
 
 def refused(annotations: Mapping[str, str]) -> dict[str, str]:
-    """Those that ask for what is not there, and without which a route must not be served; and why."""
+    """Return the annotations that cannot be honoured and so must close the route, each with the reason."""
     protecting = protecting_annotations(annotations)
     found = {name: NOT_SUPPORTED for name in protecting if _state(name) not in (Support.DONE, Support.IGNORED)}
     found |= {
@@ -63,7 +63,7 @@ def refused(annotations: Mapping[str, str]) -> dict[str, str]:
 
 
 def ignored(annotations: Mapping[str, str]) -> list[str]:
-    """Complaints about what only tunes, and is left out."""
+    """Return warnings for the unsupported annotations that only tune behaviour and are ignored."""
     found = (name for name, value in annotations.items() if name.startswith(PREFIX) and value.strip())
     return [
         f"annotation {name} is not supported and ignored"
@@ -73,13 +73,13 @@ def ignored(annotations: Mapping[str, str]) -> list[str]:
 
 
 def covers_hosts(names: Iterable[str]) -> bool:
-    """Whether one of these is for all of a host, not only the paths of its Ingress."""
+    """Return whether any of the annotations applies to a whole host, not just its Ingress's paths."""
     return any(_is(name, _WHOLE_HOST) for name in names)
 
 
 def _switched_off(annotations: Mapping[str, str]) -> tuple[str, ...]:
     off: tuple[str, ...] = ()
-    # Only as ingress-nginx reads them: what it does not understand switches nothing off.
+    # Match exactly as ingress-nginx does: a value that it would not understand turns nothing off.
     if BOOLEANS.get(annotations.get(PREFIX + "enable-modsecurity", "")) is False:
         off += ("modsecurity-", "enable-owasp-core-rules")
     if annotations.get(PREFIX + "auth-tls-verify-client") == "off":
@@ -88,7 +88,7 @@ def _switched_off(annotations: Mapping[str, str]) -> tuple[str, ...]:
 
 
 def _state(name: str) -> Support | None:
-    """None: nobody knows it as it is written."""
+    """Return the annotation's support level, or None if it is unknown in this exact spelling."""
     return SUPPORT.get(name.removeprefix(PREFIX)) if name.startswith(PREFIX) else None
 
 
@@ -103,6 +103,6 @@ def _is(name: str, starts: tuple[str, ...]) -> bool:
 
 
 def _short(name: str) -> str:
-    """Without the prefix; empty when it has another."""
+    """Return the lowercased name without the ingress-nginx prefix, or "" if it does not have that prefix."""
     lower = name.lower()
     return lower.removeprefix(PREFIX) if lower.startswith(PREFIX) else ""

@@ -1,6 +1,6 @@
-"""How nginx speaks to the pods of a route: protocol, time-outs, sizes, buffers. Pure.
+"""Parses the annotations for how nginx proxies to a route's pods: protocol, timeouts, sizes and buffers.
 
-Defaults are ingress-nginx's, and stand once in nginx_config.HEAD; here is only what a route has otherwise.
+The defaults match ingress-nginx and are set once in nginx_config.HEAD. This module emits only a route's overrides.
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ NEXT: Final = (
 )  # fmt: skip
 BUFFERS, BUFFER_SIZE = 4, "4k"
 LEAST_BUFFERS: Final = 3
-"""With fewer nginx has no room to send one while it reads the next."""
+"""With fewer buffers, nginx cannot send one while it reads into the next."""
 _UNITS: Final = {"k": 1 << 10, "m": 1 << 20, "g": 1 << 30}
 _KEY: Final = re.compile(r"[\w${}.:/-]+", re.ASCII)
 _HASHED: Final = re.compile(r"host|uri|args|request_uri|(binary_)?remote_addr|(http|cookie|arg)_\w+", re.ASCII)
-"""Of the variables that a request has."""
+"""Matches the request variables that `upstream-hash-by` may use."""
 _WORD: Final = r"[\w.~/:-]+"
 _PAIR: Final = re.compile(rf"off|(?!~)(?!off\s){_WORD}\s+(?!~){_WORD}", re.ASCII)
 _PLACE: Final = re.compile(r"(?!~)[\w.~/:,?&=-]+", re.ASCII)
@@ -41,15 +41,18 @@ _PROTOCOLS: Final = re.compile(r"TLSv1\.[23](\s+TLSv1\.[23])*")
 class Proxying:
     scheme: str = "http"
     lines: tuple[str, ...] = ()
-    """nginx's directives for the route."""
+    """The nginx directives for the route."""
     names_service: bool = False
-    """The pods' certificates are to have the name of their Service."""
+    """Whether the pods' certificates are verified against their Service's name."""
     hashed: str = ""
-    """Requests for which this is the same go to the same pod."""
+    """The hash key. Requests with the same key go to the same pod."""
 
     @property
     def pool(self) -> str:
-        """Who may share connections: nginx takes any that is open, however it was made and whoever was checked."""
+        """A key that is equal for routes that may share upstream connections.
+
+        nginx reuses any open connection, regardless of its protocol or how its certificate was verified.
+        """
         if self.scheme == "http" and not self.hashed:
             return ""
         made = [line for line in self.lines if "_ssl_" in line]
@@ -57,7 +60,7 @@ class Proxying:
 
     @property
     def module(self) -> str:
-        """What the names of the directives begin with."""
+        """The nginx module that does the proxying, which is also the prefix of its directives."""
         return "grpc" if self.scheme.startswith("grpc") else "proxy"
 
 
@@ -111,7 +114,7 @@ def _bodies(reader: Reader) -> Iterator[str]:
 
 
 def _buffers(reader: Reader) -> Iterator[str]:
-    """nginx refuses sizes that do not go together, so those are told of and left out."""
+    """Yield the buffer directives. Report and skip inconsistent sizes, which nginx would reject."""
     if reader.choice("proxy-buffering", "off", ("on", "off")) == "on":
         yield "proxy_buffering on"
     size = reader.matching("proxy-buffer-size", BUFFER_SIZE, BUFFER, "size of a buffer")
@@ -149,7 +152,7 @@ def _answers(reader: Reader) -> Iterator[str]:
 
 
 def _tls(reader: Reader, module: str) -> tuple[list[str], bool]:
-    """And whether certificates are checked for the name of the Service."""
+    """Return the backend TLS directives, and whether certificates are verified against the Service's name."""
     lines: list[str] = []
     verify = reader.choice("proxy-ssl-verify", "off", ("on", "off")) == "on"
     if reader.text("proxy-ssl-secret"):

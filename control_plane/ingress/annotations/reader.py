@@ -1,7 +1,8 @@
-"""Annotations of an Ingress as typed values: ingress-nginx's names, and what its validation lets through. Pure.
+"""Reads an Ingress's annotations as typed values, following ingress-nginx's names and validation.
 
-What each of them does is read by the file of its own subject, such as cors.py, by a `Reader`. That remembers two
-kinds of trouble: complaints, with which the route is served all the same, and refusals, with which it answers 503.
+Each topic's module, such as cors.py, reads its annotations through a `Reader`. The reader collects two kinds of
+problem: complaints, which are warnings and leave the route served, and refusals, which make the route respond with
+503.
 """
 
 from __future__ import annotations
@@ -18,21 +19,21 @@ REWRITE: Final = PREFIX + "rewrite-target"
 SSL_REDIRECT: Final = PREFIX + "ssl-redirect"
 BODY_SIZE: Final = PREFIX + "proxy-body-size"
 MAX_CHARS: Final = 1000
-"""Of a value that gets into nginx's configuration: one of its words has room for 4096."""
+"""The maximum length of a value that goes into nginx's configuration, where a token is limited to 4096 bytes."""
 MAX_NUMBER: Final = 2_000_000
-"""Seconds or tries; more would not fit nginx's numbers in milliseconds."""
+"""The maximum number of seconds or tries. More would overflow nginx's millisecond values."""
 SIZE: Final = re.compile("[0-9]{1,9}[kKmMgG]?")
-"""More digits would not fit nginx's 64 bits, and it would refuse the configuration of everybody."""
+"""Matches a size. More digits would overflow 64 bits, and nginx would reject the whole shared configuration."""
 BUFFER: Final = re.compile("[0-9]{1,7}|[0-9]{1,4}[kK]|[0-9][mM]")
-"""Memory that each request may take, so not just any size."""
+"""Matches a buffer size, which has a tighter limit because every request may allocate that much memory."""
 BOOLEANS: Final = {**dict.fromkeys(TRUE, True), **dict.fromkeys(FALSE, False)}
 
 Files = Callable[[SecretFile], str]
-"""To the path of a file made of a Secret; empty: it is missing or cannot be used."""
+"""A function that returns the path of a file made from a Secret, or "" if the Secret is missing or unusable."""
 
 
 class Reader:
-    """Names are without the prefix. A value that is not understood is told of, and the default counts."""
+    """Reads annotations by their unprefixed names. An invalid value causes a complaint and yields the default."""
 
     def __init__(self, annotations: Mapping[str, str], namespace: str, files: Files) -> None:
         self.annotations = annotations
@@ -40,7 +41,7 @@ class Reader:
         self._files = files
         self.complaints: list[str] = []
         self.refusals: dict[str, str] = {}
-        """By whole name."""
+        """The reason for each refusal, by full annotation name."""
 
     def complain(self, name: str, what: str) -> None:
         self.complaints.append(f"annotation {PREFIX}{name}: {what}")
@@ -52,7 +53,7 @@ class Reader:
         return PREFIX + name in self.annotations
 
     def text(self, name: str, default: str = "") -> str:
-        """As it is written, without space around it."""
+        """Return the annotation's value without surrounding whitespace, or `default` if that is empty."""
         return self.annotations.get(PREFIX + name, "").strip() or default
 
     def flag(self, name: str, default: bool = False) -> bool:
@@ -85,7 +86,10 @@ class Reader:
         return text or default
 
     def file(self, name: str, kind: str) -> str:
-        """Of the Secret that an annotation names, as `secret` or `namespace/secret`. Refuses what is not there."""
+        """Return the file for the Secret that the annotation names as `secret` or `namespace/secret`.
+
+        Record a refusal and return "" if the Secret is missing, unusable or in another namespace.
+        """
         space, _, secret = self.text(name).rpartition("/")
         if space not in ("", self.namespace):
             self.refuse(name, f"secret {space}/{secret} is of another namespace")
@@ -96,7 +100,7 @@ class Reader:
         return path
 
     def optional_file(self, name: str, kind: str) -> str:
-        """Of the same Secret; empty: it has none."""
+        """Return the file for the Secret that the annotation names, or "" without a refusal if there is none."""
         space, _, secret = self.text(name).rpartition("/")
         return (
             self._files(SecretFile(kind, self.namespace, secret)) if secret and space in ("", self.namespace) else ""

@@ -1,7 +1,7 @@
-"""Every annotation of ingress-nginx and what becomes of it here: docs/ingress.md shows the same table. Pure.
+"""The support level of every ingress-nginx annotation. docs/ingress.md shows the same table.
 
-What would keep requests out, or choose where they go, and is not there, is refused: without it a route would be open
-to everybody, or lead elsewhere. Limits of requests are not among that: they let everybody in, only less often.
+An unsupported annotation that would block requests or change their destination is refused, because ignoring it would
+leave the route open or send traffic elsewhere. Rate limits are only ignored, since they do not decide who has access.
 """
 
 from __future__ import annotations

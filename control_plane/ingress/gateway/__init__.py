@@ -1,1 +1,1 @@
-"""The Gateway API, on the nginx of the ingress process: `plan` says what its objects mean, `nginx/` serves it."""
+"""The Gateway API, served by the ingress controller's nginx. `plan` interprets the objects; `nginx/` renders them."""

@@ -1,8 +1,7 @@
-"""Which addresses a Gateway has. Pure.
+"""Pure functions that assign IP addresses to Gateways.
 
-Each replica of the ingress process has a range in each IP family; a Gateway has one slot, and so the same place in
-each range. Slots are kept in the Gateways' statuses, from which all replicas come to the same result, also after a
-restart.
+Each ingress replica has one CIDR per IP family. A Gateway gets a slot, which is the same offset in every CIDR. Slots
+are recorded as the addresses in the Gateways' status, so all replicas reach the same result, even after a restart.
 """
 
 from __future__ import annotations
@@ -16,7 +15,7 @@ from argosy.objects.types import JsonObject
 
 
 class Ranges:
-    """Raises ValueError unless `texts` are networks."""
+    """The CIDRs that Gateway addresses come from. The constructor raises ValueError for an invalid CIDR."""
 
     def __init__(self, texts: Sequence[str]) -> None:
         self._networks = [ipaddress.ip_network(text) for text in texts]
@@ -29,7 +28,7 @@ class Ranges:
         return [str(network[slot]) for network in self._networks]
 
     def slot(self, text: str) -> int:
-        """0 for what is no address of a Gateway."""
+        """Return the slot of an IP address, or 0 if it is not a valid Gateway address."""
         try:
             address = ipaddress.ip_address(text)
         except ValueError:
@@ -39,9 +38,9 @@ class Ranges:
 
 
 def assign(gateways: Sequence[JsonObject], ranges: Ranges) -> dict[str, int | Problem]:
-    """By key, the slot of each, or why it has none. `gateways` come the oldest first.
+    """Return each Gateway's slot, or the reason it has none, by key. `gateways` must be sorted oldest first.
 
-    Who has a slot keeps it; then come those that ask for a certain one, then the others.
+    A Gateway keeps the slot that it has. Then those that request a specific address are served, and then the rest.
     """
     found: dict[str, int | Problem] = {}
     holders: dict[int, str] = {}

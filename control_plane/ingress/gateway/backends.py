@@ -1,4 +1,4 @@
-"""Where a backendRef leads, and how its pods are spoken to: what Services and BackendTLSPolicies mean. Pure."""
+"""Pure code that resolves a backendRef to endpoints and a protocol, using Services and BackendTLSPolicies."""
 
 from __future__ import annotations
 
@@ -14,18 +14,18 @@ from argosy.objects.types import JsonObject
 
 _HTTP2: Final = ("kubernetes.io/h2c", "grpc", "h2c", "http2")
 _TLS_ONLY: Final = ("kubernetes.io/wss", "https", "wss")
-"""Values of a Service's `appProtocol`."""
+"""The values of a Service port's `appProtocol` that mean HTTP/2, and those that require TLS."""
 
 
 @dataclass
 class TlsPolicy:
     obj: JsonObject
     authority: str = ""
-    """Path of a PEM file."""
+    """The path of the PEM file with the trusted CA certificates."""
     refused: Problem | None = None
     unresolved: Problem | None = None
     gateways: dict[str, JsonObject] = field(default_factory=dict)
-    """By key, those with a route to what it is for."""
+    """The Gateways that have a route to the policy's target, by key."""
 
     @property
     def hostname(self) -> str:
@@ -35,28 +35,31 @@ class TlsPolicy:
 @dataclass(frozen=True)
 class Backend:
     name: str
-    """Of namespace, Service and port."""
+    """A name built from the namespace, Service and port."""
     addresses: tuple[str, ...]
-    """`IP:PORT` of the ready endpoints."""
+    """The `IP:PORT` of each ready endpoint."""
     http2: bool = False
     tls: TlsPolicy | None = None
 
 
 class Backends:
-    """Finds them for the routes of one plan."""
+    """Resolves the backends for the routes of one plan."""
 
     def __init__(self, objects: Objects, system_authority: str) -> None:
-        """`system_authority` is the file with the authorities that this machine trusts; empty: it has none."""
+        """Load the BackendTLSPolicies. `system_authority` is the machine's CA bundle file, or "" if it has none."""
         self._objects = objects
         self._system_authority = system_authority
         self.policies: list[TlsPolicy] = []
         self._by_target: dict[tuple[str, str], list[TlsPolicy]] = {}
-        """By Service and name of port, empty for all ports; the first of each list counts."""
+        """The policies by Service and port name ("" for all ports). The first in each list takes effect."""
         for obj in sorted(objects.all("BackendTLSPolicy"), key=references.age):
             self._add_policy(obj)
 
     def find(self, route: JsonObject, reference: JsonObject, met: list[TlsPolicy]) -> Backend:
-        """Adds to `met` the policies that say something about it. Raises ProblemError."""
+        """Resolve a backendRef and append the policies that target it to `met`.
+
+        Raises ProblemError if the reference is invalid, not permitted or not supported.
+        """
         service = references.follow(self._objects, route, reference, ("Service",), ("InvalidKind", "BackendNotFound"))
         key, protocol = meta.key(service), "UDP" if route["kind"] == "UDPRoute" else "TCP"
         if meta.spec(service).get("type") == "ExternalName":
@@ -92,7 +95,7 @@ class Backends:
             rivals.append(policy)
 
     def _read_trust(self, policy: TlsPolicy) -> None:
-        """One that asks for what cannot be done trusts nobody."""
+        """Set the policy's CA file. A policy with invalid or unsupported settings is refused and trusts no CA."""
         spec = meta.spec(policy.obj)
         validation = spec["validation"]
         known = validation.get("wellKnownCACertificates")

@@ -1,4 +1,4 @@
-"""The Gateway API's part of the ingress process: what nginx is given, and the statuses that the leader writes."""
+"""The Gateway API controller, which prepares its part of nginx's configuration and, as leader, writes statuses."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ LEFT_OUT: Final = "left out for a trial"
 
 
 class Gateways:
-    """The process asks `prepare` before each change of nginx, and says `served` after it."""
+    """The Gateway API controller. Call `prepare` before each change to nginx, and `served` after it."""
 
     def __init__(
         self,
@@ -47,7 +47,11 @@ class Gateways:
         wake: Callable[[], None],
         alone: Callable[[Addition], str],
     ) -> None:
-        """`wake` asks the process for a change; `alone` writes a whole configuration without Ingresses."""
+        """Set up the informers.
+
+        `wake` asks the ingress controller to reconfigure nginx. `alone` renders a whole configuration without
+        Ingresses.
+        """
         self._config = config
         self._host = host
         self._client = client
@@ -61,13 +65,13 @@ class Gateways:
         self._is_stale = True
         self._addition = NOTHING
         self._plan: Plan | None = None
-        """Prepared, and not served yet."""
+        """The plan that has been prepared but is not served yet."""
         self._refusals: dict[str, tuple[int, str]] = {}
-        """By uid, the generation of an object that nginx refuses, and why."""
+        """The generation of each object that nginx rejected, and nginx's error, by UID."""
         self._wanted: dict[str, Wanted] | None = None
-        """By uid, for what is served."""
+        """The desired statuses for the plan that is being served, by UID."""
         self._due: dict[tuple[str, str], None] = {}
-        """Kinds and keys of the objects whose status may be wrong."""
+        """The (kind, key) of each object whose status may be out of date."""
         self._is_due = asyncio.Event()
         for informer in self._watched.own.values():
             informer.add_handler(updated=lambda _old, new: self._look_at(new), deleted=self._forget)
@@ -86,7 +90,10 @@ class Gateways:
     # ---- serving
 
     async def prepare(self) -> Addition:
-        """What nginx accepts of the Gateways as they are now. Raises NginxError, OSError."""
+        """Return the configuration for the current Gateways, without the objects that nginx rejects.
+
+        Raises NginxError if nginx cannot validate it, and OSError if a file cannot be written.
+        """
         if self._is_stale:
             self._is_stale = False
             try:
@@ -106,7 +113,7 @@ class Gateways:
             await self._blame(found)
 
     async def _plan_with_files(self) -> Plan:
-        """A plan says which files it needs, and is made again once they are there."""
+        """Build a plan, write the certificate files that it needs, and repeat until it needs no new ones."""
         watched = self._watched
         while True:
             kept = watched.contents
@@ -131,7 +138,7 @@ class Gateways:
         return writing.addition(found, config.own_gateway_range, config.client_address, self._stream_module or "")
 
     async def _blame(self, found: Plan) -> None:
-        """nginx takes a configuration whole or not at all: find what our own checks did not foresee."""
+        """Find and record the objects that nginx rejects despite our validation, as they block all others."""
         gateways = [each.obj for each in found.gateways]
         sets = [one.obj for each in found.gateways for one in each.sets]
         layers = [gateways, sets, [each.obj for each in found.routes]]
@@ -154,7 +161,7 @@ class Gateways:
         raise NginxError("nginx refused a configuration that it accepts now")
 
     def served(self) -> None:
-        """nginx has what was prepared last: only now may statuses say so."""
+        """Note that nginx now serves the last prepared plan, so the statuses may be updated to match it."""
         if self._plan is None:
             return
         before = self._wanted
@@ -180,7 +187,7 @@ class Gateways:
                 self._look_at(obj)
 
     async def lead(self) -> None:
-        """Until cancelled."""
+        """Keep the statuses up to date until cancelled."""
         self._look_at_all()
         while True:
             await self._is_due.wait()
@@ -198,7 +205,7 @@ class Gateways:
         change = statuses.change(obj, wanted.status, now) if wanted else statuses.withdrawal(obj)
         if not change:
             return
-        # What somebody else has written meanwhile is not ours to overwrite: the informer will tell.
+        # Do not overwrite a concurrent write. After a conflict, the informer triggers a retry.
         patch = {"metadata": {"resourceVersion": meta.resource_version(obj)}, "status": change}
         resource = self._client.resource(GROUP, version(obj["kind"]), PLURALS[obj["kind"]])
         try:

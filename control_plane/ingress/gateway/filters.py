@@ -1,4 +1,4 @@
-"""What the filters of a rule and of its backend do to a request and to its answer. Pure."""
+"""Pure code that parses the filters of a rule and its backendRef into changes to the request and the response."""
 
 from __future__ import annotations
 
@@ -18,34 +18,34 @@ _TOKEN: Final = re.compile(r"[A-Za-z0-9!#$%&'*+.^_`|~-]{1,200}")
 _CONTROL: Final = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
 _FRAMING: Final = ("connection", "content-length", "transfer-encoding", "upgrade")
 _OWN_IN_ANSWERS: Final = (*_FRAMING, "date", "server")
-"""Headers that nginx writes itself."""
+"""The response headers that nginx sets itself, which filters therefore cannot change."""
 
 
 class Header(NamedTuple):
     name: str
     keeps: bool
-    """Whether what came under this name stays, before `values`."""
+    """Whether the header's existing values are kept, ahead of `values`."""
     values: tuple[str, ...]
 
 
 class Mirror(NamedTuple):
     backend: Backend
     share: float
-    """Of the requests, up to 1."""
+    """The fraction of requests to mirror, up to 1."""
 
 
 @dataclass
 class Filters:
     request: dict[str, Header] = field(default_factory=dict)
     response: dict[str, Header] = field(default_factory=dict)
-    """Both by the name in lower case."""
+    """The header changes. Both dicts are keyed by lowercase header name."""
     redirect: JsonObject | None = None
     path: JsonObject | None = None
-    """Of a URLRewrite."""
+    """The path modifier of a URLRewrite filter."""
     cors: JsonObject | None = None
     mirrors: list[Mirror] = field(default_factory=list)
     extension: str = ""
-    """A filter of somebody else's: its requests must fail rather than pass unfiltered."""
+    """The name of an unsupported ExtensionRef filter. Its requests must fail rather than pass unfiltered."""
 
     @property
     def replaces_prefix(self) -> bool:
@@ -53,7 +53,10 @@ class Filters:
 
 
 def read(filters: Sequence[JsonObject], mirrored: Callable[[JsonObject], Backend | None]) -> Filters:
-    """In their order. `mirrored` finds a mirror's backend, or says elsewhere why not. Raises ProblemError."""
+    """Combine the filters in order. Raises ProblemError if one is not supported.
+
+    `mirrored` resolves a mirror's backend, or reports the problem itself and returns None.
+    """
     found = Filters()
     for each in filters:
         match each["type"]:
@@ -83,7 +86,7 @@ def read(filters: Sequence[JsonObject], mirrored: Callable[[JsonObject], Backend
 
 
 def _modify(headers: dict[str, Header], modifier: JsonObject, fixed: Sequence[str]) -> None:
-    """Raises ProblemError."""
+    """Apply a header modifier to `headers`. Raises ProblemError for a reserved name or an invalid name or value."""
     changes = [
         *(Header(name, False, ()) for name in modifier.get("remove") or ()),
         *(Header(each["name"], False, (each["value"],)) for each in modifier.get("set") or ()),
@@ -99,12 +102,12 @@ def _modify(headers: dict[str, Header], modifier: JsonObject, fixed: Sequence[st
 
 
 def new_path(path: JsonObject) -> str:
-    """The text of an HTTPPathModifier, of either type."""
+    """Return the replacement path of an HTTPPathModifier of either type."""
     return str(path.get("replaceFullPath") or path.get("replacePrefixMatch") or "/")
 
 
 def _check_path(path: JsonObject | None) -> JsonObject | None:
-    """Raises ProblemError."""
+    """Validate an HTTPPathModifier and return it. Raises ProblemError if nginx cannot use its path."""
     if path:
         text = new_path(path)
         decoded = unquote(text)
@@ -115,7 +118,7 @@ def _check_path(path: JsonObject | None) -> JsonObject | None:
 
 
 def _check_text(what: str, text: str) -> None:
-    """Raises ProblemError."""
+    """Validate text for nginx's configuration. Raises ProblemError if it has control characters or is too long."""
     if _CONTROL.search(text):
         raise ProblemError(UNSUPPORTED, f"{what} has a line break or another control character")
     if len(quote(literal(text)).encode()) > MAX_WORD_BYTES:
@@ -123,7 +126,7 @@ def _check_text(what: str, text: str) -> None:
 
 
 def _mirror(mirror: JsonObject, mirrored: Callable[[JsonObject], Backend | None]) -> list[Mirror]:
-    """Raises ProblemError."""
+    """Return the filter's mirror, if it has any effect. Raises ProblemError for a gRPC or HTTP/2 backend."""
     backend = mirrored(mirror["backendRef"])
     if backend and backend.http2:
         raise ProblemError(UNSUPPORTED, "RequestMirror is not supported for gRPC and HTTP/2 backends")

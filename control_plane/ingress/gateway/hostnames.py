@@ -1,4 +1,4 @@
-"""Host names of listeners and routes: a wildcard stands for one label or more, the empty name for any host. Pure."""
+"""Matches listener and route hostnames. A wildcard matches one or more labels, and "" matches any host."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 
 
 def covering(name: str) -> Iterator[str]:
-    """The names that take whatever this one takes, the most specific first: itself, wildcards, the empty one."""
+    """Yield the names that match everything `name` matches, most specific first: itself, wildcards, then ""."""
     if name:
         yield name
     labels = name.removeprefix("*.").split(".")
@@ -15,7 +15,7 @@ def covering(name: str) -> Iterator[str]:
 
 
 def in_common(listener: str, route: Sequence[str]) -> list[str]:
-    """The names that both take; a route without any has its listener's."""
+    """Return the intersection of the listener's and the route's hostnames. A route with none gets the listener's."""
     wider = set(covering(listener))
     narrowed = [listener if name in wider else name for name in route or ("",)]
     return [name for name in dict.fromkeys(narrowed) if listener in covering(name)]

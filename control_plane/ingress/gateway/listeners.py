@@ -1,4 +1,4 @@
-"""What a listener of a Gateway or a ListenerSet means, and whether it can be served. Pure."""
+"""Pure code that parses the listeners of a Gateway or ListenerSet and decides whether they can be served."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ KINDS: Final = {
     "TCP": ("TCPRoute",),
     "UDP": ("UDPRoute",),
 }
-"""By protocol, the routes that a listener takes."""
+"""The route kinds that a listener accepts, by protocol."""
 STREAMS: Final = ("TLS", "TCP", "UDP")
 INSECURE: Final = "AllowInsecureFallback"
 
@@ -29,20 +29,20 @@ INSECURE: Final = "AllowInsecureFallback"
 @dataclass
 class Listener:
     owner: JsonObject
-    """A Gateway or a ListenerSet."""
+    """The Gateway or ListenerSet that defines the listener."""
     spec: JsonObject
     kinds: list[str] = field(default_factory=list)
     refused: Problem | None = None
     unresolved: Problem | None = None
     conflict: Problem | None = None
     certificate: str = ""
-    """Path of a PEM file with certificate and key."""
+    """The path of the PEM file with the certificate and key."""
     client_authority: str = ""
-    """Path of a PEM file; empty: clients are not asked for certificates."""
+    """The path of the PEM file with the CAs for client certificates. If empty, clients are not verified."""
     any_client: bool = False
-    """They are asked, and let in without one, or with that of any authority."""
+    """Whether clients are asked for a certificate but also admitted with an untrusted one or none."""
     routes: dict[str, tuple[Route, list[str]]] = field(default_factory=dict)
-    """By uid, the oldest first, each with the host names that it has here."""
+    """The attached routes by UID, oldest first, each with the hostnames that it has on this listener."""
 
     @property
     def port(self) -> int:
@@ -54,7 +54,7 @@ class Listener:
 
     @property
     def socket(self) -> tuple[int, bool]:
-        """Listeners that have the same share it."""
+        """The pair (port, is UDP). Listeners with the same value share a socket."""
         return self.port, self.protocol == "UDP"
 
     @property
@@ -67,14 +67,14 @@ class Listener:
 
     @property
     def unserved(self) -> Problem | None:
-        """Why nothing listens for it."""
+        """The reason why the listener is not served, or None if it is."""
         if self.terminates and not self.certificate and self.unresolved:
             return Problem("Invalid", self.unresolved.message)
         return self.conflict or (self.refused and Problem("Invalid", self.refused.message))
 
 
 def read(objects: Objects, gateway: JsonObject, owner: JsonObject, *, streams: bool) -> list[Listener]:
-    """Those of `owner`. `streams`: whether nginx has its stream module."""
+    """Parse the listeners of `owner`. `streams` says whether nginx has its stream module."""
     found = [Listener(owner, spec) for spec in meta.spec(owner)["listeners"]]
     for listener in found:
         if listener.protocol not in KINDS:
@@ -120,7 +120,7 @@ def _read_certificate(objects: Objects, listener: Listener) -> None:
 
 
 def client_checks(gateway: JsonObject) -> dict[int, JsonObject]:
-    """The `validation` of each port that has its own, and as 0 that of the others."""
+    """Return the client certificate `validation` settings by port. Port 0 holds the default."""
     frontend = (meta.spec(gateway).get("tls") or {}).get("frontend") or {}
     by_port = {0: frontend.get("default") or {}, **{one["port"]: one["tls"] for one in frontend.get("perPort") or ()}}
     return {port: tls.get("validation") or {} for port, tls in by_port.items()}
@@ -140,7 +140,10 @@ def _read_clients(objects: Objects, gateway: JsonObject, listener: Listener) -> 
 
 
 def mark_conflicts(own: Sequence[Listener], earlier: Sequence[Listener]) -> None:
-    """`earlier` ones, of other owners, stay. Of the rest, listeners that do not go together are all left out."""
+    """Mark the conflicting listeners in `own`.
+
+    Listeners in `earlier` belong to other owners and win their conflicts. In a conflict within `own`, all sides lose.
+    """
     for others in (earlier, own):
         rivals: dict[tuple[int, bool], list[Listener]] = {}
         for other in others:

@@ -1,6 +1,7 @@
-"""Which requests a rule of an HTTPRoute or a GRPCRoute takes, and which rule comes first. Pure.
+"""Pure code that translates HTTPRoute and GRPCRoute matches into nginx tests and ranks them by precedence.
 
-Every comparison is an expression, also the exact ones: nginx reads no variables in those, so users' text stays text.
+Even exact matches become regular expressions, because nginx expands no variables in those, so user text stays
+literal.
 """
 
 from __future__ import annotations
@@ -20,29 +21,29 @@ _HEADER: Final = re.compile(r"[A-Za-z0-9-]+")
 _ANY_CASE: Final = "(?i)"
 _PATH_RANKS: Final = {"Exact": 0, "RegularExpression": 1, "PathPrefix": 2}
 _GRPC_RANK: Final = -1
-"""Before HTTPRoutes of the same host, from which it takes nothing but gRPC."""
+"""Ranks gRPC matches before a host's HTTPRoute matches. This is safe because they match only gRPC requests."""
 
 
 class Test(NamedTuple):
     variable: str
-    """Of nginx."""
+    """The nginx variable to test."""
     expression: str
     parameter: str = ""
-    """An expression; with it the test is of the first value that the query has under this name."""
+    """A regular expression for a query parameter's name. If set, that parameter's first value is tested."""
 
 
 @dataclass(frozen=True)
 class Match:
     tests: tuple[Test, ...]
-    """All must hold."""
+    """The tests, all of which must pass."""
     rank: tuple[int, ...]
-    """The lower comes first."""
+    """The sort key. A lower rank takes precedence."""
     prefix: str = ""
-    """An expression for the path's prefix, without a slash at its end: what ReplacePrefixMatch replaces."""
+    """A regular expression for the path prefix, without a trailing slash. ReplacePrefixMatch replaces this part."""
 
 
 def of_http(match: JsonObject) -> Match:
-    """Raises ProblemError."""
+    """Translate an HTTPRouteMatch. Raises ProblemError if nginx cannot express it."""
     kind, path = match["path"]["type"], str(match["path"]["value"])
     prefix, tests = "", []
     if kind == "Exact":
@@ -62,7 +63,7 @@ def of_http(match: JsonObject) -> Match:
 
 
 def of_grpc(match: JsonObject) -> Match:
-    """Raises ProblemError."""
+    """Translate a GRPCRouteMatch. Raises ProblemError if nginx cannot express it."""
     method = match.get("method") or {}
     names = [str(method.get(field) or "") for field in ("service", "method")]
     tests = [Test("$content_type", "^application/grpc")]
@@ -77,7 +78,7 @@ def of_grpc(match: JsonObject) -> Match:
 
 
 def header_variable(name: str) -> str:
-    """Raises ProblemError for names that nginx drops from requests."""
+    """Return the nginx variable for a request header. Raises ProblemError for names that nginx drops."""
     if not _HEADER.fullmatch(name):
         said = f"header {name!r}: nginx reads only headers whose names have letters, digits and dashes"
         raise ProblemError(UNSUPPORTED, said)
@@ -85,7 +86,7 @@ def header_variable(name: str) -> str:
 
 
 def _headers(match: JsonObject) -> Iterator[Test]:
-    """Of names that differ in letter case only, the first counts."""
+    """Yield the header tests. If several names differ only in case, only the first is used."""
     seen = set()
     for each in match.get("headers") or ():
         variable = header_variable(each["name"])
@@ -105,7 +106,7 @@ def _literal(text: bytes) -> str:
 
 
 def _in_query(text: str) -> str:
-    """As clients write it there: what is not a letter or a digit may be percent-encoded."""
+    """Return a regular expression for `text` in a query string, where non-alphanumerics may be percent-encoded."""
 
     def forms(character: str) -> str:
         if character.isascii() and character.isalnum():
@@ -118,7 +119,7 @@ def _in_query(text: str) -> str:
 
 
 def _expression(text: str) -> str:
-    """Raises ProblemError."""
+    """Return a user's regular expression as a group. Raises ProblemError if its syntax is not supported."""
     if not path_expressions.is_valid(text.removeprefix(_ANY_CASE)):
         limit = f"Perl and Python have in common, up to {path_expressions.MAX_CHARS} characters of ASCII"
         raise ProblemError(UNSUPPORTED, f"{text!r} is not among the regular expressions that {limit}")
@@ -126,17 +127,20 @@ def _expression(text: str) -> str:
 
 
 def _part(text: str) -> str:
-    """A user's expression for one element of a path, whose anchors would be the whole path's. Raises ProblemError."""
+    """Return a user's regular expression for one path segment, without anchors, which would bind to the whole path.
+
+    Raises ProblemError if its syntax is not supported.
+    """
     return _expression(re.sub(r"^\^|(?<!\\)\$$", "", text))
 
 
 def _whole(expression: str, *, present: bool = False) -> str:
-    """With `present` not the empty text, which is what nginx has for a header that is not there."""
+    """Anchor the expression. With `present`, also reject "", which is nginx's value for a missing header."""
     return _fitting(rf"^{'(?=.)' if present else ''}{expression}\z")
 
 
 def _fitting(expression: str) -> str:
-    """Raises ProblemError."""
+    """Return the expression unchanged. Raises ProblemError if it is too long for nginx."""
     if len(expression) + expression.count("\\") > MAX_WORD_BYTES:
         raise ProblemError(UNSUPPORTED, "a value to match is longer than nginx takes")
     return expression

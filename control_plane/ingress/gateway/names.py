@@ -1,4 +1,4 @@
-"""What the Gateway API calls its kinds, and what Argosy calls itself there. Pure."""
+"""The Gateway API's group, kinds and resource names, and the names of Argosy's controller and GatewayClass."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Final
 GROUP: Final = "gateway.networking.k8s.io"
 CONTROLLER: Final = "argosy.dev/gateway-nginx"
 CLASS: Final = "nginx"
-"""The GatewayClass that the add-on brings."""
+"""The name of the GatewayClass that the add-on installs."""
 ROUTES: Final = ("HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute")
 PLURALS: Final = {
     "GatewayClass": "gatewayclasses",
@@ -20,5 +20,5 @@ PLURALS: Final = {
 
 
 def version(kind: str) -> str:
-    """The one that is stored, which definitions of earlier releases serve too."""
+    """Return the kind's storage version, which the CRDs of earlier releases also serve."""
     return "v1beta1" if kind == "ReferenceGrant" else "v1"

@@ -1,6 +1,7 @@
-"""What the cluster's objects of the Gateway API mean together: Gateways with listeners, and routes on them. Pure.
+"""Pure code that combines the cluster's Gateway API objects into a plan: Gateways, listeners and attached routes.
 
-`nginx/` serves a plan and `statuses` tells of it. Semantics: the API's own documentation (gateway-api.sigs.k8s.io).
+`nginx/` renders the plan and `statuses` reports on it. The semantics follow the API's documentation
+(gateway-api.sigs.k8s.io).
 """
 
 from __future__ import annotations
@@ -23,13 +24,13 @@ from argosy.objects.types import JsonObject
 
 @dataclass(frozen=True)
 class Machine:
-    """What the replicas have to serve with."""
+    """The addresses and capabilities that the ingress replicas have for serving Gateways."""
 
     ranges: Ranges
     streams: bool = True
     """Whether nginx has its stream module."""
     system_authority: str = ""
-    """The file with the authorities that the machine trusts."""
+    """The path of the machine's CA bundle."""
 
 
 @dataclass
@@ -46,14 +47,14 @@ class Gateway:
     sets: list[ListenerSet] = field(default_factory=list)
     refused: Problem | None = None
     slot: int = 0
-    """Its place in the ranges; 0: it has no address."""
+    """The Gateway's offset in the address ranges, or 0 if it has no address."""
     no_address: Problem | None = None
     client_certificate: str = ""
-    """Path of what it shows to pods that speak TLS."""
+    """The path of the client certificate that the Gateway presents to TLS backends."""
     unresolved: Problem | None = None
-    """Why it lacks the client certificate that it names."""
+    """The reason why the referenced client certificate cannot be used, if any."""
     plain_kinds: dict[int, str] = field(default_factory=dict)
-    """By port of protocol HTTP, the one kind of routes that it serves."""
+    """For each plain HTTP port, the single route kind that it serves."""
 
     @property
     def listeners(self) -> list[Listener]:
@@ -65,16 +66,16 @@ class Plan:
     classes: Sequence[tuple[JsonObject, Problem | None]] = ()
     gateways: Sequence[Gateway] = ()
     routes: Sequence[Route] = ()
-    """Those with a parent of ours."""
+    """The routes that have at least one parent of this controller."""
     policies: Sequence[TlsPolicy] = ()
 
 
 Parents = dict[tuple[str, str], tuple[Gateway, list[Listener]]]
-"""By kind and key, what routes can attach to."""
+"""The Gateways and ListenerSets that routes can attach to, by (kind, key)."""
 
 
 def build(objects: Objects, machine: Machine, refusals: Mapping[str, str] = MappingProxyType({})) -> Plan:
-    """`refusals`: by uid, what nginx says against a Gateway, a ListenerSet or a route, which is then left out."""
+    """Build the plan. `refusals` holds nginx's error, by UID, for each Gateway, ListenerSet or route to leave out."""
     classes = {
         meta.name(obj): (obj, _parameters(meta.spec(obj), "GatewayClass " + meta.name(obj)))
         for obj in objects.all("GatewayClass")
@@ -169,7 +170,7 @@ def _add_set(
 def _attach(
     objects: Objects, route: Route, parent: JsonObject, gateway: Gateway, offered: Sequence[Listener]
 ) -> Problem | None:
-    """To the listeners that take it; why none does."""
+    """Attach the route to the parent's listeners that accept it. Return the reason if none does."""
     whose = f"{parent['kind']} {parent['name']}"
     chosen = [
         each
@@ -207,7 +208,7 @@ def _attach(
 
 
 def _obstacle(route: Route, gateway: Gateway, listener: Listener) -> Problem | None:
-    """What nginx cannot do with a route that the API allows there."""
+    """Return why nginx cannot serve the route on this listener although the API allows it, or None."""
     if listener.protocol == "HTTP":
         kind = gateway.plain_kinds.setdefault(listener.port, route.kind)
         if kind != route.kind:

@@ -1,4 +1,4 @@
-"""Why something is not served, as the conditions of the Gateway API say it. Pure."""
+"""The reason and message for something that cannot be served, in the form of Gateway API conditions."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ class Problem(NamedTuple):
 
 
 class ProblemError(Exception):
-    """Whoever catches it knows in which condition it is told."""
+    """Carries a `Problem`. The code that catches it decides which condition reports it."""
 
     def __init__(self, reason: str, message: str) -> None:
         super().__init__(message)

@@ -1,4 +1,4 @@
-"""What objects of the Gateway API refer to: whether they may, and the certificates that are there. Pure."""
+"""Pure functions that resolve Gateway API references, enforce ReferenceGrants and load referenced certificates."""
 
 from __future__ import annotations
 
@@ -17,23 +17,23 @@ BAD_AUTHORITY: Final = "InvalidCACertificateRef"
 
 
 class Objects(Protocol):
-    """The cluster as a plan sees it."""
+    """The view of the cluster that a plan is built from."""
 
     def all(self, kind: str, namespace: str = "") -> Sequence[JsonObject]:
-        """Of a kind of the Gateway API."""
+        """Return all objects of a Gateway API kind, optionally from one namespace."""
 
     def get(self, kind: str, key: str) -> JsonObject | None:
-        """A Service, Secret, ConfigMap or Namespace."""
+        """Return a Service, Secret, ConfigMap or Namespace, or None if it does not exist."""
 
     def slices(self, service: str) -> Sequence[JsonObject]:
-        """The EndpointSlices of `namespace/name`."""
+        """Return the EndpointSlices of the Service `namespace/name`."""
 
     def file(self, kind: str, content: bytes) -> str:
-        """The path at which nginx finds this; empty: it is not what its kind says."""
+        """Return the path of a file with this content for nginx, or "" if the content is not valid for `kind`."""
 
 
 def age(obj: JsonObject) -> tuple[str, str]:
-    """Where two want the same, the one that sorts first has it."""
+    """Return the sort key for resolving conflicts: the oldest object wins, then the first by namespace and name."""
     return str(meta.metadata(obj).get("creationTimestamp") or ""), meta.key(obj)
 
 
@@ -42,7 +42,7 @@ def shown(obj: JsonObject) -> str:
 
 
 def admits(objects: Objects, rule: JsonObject, owner: JsonObject, guest: JsonObject) -> bool:
-    """Whether the `namespaces` of an owner's allowedRoutes or allowedListeners hold the guest's."""
+    """Return whether the `namespaces` rule of allowedRoutes or allowedListeners includes the guest's namespace."""
     if rule.get("from") != "Selector":
         return rule.get("from") == "All" or (
             rule.get("from") == "Same" and meta.namespace(owner) == meta.namespace(guest)
@@ -58,9 +58,10 @@ def admits(objects: Objects, rule: JsonObject, owner: JsonObject, guest: JsonObj
 def follow(
     objects: Objects, source: JsonObject, reference: JsonObject, kinds: Sequence[str], reasons: tuple[str, str]
 ) -> JsonObject:
-    """The object, of one of these kinds of the core group.
+    """Return the referenced object, which must be one of `kinds` in the core group.
 
-    Raises ProblemError, with the first of `reasons` for another kind, with the second when there is no such object.
+    Raises ProblemError with the first of `reasons` for a wrong kind, with the second for a missing object, and with
+    RefNotPermitted if a ReferenceGrant is missing.
     """
     kind, name = str(reference["kind"]), str(reference["name"])
     namespace = str(reference.get("namespace") or meta.namespace(source))
@@ -86,7 +87,7 @@ def _is_granted(objects: Objects, source: JsonObject, kind: str, namespace: str,
 
 
 def certificate(objects: Objects, source: JsonObject, reference: JsonObject, reason: str) -> str:
-    """The path of a certificate with its key. Raises ProblemError."""
+    """Return the path of the referenced Secret's certificate and key. Raises ProblemError if it is unusable."""
     secret = follow(objects, source, reference, ("Secret",), (reason, reason))
     path = objects.file(CERTIFICATE, secret_files.content(SecretFile(CERTIFICATE, "", ""), secret))
     if not path:
@@ -97,7 +98,7 @@ def certificate(objects: Objects, source: JsonObject, reference: JsonObject, rea
 def authorities(
     objects: Objects, source: JsonObject, references: Sequence[JsonObject], kind_reason: str
 ) -> tuple[str, list[ProblemError]]:
-    """The path of a file with those that can be used, empty when none can; and what is wrong with the others."""
+    """Return the path of a bundle of the usable CA certificates ("" if none), and the errors for the others."""
     usable, errors = [], []
     for reference in references:
         try:

@@ -1,7 +1,7 @@
-"""What a route means, whichever Gateway serves it: its rules, and what of them cannot be done. Pure.
+"""Pure code that parses a route's rules and records which are unsupported, independent of any Gateway.
 
-A rule that cannot be done answers 500 for what it matches, rather than leave its requests to a wider rule that may
-lack its filters.
+An unsupported rule responds with 500 to the requests that it matches. Otherwise they would fall through to a broader
+rule that may lack its filters.
 """
 
 from __future__ import annotations
@@ -19,21 +19,21 @@ from argosy.objects import durations, meta
 from argosy.objects.types import JsonObject
 
 _KNOWN: Final = ("name", "matches", "filters", "backendRefs", "timeouts")
-"""Of a rule; the definitions of the experimental channel have more."""
+"""The supported fields of a rule. The CRDs of the experimental channel have more."""
 _MATCHES: Final[dict[str, tuple[Callable[[JsonObject], Match], JsonObject]]] = {
     "HTTPRoute": (matches.of_http, {"path": {"type": "PathPrefix", "value": "/"}}),
     "GRPCRoute": (matches.of_grpc, {}),
 }
-"""By kind, what reads a match, and the one that a rule without any has."""
+"""For each route kind, the function that parses a match, and the default match of a rule that has none."""
 
 
 @dataclass(frozen=True)
 class Target:
-    """What becomes of a share of a rule's requests."""
+    """The backend and filters for a weighted share of a rule's requests."""
 
     weight: int = 1
     backend: Backend | None = None
-    """None: they are redirected, or else fail."""
+    """The backend. If None, the requests are redirected by a filter or else fail."""
     filters: Filters = field(default_factory=Filters)
 
 
@@ -42,7 +42,7 @@ class Rule:
     matches: list[Match] = field(default_factory=list)
     targets: list[Target] = field(default_factory=lambda: [Target()])
     timeout_s: float | None = None
-    """How long a backend may be silent; 0: for ever. None: as usual."""
+    """How long a backend may be silent. 0 means no limit, and None means the default."""
 
 
 @dataclass
@@ -51,13 +51,13 @@ class Route:
     rules: list[Rule] = field(default_factory=list)
     unresolved: Problem | None = None
     dropped: list[str] = field(default_factory=list)
-    """For each rule that cannot be done, why."""
+    """The reason for each rule that is not supported."""
     left_out: list[str] = field(default_factory=list)
-    """For each listener that cannot serve it while others of the same parent do, why."""
+    """The reason for each listener that cannot serve the route although others of the same parent do."""
     policies: list[TlsPolicy] = field(default_factory=list)
-    """Those that say something about its backends."""
+    """The BackendTLSPolicies that target the route's backends."""
     parents: list[tuple[JsonObject, Problem | None]] = field(default_factory=list)
-    """Its parentRefs that are ours, each with why it is not accepted there."""
+    """The parentRefs that belong to this controller, each with the reason for its rejection, if any."""
 
     @property
     def kind(self) -> str:
@@ -65,7 +65,7 @@ class Route:
 
     @property
     def refused(self) -> Problem | None:
-        """When nothing of it can be done."""
+        """The reason for rejecting the whole route, which applies if every rule was dropped."""
         everything = self.dropped and len(self.dropped) == len(self.rules)
         return Problem(UNSUPPORTED, "; ".join(self.dropped)) if everything else None
 
@@ -89,21 +89,24 @@ class _Reader:
         self._backends = backends
 
     def fill(self, rule: Rule, spec: JsonObject) -> None:
-        """Raises ProblemError; the rule then has the matches that could be read, and fails for them."""
+        """Fill `rule` from its spec.
+
+        Raises ProblemError if it is not supported. The rule then keeps its valid matches, and their requests fail.
+        """
         self._fill_matches(rule, spec)
         if unknown := [name for name in spec if name not in _KNOWN]:
             raise ProblemError(UNSUPPORTED, f"not supported: {', '.join(unknown)}")
         if timeouts := [durations.parse_go(text) for text in (spec.get("timeouts") or {}).values()]:
             rule.timeout_s = min(filter(None, timeouts), default=0.0)
         targets = [each for each in self._targets(spec) if each.weight]
-        # The definition sees to this only while at most one backend has such a filter.
+        # The CRD enforces this only when at most one backend has such a filter.
         types = [each["path"]["type"] for each in spec.get("matches") or () if "path" in each]
         if types != ["PathPrefix"] and any(each.filters.replaces_prefix for each in targets):
             raise ProblemError(UNSUPPORTED, "ReplacePrefixMatch needs exactly one match, of type PathPrefix")
         rule.targets = targets or rule.targets
 
     def _fill_matches(self, rule: Rule, spec: JsonObject) -> None:
-        """Raises ProblemError, after all were tried."""
+        """Add every valid match to the rule. Afterwards raises the first ProblemError, if a match was invalid."""
         if self._route.kind not in _MATCHES:
             return
         (reading, everything), errors = _MATCHES[self._route.kind], []
@@ -133,7 +136,7 @@ class _Reader:
             return None
 
     def _note(self, problem: Problem) -> None:
-        """A condition has one reason, the first; its message tells of all."""
+        """Record an unresolved reference. The condition keeps the first reason and lists all the messages."""
         before = self._route.unresolved
         if before is None:
             self._route.unresolved = problem

@@ -1,4 +1,4 @@
-"""What the objects of a plan say in their status. Pure."""
+"""Pure functions that compute the status of each object in a plan, and the patch that writes it."""
 
 from __future__ import annotations
 
@@ -29,9 +29,9 @@ FEATURES: Final = (
     "HTTPRouteResponseHeaderModification", "HTTPRouteSchemeRedirect", "ListenerSet", "ReferenceGrant",
 )  # fmt: skip
 STREAM_FEATURES: Final = ("TCPRoute", "TLSRoute", "TLSRouteModeMixed", "TLSRouteModeTerminate", "UDPRoute")
-"""Both by the names of the API's conformance tests."""
+"""The supported features. Both lists use the names from the Gateway API's conformance tests."""
 SHARED: Final = {"parents": ("parentRef", 32), "ancestors": ("ancestorRef", 16)}
-"""Lists of a status in which other controllers write too: what tells entries apart, and how many there may be."""
+"""The status lists that other controllers also write, each with its identifying field and maximum length."""
 MAX_MESSAGE_CHARS: Final = 32768
 _TIMEOUTS: Final = "its timeouts limit how long a backend is silent: nginx does not cut an answer that keeps coming"
 
@@ -39,7 +39,7 @@ _TIMEOUTS: Final = "its timeouts limit how long a backend is silent: nginx does 
 class Wanted(NamedTuple):
     obj: JsonObject
     status: JsonObject
-    """Its conditions lack time and generation; of SHARED lists it has our entries only."""
+    """The desired status. Its conditions lack time and generation, and SHARED lists hold only our entries."""
 
 
 def of_plan(plan: Plan, machine: Machine) -> Iterator[Wanted]:
@@ -79,7 +79,7 @@ def _not_listening(gateway: Gateway) -> Problem | None:
 
 
 def _accepted(refused: Problem | None, own: Sequence[Listener]) -> JsonObject:
-    """With the listeners that are not served, if there are others."""
+    """Return the Accepted condition. It lists the invalid listeners, and is True if at least one is valid."""
     invalid = [f"listener {each.spec['name']}: {each.unserved.message}" for each in own if each.unserved]
     if refused or not invalid:
         return _holds("Accepted", refused)
@@ -147,9 +147,9 @@ def _of_route(route: Route, refused: Problem | None) -> list[JsonObject]:
 
 
 def withdrawal(obj: JsonObject) -> JsonObject:
-    """As `change`, for what is none of our business (any more): only what we wrote goes.
+    """Return the status patch that removes what this controller wrote, for an object that it does not manage.
 
-    Without its fields, the definition gives a status that of a new object.
+    Once the fields are removed, the CRD's defaults restore the status of a new object.
     """
     present = meta.status(obj)
     if "conditions" not in present:
@@ -164,7 +164,7 @@ def withdrawal(obj: JsonObject) -> JsonObject:
 
 
 def change(obj: JsonObject, wanted: JsonObject, now: str) -> JsonObject:
-    """The fields of its status that must be written, each whole; `now` is RFC 3339."""
+    """Return the top-level status fields that must be written, each in full. `now` is an RFC 3339 time."""
     present, generation = meta.status(obj), meta.generation(obj)
 
     def stamped(new: JsonObject, old: JsonObject) -> JsonObject:
@@ -186,7 +186,7 @@ def change(obj: JsonObject, wanted: JsonObject, now: str) -> JsonObject:
         ours = [each for each in before if each["controllerName"] == CONTROLLER]
         others = [each for each in before if each["controllerName"] != CONTROLLER]
         new = each_stamped(field, key, ours)[: most - len(others)]
-        # Two controllers that each put theirs last would write for ever.
+        # Keep the order if nothing changed. Two controllers that each put their entries last would write forever.
         found[field] = before if new == ours else others + new
     return {field: value for field, value in found.items() if (value or None) != (present.get(field) or None)}
 

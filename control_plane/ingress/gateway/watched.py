@@ -1,7 +1,6 @@
-"""The informers of the Gateway API's controller, as a plan reads them.
+"""The Gateway API controller's informers, exposed as the view that a plan is built from.
 
-It remembers which Services, Secrets, ConfigMaps and namespaces the last plan asked for: a change of any other costs
-nothing.
+It tracks which Services, Secrets, ConfigMaps and namespaces the last plan read, and ignores changes to all others.
 """
 
 from __future__ import annotations
@@ -30,10 +29,10 @@ SYNC_S: Final = 1.0
 
 
 class Watched:
-    """`references.Objects` of a running cluster."""
+    """Implements `references.Objects` for a running cluster."""
 
     def __init__(self, client: Client, informers: InformerFactory, changed: Callable[[], None]) -> None:
-        """`changed` is called when a plan may come out differently."""
+        """Register the informers. `changed` is called whenever the plan may have become outdated."""
         self._client = client
         self._changed = changed
         self.own = {kind: informers.informer(GROUP, version(kind), plural) for kind, plural in PLURALS.items()}
@@ -47,9 +46,9 @@ class Watched:
         self._slices.add_index(SERVICE_INDEX, by_service)
         self._asked: set[tuple[str, str]] = set()
         self.contents: dict[SecretFile, bytes] = {}
-        """The files that were asked for."""
+        """The content of each file that the plan requested."""
         self.paths: dict[SecretFile, str] = {}
-        """Of those that are there."""
+        """The path of each file that is valid and has been written."""
         for informer in self.own.values():
             informer.add_handler(added=lambda _new: changed(), updated=self._updated, deleted=lambda _old: changed())
         for kind, informer in (*self._others.items(), ("EndpointSlice", self._slices)):
@@ -57,7 +56,7 @@ class Watched:
             informer.add_handler(added=touch, updated=touch, deleted=touch)
 
     async def wait_synced(self) -> None:
-        """But for kinds that are not served, as with definitions of an earlier release: they count when they come."""
+        """Wait for the informers to sync. Skip kinds that are not served, as with older CRDs, until they appear."""
         for informer in (*self._others.values(), self._slices):
             await informer.wait_synced()
         await asyncio.gather(*map(self._wait_for, self.own))
@@ -89,7 +88,7 @@ class Watched:
             self._changed()
 
     def forget(self) -> None:
-        """Before a new plan."""
+        """Clear the record of requested objects and files before building a new plan."""
         self._asked, self.contents = set(), {}
 
     def all(self, kind: str, namespace: str = "") -> Sequence[JsonObject]:

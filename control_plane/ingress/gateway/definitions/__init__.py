@@ -1,7 +1,7 @@
-"""The CustomResourceDefinitions of the Gateway API's standard channel. Pure.
+"""The CRDs of the Gateway API's standard channel, as plain data.
 
-Fields, limits, defaults and messages are those of the release `schema.RELEASE`, so that upstream's own definitions
-can take the place of these. What is not served is taken here and refused in the object's status.
+The fields, limits, defaults and messages match the release `schema.RELEASE`, so upstream's CRDs can replace these.
+The CRDs accept features that Argosy does not implement; the object's status then reports them as unsupported.
 """
 
 from __future__ import annotations

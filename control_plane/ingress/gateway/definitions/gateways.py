@@ -1,4 +1,4 @@
-"""The definitions of GatewayClass, Gateway and ListenerSet. Pure."""
+"""The CRDs of GatewayClass, Gateway and ListenerSet."""
 
 from __future__ import annotations
 

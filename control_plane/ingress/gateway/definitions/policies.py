@@ -1,4 +1,4 @@
-"""The definitions of ReferenceGrant and BackendTLSPolicy. Pure."""
+"""The CRDs of ReferenceGrant and BackendTLSPolicy."""
 
 from __future__ import annotations
 

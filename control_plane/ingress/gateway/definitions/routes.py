@@ -1,4 +1,4 @@
-"""The definitions of the five kinds of routes. Pure."""
+"""The CRDs of HTTPRoute, GRPCRoute, TLSRoute, TCPRoute and UDPRoute."""
 
 from __future__ import annotations
 
@@ -104,7 +104,7 @@ _FILTERS: Final = {
     "ExtensionRef": ("extensionRef", schema.local_reference()),
     "CORS": ("cors", _CORS),
 }
-"""By type, its field and what that holds."""
+"""The field name and schema of each filter type."""
 
 
 def _filters(*types: str) -> JsonObject:

@@ -1,4 +1,4 @@
-"""The pieces that the Gateway API's definitions share. Pure."""
+"""The schema builders and common schemas that the Gateway API CRDs share."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _ANNOTATIONS: Final = {
     f"{GROUP}/bundle-version": RELEASE,
     f"{GROUP}/channel": "standard",
 }
-"""Controllers and charts look at these to tell whether the API is new enough for them."""
+"""Controllers and Helm charts read these annotations to check that the API is recent enough."""
 
 LABEL: Final = "[a-z0-9]([-a-z0-9]*[a-z0-9])?"
 DOMAIN: Final = rf"{LABEL}(\.{LABEL})*"
@@ -45,7 +45,7 @@ def record(*required: str, **properties: JsonObject) -> JsonObject:
 
 
 def array(items: JsonObject, most: int | None = None, least: int | None = None, *, key: str = "") -> JsonObject:
-    """With a `key`, that field tells its items apart."""
+    """Build an array schema. With `key` it is a map-type list whose items are identified by that field."""
     merging = {"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": [key]}
     found = _given(type="array", items=items, maxItems=most, minItems=least)
     return found | (merging if key else {"x-kubernetes-list-type": "atomic"})
@@ -64,17 +64,17 @@ def default(schema: JsonObject, value: object) -> JsonObject:
 
 
 def checked(schema: JsonObject, rules: dict[str, str]) -> JsonObject:
-    """`rules`: by its message, what must hold, in CEL."""
+    """Return the schema with CEL validation rules added. `rules` maps each error message to its expression."""
     return {**schema, "x-kubernetes-validations": [{"message": said, "rule": rule} for said, rule in rules.items()]}
 
 
 def matches(value: str, pattern: str) -> str:
-    """In CEL."""
+    """Return a CEL expression that tests `value` against a regular expression."""
     return f'{value}.matches(r"""{pattern}""")'
 
 
 def same(field: str) -> str:
-    """In CEL: `a` and `b` have one value there, or none."""
+    """Return a CEL expression that is true if `a` and `b` have the same value in `field`, or both lack it."""
     return f"(has(a.{field}) ? has(b.{field}) && a.{field} == b.{field} : !has(b.{field}))"
 
 
@@ -100,7 +100,7 @@ def reference(usual_group: str, usual_kind: str, **more: JsonObject) -> JsonObje
 
 
 def references_by_section(items: JsonObject, most: int, least: int | None, field: str, whom: str) -> JsonObject:
-    """Those to one object must name different sections of it."""
+    """Build an array schema in which references to the same object must have different sectionNames."""
     one = "a.group == b.group && a.kind == b.kind && a.name == b.name"
     if "namespace" in items["properties"]:
         one += f" && {same('__namespace__')}"
@@ -131,7 +131,7 @@ def conditions(least: int | None = None) -> JsonObject:
 
 
 def pending(*types: str) -> list[JsonObject]:
-    """The conditions of an object that no controller has seen."""
+    """Return the default conditions of an object that no controller has processed yet."""
     waiting = {"status": "Unknown", "reason": "Pending", "message": "Waiting for controller"}
     return [{"type": each, **waiting, "lastTransitionTime": "1970-01-01T00:00:00Z"} for each in types]
 
@@ -141,7 +141,7 @@ def pending_status(*types: str, **more: JsonObject) -> JsonObject:
 
 
 def status_by_controller(field: str, whose: str, most: int) -> JsonObject:
-    """A list in which each controller has entries of its own."""
+    """Build a status schema with a list in which each controller writes its own entries."""
     parts = {whose: PARENT, "controllerName": CONTROLLER_NAME, "conditions": conditions(1)}
     return record(field, **{field: array(record(*parts, **parts), most)})
 
@@ -168,7 +168,7 @@ def definition(
     beta: bool = False,
     labels: dict[str, str] | None = None,
 ) -> JsonObject:
-    """With `beta` it is served as v1beta1 too."""
+    """Build the CRD for `kind`. It serves v1, and with `beta` also v1beta1."""
     parts = _given(apiVersion=TEXT, kind=TEXT, metadata={"type": "object"}, spec=spec, status=status)
     versions: list[JsonObject] = [
         {

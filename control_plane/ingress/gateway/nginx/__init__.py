@@ -1,4 +1,4 @@
-"""nginx's configuration for a plan: pure, and the same text for the same plan."""
+"""Renders a Gateway API plan as nginx configuration. The same plan always produces the same text."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from argosy.ip_families import host_port
 
 
 def addition(plan: Plan, own_range: str, client_address: str = "", stream_module: str = "") -> Addition:
-    """For the replica that has `own_range`, or two with a comma.
+    """Render the plan for the replica that owns `own_range`, which is one CIDR or two separated by a comma.
 
-    `stream_module` is the file to load, where nginx has it in one.
+    `stream_module` is the module file to load, if nginx's stream module is not built in.
     """
     ranges, of_http, of_streams = Ranges(own_range.split(",")), Shared(), Shared()
     http: list[str] = []

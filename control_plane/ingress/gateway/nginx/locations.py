@@ -1,4 +1,4 @@
-"""What nginx does with the requests of a rule: a named location for each of its backends. Pure."""
+"""Renders the nginx locations that handle a rule's requests, with one named location per backend."""
 
 from __future__ import annotations
 
@@ -20,17 +20,17 @@ from argosy.control_plane.ingress.nginx_text import literal, quote
 from argosy.objects.types import JsonObject
 
 FOR_EVER_MS: Final = 20 * 24 * 3600 * 1000
-"""Near the most that nginx counts."""
+"""Stands in for "no timeout". It is close to the largest timeout that nginx supports."""
 CONNECT_MS: Final = 5000
 MIRRORED_BODY_BYTES: Final = 10**8
-"""A body that is mirrored is kept on disk first."""
+"""The size limit for a mirrored request body, which nginx must first buffer on disk."""
 _USUAL_PORTS: Final = {"http": 80, "https": 443}
 _IN_PATHS: Final = "/%!$&'()*+,;=:@"
 _PREFLIGHT: Final = '"$request_method $http_access_control_request_method"'
 
 
 class Locations:
-    """Those of one server."""
+    """Collects the locations of one nginx server block."""
 
     def __init__(self, shared: Shared, gateway: Gateway, listener: Listener) -> None:
         self._shared = shared
@@ -40,7 +40,7 @@ class Locations:
         self.lines: list[str] = []
 
     def of_rule(self, rule: Rule) -> str:
-        """The name of its location, or a variable that has one."""
+        """Add the rule's locations. Return the location's name, or a variable that picks one by weight."""
         choices = [(each.weight, self._location("@rule", tuple(self._target(rule, each)))) for each in rule.targets]
         return self._shared.weighted("$request_id", choices)
 
@@ -57,7 +57,7 @@ class Locations:
     def _target(self, rule: Rule, target: Target) -> Iterator[str]:
         backend, filters = target.backend, target.filters
         module = "grpc" if backend and backend.http2 else "proxy"
-        # A rule whose prefix is replaced has one match.
+        # A rule that uses ReplacePrefixMatch has exactly one match.
         prefix = rule.matches[0].prefix
         yield from _response_headers(filters, module)
         if filters.cors is not None:
@@ -65,7 +65,7 @@ class Locations:
         if filters.redirect is not None:
             yield from self._redirect(filters.redirect, prefix)
         elif backend is None or not self._can_dial(backend):
-            # gRPC's clients take 503 for UNAVAILABLE, which is what the API asks for there.
+            # gRPC clients map 503 to UNAVAILABLE, which is the status that the Gateway API requires here.
             yield 'if ($content_type ~ "^application/grpc") { return 503; }'
             yield "return 500;"
         elif not backend.addresses:
@@ -87,7 +87,7 @@ class Locations:
         name, own = f"{backend.name}_{scheme}", self._gateway.client_certificate
         if tls := backend.tls:
             scheme += "s"
-            # A connection that was checked one way must not be kept for those who check another way.
+            # A connection that was verified with one set of TLS settings must not be reused with another.
             name += f"_{digest(tls.authority, tls.hostname, own)}"
             yield f"{module}_ssl_protocols TLSv1.2 TLSv1.3;"
             yield f"{module}_ssl_verify on; {module}_ssl_verify_depth 5;"
@@ -99,7 +99,7 @@ class Locations:
         yield f"{module}_pass {scheme}://{upstream}{uri};"
 
     def _request_headers(self, filters: Filters, module: str) -> Iterator[str]:
-        """nginx has them for a location as a whole, or not at all."""
+        """Yield the request header directives. A location that sets any header inherits none, so repeat them all."""
         if not filters.request and module == "proxy":
             return
         usual = {name.lower(): value for name, value in HEADERS.items()}
@@ -139,7 +139,7 @@ class Locations:
         if path := redirect.get("path"):
             rest = literal(urllib.parse.quote(new_path(path), safe=_IN_PATHS))
             if path["type"] == "ReplacePrefixMatch":
-                # `set` percent-encodes a numbered group again; a named one would carry a line break into the header.
+                # `set` percent-encodes a numbered group again. A named group would let a line break into the header.
                 rest = rest.rstrip("/")
                 yield f"if ($uri ~ {quote(_after(prefix, '(', rest))}) {{ set $gateway_rest $1; }}"
                 rest = f"{rest or '/'}$gateway_rest"
@@ -147,7 +147,7 @@ class Locations:
         yield f"return {redirect['statusCode']} {quote(place + rest)};"
 
     def _cors(self, cors: JsonObject, module: str) -> Iterator[str]:
-        """`*` is answered with what was asked for, which browsers take with and without credentials."""
+        """Yield the CORS directives. For `*`, echo the request's value, which also works with credentials."""
         origins = {quote(f"~*^{_origin(each)}$"): "1" for each in cors.get("allowOrigins") or ()}
         allowed = self._shared.mapped("$http_origin", origins)
 
@@ -172,7 +172,7 @@ class Locations:
 
 
 def _origin(origin: str) -> str:
-    """An expression. Browsers leave the usual port out."""
+    """Return a regular expression for the origin, without the default port, which browsers omit."""
     if origin == "*":
         return ".+"
     usual = f":{_USUAL_PORTS[origin.partition(':')[0]]}"
@@ -187,7 +187,7 @@ def _response_headers(filters: Filters, module: str) -> Iterator[str]:
 
 
 def _timeouts(timeout_s: float | None, module: str) -> Iterator[str]:
-    """Without one, streams of gRPC may be silent."""
+    """Yield the timeout directives. Without a timeout, gRPC streams may stay idle indefinitely."""
     if timeout_s is None and module == "proxy":
         return
     limit_ms = min(round((timeout_s or 0) * 1000) or FOR_EVER_MS, FOR_EVER_MS)
@@ -198,12 +198,15 @@ def _timeouts(timeout_s: float | None, module: str) -> Iterator[str]:
 
 
 def _after(prefix: str, group: str, replacement: str) -> str:
-    """An expression with a group for what follows the prefix; without its slash where the replacement is the root."""
+    """Return a regular expression that captures the path after the prefix, without its slash if replaced by "/"."""
     return f"(?s)^{prefix}{'' if replacement else '/?'}{group}.*)"
 
 
 def _rewrite(path: JsonObject, prefix: str) -> Iterator[str]:
-    """Of the decoded path, which nginx encodes again. In a variable a question mark does not begin the query."""
+    """Yield the directives that rewrite the decoded path, which nginx then encodes again.
+
+    The new path goes through a variable so that a question mark in it does not start the query string.
+    """
     text = urllib.parse.unquote(new_path(path))
     expression, rest = "^", ""
     if path["type"] == "ReplacePrefixMatch":

@@ -1,7 +1,7 @@
-"""nginx's servers for the HTTP and HTTPS listeners of a port: one a host name. Pure.
+"""Renders the nginx servers for a port's HTTP and HTTPS listeners, with one server per hostname.
 
-Locations cannot tell requests apart by method, headers or query. So a server tries its matches in their order, notes
-the named location of the first that fits, and goes there by `error_page`, which leaves the request as it came.
+nginx locations cannot match on the method, headers or query. Each server therefore tests its matches in order, stores
+the named location of the first that passes, and jumps there with `error_page`, which leaves the request unchanged.
 """
 
 from __future__ import annotations
@@ -24,13 +24,13 @@ _COMMON: Final = (
     "proxy_request_buffering off;",
     "proxy_next_upstream error;",
     "grpc_next_upstream error;",
-    # Else a pod could send its client on to the location of somebody else's rule.
+    # Otherwise a pod could redirect a request internally to the location of another route's rule.
     "proxy_ignore_headers X-Accel-Redirect;",
     "grpc_ignore_headers X-Accel-Redirect;",
     "error_page 418 = $gateway_rule;",
     "location / { return 418; }",
     "location @none { return 404; }",
-    # A mirror's copy comes through here again.
+    # A mirror subrequest passes through here a second time.
     "if ($gateway_rule) { break; }",
     "set $proxy_upstream_name -;",
 )
@@ -39,7 +39,7 @@ _COMMON: Final = (
 def of_port(
     shared: Shared, gateway: Gateway, listeners: Sequence[Listener], addresses: Sequence[str]
 ) -> Iterator[str]:
-    """A request belongs to the most specific listener that covers its host, and sees the routes of no other."""
+    """Yield the port's servers. A request sees only the routes of the most specific listener for its host."""
     secure = listeners[0].protocol == "HTTPS"
     grpc = gateway.plain_kinds.get(listeners[0].port) == "GRPCRoute"
     how = " ssl http2" if secure else " http2" if grpc else ""
@@ -56,7 +56,7 @@ def of_port(
             lines = [*listen, f"server_name {name};"] if name else [*as_default]
             lines += [*_tls(listener), *_COMMON]
             if greeted:
-                # A connection that was made for another listener.
+                # The TLS connection was established for another listener (misdirected request).
                 lines.append(f"if ({greeted} != {numbers[listener.hostname]}) {{ return 421; }}")
             lines += _routing(
                 Locations(shared, gateway, listener), [routes.get(n, ()) for n in hostnames.covering(name)]
@@ -68,7 +68,7 @@ def of_port(
 
 
 def routes_by_name(listener: Listener) -> dict[str, list[Route]]:
-    """The oldest first."""
+    """Return the listener's routes by hostname, oldest first."""
     found: dict[str, list[Route]] = {}
     for route, names in listener.routes.values():
         for name in names:
@@ -77,7 +77,7 @@ def routes_by_name(listener: Listener) -> dict[str, list[Route]]:
 
 
 def owner(by_name: dict[str, Listener], name: str) -> Listener:
-    """Of the listeners of a port, one of which covers this name."""
+    """Return the port's most specific listener that covers `name`. There must be one."""
     return next(by_name[each] for each in hostnames.covering(name) if each in by_name)
 
 
@@ -90,17 +90,17 @@ def _tls(listener: Listener) -> Iterator[str]:
         yield f"ssl_certificate {listener.certificate};"
         yield f"ssl_certificate_key {listener.certificate};"
     if listener.any_client:
-        # Told of the authority, nginx would refuse certificates of another that has the same name.
+        # If given the CA, nginx would reject certificates from another CA with the same name.
         yield "ssl_verify_client optional_no_ca;"
     elif listener.client_authority:
         yield f"ssl_client_certificate {listener.client_authority};"
         yield "ssl_verify_client on; ssl_verify_depth 5;"
-        # nginx cannot fail the handshake; the nearest is to hang up without an answer.
+        # nginx cannot fail the handshake here, so close the connection without a response instead.
         yield "error_page 495 496 = @stranger; location @stranger { return 444; }"
 
 
 def _routing(locations: Locations, routes: Sequence[Sequence[Route]]) -> Iterator[str]:
-    """`routes`: for each host name that covers the server's, the most specific first."""
+    """Yield a server's match tests and locations. `routes` is grouped by hostname, most specific first."""
     for group in routes:
         found = [(match, rule) for route in group for rule in route.rules for match in rule.matches]
         for match, rule in sorted(found, key=lambda each: each[0].rank):
@@ -110,7 +110,7 @@ def _routing(locations: Locations, routes: Sequence[Sequence[Route]]) -> Iterato
 
 
 def _choice(match: Match, then: str) -> Iterator[str]:
-    """nginx's `if` has no `and`."""
+    """Yield directives that run `then` if all tests pass. nginx's `if` has no `and`, so several tests use a flag."""
     if not match.tests:
         yield then
     elif len(match.tests) == 1 and not match.tests[0].parameter:

@@ -1,4 +1,4 @@
-"""Upstreams and variables that servers refer to: each is written once, under a name made of what it is. Pure."""
+"""Collects the upstreams and variables that nginx servers share. Each is written once, named after its content."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import Final
 from argosy.control_plane.ingress.nginx_text import quote
 
 PARTS: Final = 10_000
-"""nginx divides by hundredths of a percent."""
+"""The resolution of weights: nginx splits traffic in hundredths of a percent."""
 
 
 def digest(*parts: object) -> str:
@@ -17,7 +17,7 @@ def digest(*parts: object) -> str:
 
 
 class Shared:
-    """Of the `http` block, or of `stream`."""
+    """The shared definitions of one `http` or `stream` block."""
 
     def __init__(self) -> None:
         self._blocks: dict[str, str] = {}
@@ -27,24 +27,24 @@ class Shared:
         return self._blocks.values()
 
     def upstream(self, name: str, addresses: Sequence[str], *more: str) -> str:
-        """Gives its name, which no Ingress's has: no namespace has a capital."""
+        """Define an upstream and return its name. The uppercase prefix cannot clash with an Ingress's namespace."""
         name = f"G_{name}"
         body = " ".join([*(f"server {address} max_fails=0;" for address in addresses), *more])
         self._blocks[name] = f"  upstream {name} {{ {body} }}"
         return name
 
     def mapped(self, source: str, entries: Mapping[str, str], *more: str) -> str:
-        """A variable that is one of these values, by what `source` is. All are words of nginx."""
+        """Define a variable that maps `source` through `entries`, and return it. All strings are in nginx syntax."""
         return self._variable("map", source, [*more, *(f"{key} {value};" for key, value in entries.items())])
 
     def by_host(self, source: str, values: Mapping[str, str]) -> str:
-        """A variable with the value of the most specific host name that covers `source`; empty when none does."""
-        # The backslash keeps a host called `include` or `default` from being taken for nginx's own word.
+        """Define a variable with the value of the most specific hostname that covers `source`, or "" if none does."""
+        # The backslash stops nginx from reading a host named `include` or `default` as a keyword.
         entries = {quote(f"\\{name}") if name else "default": quote(value) for name, value in values.items()}
         return self.mapped(source, entries, "hostnames;")
 
     def weighted(self, chance: str, choices: Sequence[tuple[float, str]]) -> str:
-        """One of the values, or a variable that is each as often as its weight says; `chance` differs every time."""
+        """Return the only value, or a variable that picks one by weight. `chance` must differ for every request."""
         *lesser, (_, largest) = sorted(choices, key=lambda each: each[0])
         if not lesser:
             return largest

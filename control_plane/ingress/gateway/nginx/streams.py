@@ -1,7 +1,7 @@
-"""nginx's servers for the TLS, TCP and UDP listeners of a port. Pure.
+"""Renders the nginx stream servers for a port's TLS, TCP and UDP listeners.
 
-A TLS port reads the name that the client asks for and passes the connection on as it is: to pods, or, where the
-listener ends TLS, to a server of its own on loopback that has the certificate.
+A TLS port reads the client's SNI and forwards the connection unchanged. It goes to the pods or, if the listener
+terminates TLS, to a second nginx server on loopback that has the certificate.
 """
 
 from __future__ import annotations
@@ -33,13 +33,13 @@ def head(client_address: str) -> Iterator[str]:
 def of_port(
     shared: Shared, gateway: Gateway, listeners: Sequence[Listener], addresses: Sequence[str]
 ) -> Iterator[str]:
-    """Of routes that want the same connections the oldest has them."""
+    """Yield the port's servers. If several routes match the same connections, the oldest wins."""
     first = listeners[0]
     if first.protocol != "TLS":
         routes = routes_by_name(first).get("")
         target = _target(shared, routes[0]) if routes else ""
         if first.protocol == "UDP":
-            # Without reuseport the datagrams of one client would come to any worker, each with a flow of its own.
+            # Without reuseport, a client's datagrams would reach different workers, each with its own session.
             yield _server([f"{address} udp reuseport" for address in addresses], target, "proxy_timeout 30s;")
         else:
             yield _server(addresses, target, "proxy_half_close on;")
@@ -62,7 +62,7 @@ def of_port(
 
 
 def _target(shared: Shared, route: Route) -> str:
-    """An upstream, or a variable that names one; where that is empty the connection is closed."""
+    """Return the route's upstream, or a variable that picks one. An empty value closes the connection."""
     choices = [
         (each.weight, shared.upstream(each.backend.name, each.backend.addresses))
         if each.backend and each.backend.addresses
