@@ -15,7 +15,7 @@ class Config:
     certificate: str = option("", "PEM file of this process's client certificate", needs=("ca", "key"))
     key: str = option("", "PEM file of its key", needs=("ca", "certificate"))
     identity: str = option("", "name in the leader's lease; empty: a random one")
-    listen: str = option("0.0.0.0", "IPs that nginx listens on, comma-separated")  # noqa: S104  # it is for everybody
+    listen: str = option("0.0.0.0", "IPs that nginx listens on, comma-separated")  # noqa: S104  # meant to be public
     client_address: str = option("", "IP that nginx dials pods from, which is nobody else's; empty: any of this host")
     http_port: int = option(80, "its port for HTTP")
     https_port: int = option(443, "its port for HTTPS")

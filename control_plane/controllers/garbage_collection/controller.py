@@ -72,7 +72,7 @@ class GarbageCollector(Controller):
 
     async def run(self) -> None:
         """Wait for the informers to sync, then run. Foreground and orphan deletion must know every dependent."""
-        while not await self._discover():  # noqa: ASYNC110  # nothing but another try can tell
+        while not await self._discover():  # noqa: ASYNC110  # there is no event to wait for
             await asyncio.sleep(DISCOVER_AGAIN_S)
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(SYNC_S):

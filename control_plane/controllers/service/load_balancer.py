@@ -212,7 +212,7 @@ class ServiceLbController(Controller):
         self.events.event(service, "Normal", "DeletedLoadBalancer", "Deleted load balancer")
         return None
 
-    # ---- who answers
+    # ---- electing the announcing node
 
     async def _elect(self, service: JsonObject, addresses: Sequence[str]) -> float | None:
         """Elect a node to announce the addresses if there is none, or if the current one is no longer eligible."""

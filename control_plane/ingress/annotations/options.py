@@ -154,7 +154,7 @@ def _moved(reader: Reader) -> tuple[int, str] | None:
 
 
 def _host_header(reader: Reader) -> str:
-    """With the variables that service meshes tell people to write."""
+    """Return the `upstream-vhost` value. It may use the variables that service meshes recommend for it."""
     text = reader.matching("upstream-vhost", "", _HOST, "host")
     try:
         fill(text, dict.fromkeys(("host", "http_host", "namespace", "service_name", "service_port"), ""))

@@ -143,7 +143,7 @@ def _of_route(route: Route, refused: Problem | None) -> list[JsonObject]:
     return conditions
 
 
-# ---- what is written
+# ---- status patches
 
 
 def withdrawal(obj: JsonObject) -> JsonObject:
