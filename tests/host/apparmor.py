@@ -17,26 +17,41 @@ profile deny-secret flags=(attach_disconnected) {
   deny /tmp/secret w,
 }
 """
+# Reports the container's profile and what it may do. Signalling its own child must always work.
+PROBE = """
+sleep 60 & kill $! || exit
+wrote=$(touch /tmp/secret && echo wrote || echo no write)
+mounted=$(mount -t tmpfs none /var && echo mounted || echo no mount)
+echo "report: $(cat /proc/1/attr/current), $wrote, $mounted"
+trap exit TERM
+sleep 86400 & wait
+"""
 ANNOTATION = "container.apparmor.security.beta.kubernetes.io/main"
+
+
+def probing(name: str, **fields: Any) -> dict[str, Any]:
+    return pod(name, command=["sh", "-c", PROBE], **fields)
 
 
 def confined(name: str, kind: str, profile: str = "", **context: Any) -> dict[str, Any]:
     choice = {"type": kind, **({"localhostProfile": profile} if profile else {})}
     # With this capability, only AppArmor keeps a container from mounting.
-    return pod(name, securityContext={"appArmorProfile": choice, "capabilities": {"add": ["SYS_ADMIN"]}, **context})
+    return probing(
+        name, securityContext={"appArmorProfile": choice, "capabilities": {"add": ["SYS_ADMIN"]}, **context}
+    )
 
 
 def assert_profiles_are_enforced(cluster: Cluster) -> None:
     vm = cluster.vm
     vm.run("apparmor_parser --replace", stdin=PROFILE.encode())
     cluster.apply(
-        pod("unspecified", securityContext={"capabilities": {"add": ["SYS_ADMIN"]}}),
+        probing("unspecified", securityContext={"capabilities": {"add": ["SYS_ADMIN"]}}),
         confined("default", "RuntimeDefault"),
         confined("no-escalation", "RuntimeDefault", allowPrivilegeEscalation=False, capabilities={}),
         confined("unconfined", "Unconfined"),
         confined("localhost", "Localhost", "deny-secret"),
         confined("missing", "Localhost", "not-loaded"),
-        pod("annotated", metadata={"annotations": {ANNOTATION: "localhost/deny-secret"}}),
+        probing("annotated", metadata={"annotations": {ANNOTATION: "localhost/deny-secret"}}),
     )
     # Without a profile of its own, a container inherits the runtime's, which is only a name.
     expected = {
@@ -48,11 +63,9 @@ def assert_profiles_are_enforced(cluster: Cluster) -> None:
         "annotated": [OWN, "no write", "no mount"],
     }
     cluster.wait_ready(*expected)
-    probe = (
-        "sleep 60 & kill $! || exit; cat /proc/1/attr/current; touch /tmp/secret && echo wrote || echo no write;"
-        " mount -t tmpfs none /var && echo mounted || echo no mount"
-    )
-    assert {name: vm.run(f"kubectl exec {name} -- sh -c '{probe}'").splitlines() for name in expected} == expected
+    logs = f"kubectl logs --prefix -l 'app in ({','.join(expected)})' | grep report:"
+    lines = vm.wait_for(f'reports=$({logs}); test $(wc -l <<<"$reports") = {len(expected)}; echo "$reports"')
+    assert {line.split("/")[1]: line.split("report: ")[1].split(", ") for line in lines.splitlines()} == expected
 
     waiting = "kubectl get pod missing -o jsonpath='{.status.containerStatuses[0].state.waiting}'"
     assert "not-loaded" in vm.wait_for(f"{waiting} | grep CreateContainerError")

@@ -114,12 +114,15 @@ class Cluster:
         witness["spec"]["volumes"] = [
             {"name": "notes", "hostPath": {"path": "/srv/witness", "type": "DirectoryOrCreate"}}
         ]
-        self.vm.run("rm -rf /srv/witness")
+        self.vm.run("rm -rf /srv/witness; date +%s >/srv/witness.since")
         self.apply(witness)
         self.wait_ready("witness")
 
     def assert_shutdown_was_orderly(self) -> None:
         assert self.vm.wait_for("kubectl exec witness -- ls /notes") == "end"
-        journal = self.vm.run("journalctl --boot=-1 --no-pager -o cat -u 'argosy-*'")
+        journal = self.vm.run("journalctl --boot=-1 -o cat -u 'argosy-*' --since @$(cat /srv/witness.since)")
+        stops = [line.split()[:2] for line in journal.splitlines() if line.startswith("Stop")]
+        units = [f"argosy-{name}.service" for name in reversed(self.names)]
+        assert stops == [[verb, unit] for unit in units for verb in ("Stopping", "Stopped")]
         assert "timed out" not in journal
         assert "remains running" not in journal

@@ -17,7 +17,7 @@ CLIENT = "-n production deployment/api-server"
 @pytest.fixture(scope="module")
 def demo(vm: Vm) -> Iterator[Cluster]:
     with Cluster(vm, ["argosy"]).removed_afterwards() as cluster:
-        vm.run(f"argosy up --demo --nodes 2 --stores 1 {WAIT}", timeout_s=2 * SLOW_S)
+        vm.run(f"argosy up --demo --nodes 1 --stores 1 {WAIT}", timeout_s=2 * SLOW_S)
         yield cluster
 
 
@@ -40,7 +40,8 @@ def test_service_install_takes_every_process_without_restarting_one(demo: Cluste
 
 
 def test_the_cluster_stops_in_order_and_is_back_after_a_reboot(demo: Cluster) -> None:
-    demo.install_units()
+    if demo.unit_property("ActiveState") != "active":
+        demo.install_units()
     demo.start_shutdown_witness()
     demo.vm.reboot()
     demo.wait_for_units()

@@ -26,7 +26,8 @@ ADDRESS = "10.0.2.15"
 USER = "tester"
 BOOT_S = 600.0
 COMMAND_S = 300.0
-POLL_S = 2.0
+POLL_S = 5.0
+"""Each poll costs the emulated machine about a second."""
 
 FILES = {
     "etc/hostname": "debian\n",
@@ -74,6 +75,7 @@ class Vm:
         self._key = directory / "key"
         self._port_file = directory / "port"
         self._pid_file = directory / "qemu.pid"
+        self._root_file = directory / "root"
         self._console = directory / "console.log"
 
     @property
@@ -90,6 +92,7 @@ class Vm:
         shutil.rmtree(self.directory, ignore_errors=True)
         self.directory.mkdir(parents=True)
         self._configure(root)
+        self._root_file.write_text(root.name)
         disk = self.directory / "disk.img"
         image.write_disk(root, disk)
         port = os.environ.get("VM_SSH_PORT") or str(free_ports(1)[0])
@@ -121,6 +124,7 @@ class Vm:
     def refresh(self) -> None:
         """Replace Argosy's code in the running VM with the working tree's."""
         root = image.install_argosy()
+        assert root.name == self._root_file.read_text(), "dependencies changed; run `python -m tests.host start`"
         [package] = root.glob(f"{image.VENV[1:]}/lib/python3*/site-packages/argosy")
         path, archive = package.relative_to(root), self.directory / "argosy.tar"
         image.run("tar", "-cf", archive, "-C", root, path)
