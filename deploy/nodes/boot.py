@@ -225,6 +225,9 @@ def lay_on_machine(spec: Spec) -> None:
         made.make(target if os.path.isdir(source) else os.path.dirname(target))
         bind(source, target, read_only=not writable)
         os.close(fd)
+    if spec["unified"]:
+        # The kernel refuses to mount a file system on its own root. The machine keeps its mount, as ours is a slave.
+        _check(_libc.umount2(b"/sys/fs/cgroup", MNT_DETACH), "umount /sys/fs/cgroup")
     mount_cgroups("/sys/fs/cgroup", spec)
 
 

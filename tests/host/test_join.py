@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import ExitStack
 
 import pytest
 
@@ -38,11 +39,12 @@ done <<<"$tables"
 @pytest.fixture(scope="module")
 def joined(vm: Vm) -> Iterator[Cluster]:
     """Start a control plane, and join the same machine to it."""
-    with Cluster(vm, ["argosy", "node"]).removed_afterwards() as cluster:
+    with Cluster(vm, ["argosy", "node"]).removed_afterwards() as cluster, ExitStack() as cleanup:
         refusal = vm.run("! argosy server 2>&1")
         rules = [line.strip() for line in refusal.splitlines() if line.strip().startswith("ufw allow")]
         assert rules, "`argosy server` names the ports that ufw has closed"
         vm.run("\n".join(rules))
+        cleanup.callback(vm.run, "\n".join(rule.replace("ufw", "ufw delete", 1) for rule in rules))
         printed = vm.run(f"argosy server {WAIT}", timeout_s=SLOW_S)
         [join] = [line.strip() for line in printed.splitlines() if "argosy join " in line and "--token" in line]
         vm.run(f"{join} --name node --ignore-firewall {WAIT}", timeout_s=SLOW_S)
