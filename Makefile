@@ -83,10 +83,10 @@ bench: deps
 spike: deps
 	$(BIN)/python -m tests.spike
 
-# docs/cli.md, from the commands.
+# docs/reference/cli.md, from the commands.
 docs: deps
 	$(BIN)/python deploy/tools/commands.py
-	$(BIN)/python -m argosy.deploy.config.reference docs/configuration.md
+	$(BIN)/python -m argosy.deploy.config.reference docs/reference/configuration.md
 
 # argosy/ui/built/, from argosy/ui/web/. This alone needs Node.js.
 page:

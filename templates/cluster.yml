@@ -1,4 +1,4 @@
-# A GitLab CI/CD component: a job that extends `.argosy` has a cluster. docs/ci.md shows how it is used.
+# A GitLab CI/CD component: a job that extends `.argosy` has a cluster. docs/guides/testing/ci.md shows how it is used.
 spec:
   inputs:
     as:

@@ -1,7 +1,7 @@
 """What a configuration file may hold, as data: its fields with type, meaning and default.
 
 `check` judges a document by it and says everything that is wrong at once; `argosy.deploy.config.reference` makes the
-fields' table of docs/configuration.md from the same data.
+fields' table of docs/reference/configuration.md from the same data.
 """
 
 from __future__ import annotations

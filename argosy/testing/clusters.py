@@ -451,7 +451,7 @@ class Cluster:
 
     @property
     def chaos(self) -> Chaos:
-        """Faults: `with cluster.chaos.partition("node-1", from_=["apiserver-1"]): …`; docs/faults.md has them all.
+        """Faults, as in `with cluster.chaos.partition("node-1"): …`. See docs/guides/testing/faults.md.
 
         Whatever a test leaves in force is healed when it ends.
         """

@@ -1,4 +1,4 @@
-"""A test's recording, and its page (docs/recordings.md).
+"""A test's recording, and its page (docs/guides/testing/recordings.md).
 
 A cluster is recorded from its start, and a test's part is cut out only when it is to be kept. Until then the test's
 own steps are in memory, so one that passes asks the cluster nothing for it.

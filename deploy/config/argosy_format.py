@@ -1,5 +1,5 @@
 """Argosy's own configuration format (`argosy.dev/v1`): everything that `argosy up` has as flags, and what needs more
-room than a flag has. The fields are data, of which docs/configuration.md's table is made."""
+room than a flag has. The fields are data, of which docs/reference/configuration.md's table is made."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Tables of docs/configuration.md, made of the fields themselves by `make docs`."""
+"""Tables of docs/reference/configuration.md, made of the fields themselves by `make docs`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-# Jobs and a CronJob, for docs/workloads.md.
+# Jobs and a CronJob, for docs/kubernetes/workloads.md.
 apiVersion: batch/v1
 kind: Job
 metadata:

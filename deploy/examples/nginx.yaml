@@ -1,4 +1,4 @@
-# nginx from Debian's package (docs/images.md makes the image), without root: it serves the files of a ConfigMap.
+# nginx from Debian's package (docs/guides/operating/images.md makes the image), without root: it serves the files of a ConfigMap.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: nginx-config}

@@ -1,4 +1,4 @@
-# PostgreSQL from Debian's package (docs/images.md makes the image): the database `app` of the user `app`, on a volume.
+# PostgreSQL from Debian's package (docs/guides/operating/images.md makes the image): the database `app` of the user `app`, on a volume.
 apiVersion: v1
 kind: Secret
 metadata: {name: postgres}

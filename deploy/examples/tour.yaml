@@ -1,4 +1,4 @@
-# One pod with a Service, for docs/tour.md: it follows them through the cluster.
+# One pod with a Service, for docs/getting-started/tour.md: it follows them through the cluster.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -1,4 +1,4 @@
-"""Generate docs/cli.md from the command line itself (`make docs`). The page is committed; a test checks that it is
+"""Generate docs/reference/cli.md from the CLI (`make docs`). The page is committed; a test checks that it is
 current."""
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ import typer.main
 
 from argosy.cli.app import COMMANDS, app_of
 
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "cli.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs/reference/cli.md"
 HEAD = """\
 # Commands
 
@@ -26,7 +26,7 @@ _IN_WORDS = re.compile(r"\s*\[default: ([^]]*)\]")
 
 
 def page() -> str:
-    """The text of docs/cli.md."""
+    """The text of docs/reference/cli.md."""
     group: Any = typer.main.get_command(app_of())
     commands = [group.commands[name] for name in COMMANDS]
     index = "".join(f"| [{item.name}](#argosy-{item.name}) | {_first_sentence(item.help)} |\n" for item in commands)

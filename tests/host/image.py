@@ -128,7 +128,7 @@ def copy_wheel(root: Path) -> str:
 
 
 def install_argosy() -> Path:
-    """Return a root file system in which the working tree is installed the way docs/install.md describes."""
+    """Return a root file system with the working tree installed as docs/getting-started/install.md describes."""
     debian = cached("debian", [SUITE, PACKAGES], bootstrap_debian)
 
     def install_dependencies(root: Path) -> None:

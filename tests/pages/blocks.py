@@ -5,6 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from pathlib import Path
+
+from tests.root import ROOT
 
 FENCE = re.compile(r"```console( kubectl 1\.(?P<kubectl>\d+))?")
 CUT = "…"
@@ -54,3 +57,12 @@ def pasted(text: str, outputs: Mapping[Step, Sequence[str]]) -> str:
     for step in sorted(outputs, key=lambda step: step.line, reverse=True):
         lines[step.shown_at : step.shown_at + len(step.shown)] = outputs[step]
     return "\n".join(lines)
+
+
+def all_pages() -> list[Path]:
+    """Return the manual's pages and the transcripts that only tests use, sorted by name.
+
+    A transcript holds the console examples of a subject that are worth testing but too many for the manual.
+    """
+    found = [*(ROOT / "docs").rglob("*.md"), *(ROOT / "tests" / "e2e" / "transcripts").glob("*.md")]
+    return sorted((page for page in found if page.parent.name != "internals"), key=lambda page: (page.stem, page))

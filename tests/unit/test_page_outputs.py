@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.pages.blocks import CUT, Step, steps
+from tests.pages.blocks import CUT, Step, all_pages, steps
 from tests.pages.leeway import LEEWAY
 from tests.root import ROOT
 
-PAGES = sorted((ROOT / "docs").glob("*.md"))
+PAGES = all_pages()
 each_page = pytest.mark.parametrize("page", PAGES, ids=lambda page: page.stem)
 
 
@@ -38,5 +38,5 @@ def test_examples_need_no_clone(page: Path) -> None:
 
 @pytest.mark.parametrize("name", LEEWAY)
 def test_no_leeway_is_left_over(name: str) -> None:
-    lines = [line for step in steps_of(ROOT / "docs" / f"{name}.md") for line in step.shown]
+    lines = [line for page in PAGES if page.stem == name for step in steps_of(page) for line in step.shown]
     assert not [pattern for pattern in LEEWAY[name] if not any(re.search(pattern, line) for line in lines)]

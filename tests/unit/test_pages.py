@@ -48,7 +48,7 @@ def test_links_lead_somewhere() -> None:
     ("file", "name"), [("autoscaling.md", "metrics-adapter.yaml"), ("event-scaling.md", "scaled-object.yaml")]
 )
 def test_the_autoscaling_pages_show_their_examples_to_the_letter(file: str, name: str) -> None:
-    page = (ROOT / "docs" / file).read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "kubernetes" / file).read_text(encoding="utf-8")
     _, _, after = page.partition(f"`examples/{name}`")
     shown = after.partition("```yaml\n")[2].partition("```")[0]
     assert shown and (ROOT / "deploy" / "examples" / name).read_text(encoding="utf-8").endswith(f"\n{shown}")

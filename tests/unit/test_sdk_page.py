@@ -1,10 +1,10 @@
-"""docs/sdk.md shows the examples to the letter, and they are as short as it says."""
+"""docs/guides/testing/sdk.md shows the examples to the letter, and they are as short as it says."""
 
 import pytest
 
 from tests.root import ROOT
 
-PAGE = (ROOT / "docs" / "sdk.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/guides/testing/sdk.md").read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,6 @@
 """The node autoscaler on a real cluster: pods that do not fit bring real nodes, which go when not needed.
 
-A small cluster of its own, as nodes come and go in it: the one that docs/node-autoscaling.md starts, of one node
+Nodes come and go, so it has its own cluster: the one that docs/kubernetes/node-autoscaling.md starts, of one node
 and a group that begins with none; and a second group, of nodes with more CPUs and less memory.
 """
 
@@ -20,7 +20,7 @@ from argosy.testing import Cluster
 from tests.root import ROOT
 
 SPACE = "default"
-DOCS = ROOT / "docs" / "node-autoscaling.md"
+DOCS = ROOT / "docs/kubernetes/node-autoscaling.md"
 WIDE = "wide=0:1,cpus=2,memory=512Mi,labels=pool=wide,taints=pool=wide:NoSchedule"
 FLAGS = [
     *("--node-cpus", "1", "--node-memory", "1Gi", "--node-group", WIDE),

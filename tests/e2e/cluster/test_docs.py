@@ -27,14 +27,15 @@ from pathlib import Path
 import pytest
 
 from argosy.testing import Cluster
+from tests.pages.blocks import all_pages
 from tests.pages.reader import environment, type_page
 from tests.root import ROOT
 
-SCALE = ROOT / "docs" / "scale.md"
+SCALE = ROOT / "docs/guides/testing/scale.md"
 """Typed on a cluster of its own (`test_scale.py`)."""
-IPV6 = ROOT / "docs" / "ipv6.md"
+IPV6 = ROOT / "docs/kubernetes/ipv6.md"
 """So is this (`test_ipv6.py`)."""
-PAGES = sorted(page for page in (ROOT / "docs").glob("*.md") if page not in (SCALE, IPV6))
+PAGES = [page for page in all_pages() if page not in (SCALE, IPV6)]
 WITH_FAULTS = ("faults", "tour")
 """They also need a store of three members."""
 

@@ -1,7 +1,7 @@
 """Prometheus as kube-prometheus-stack sets it up: every target answers its service account, with the names that the
 rules and dashboards of kubernetes-mixin ask for.
 
-What they also ask for, and docs/monitoring.md leaves out, is not in the lists here.
+What they also ask for, and docs/guides/operating/monitoring.md leaves out, is not in the lists here.
 """
 
 from __future__ import annotations

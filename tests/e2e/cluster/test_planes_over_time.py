@@ -65,7 +65,7 @@ def await_diary(plane: Machine) -> None:
 
 
 def test_one_server_becomes_several_and_all_machines_are_lost(machines: list[Machine], tmp_path: Path) -> None:
-    """As docs/machines.md has it. The store's one member is not the one that it began with, nor on the usual port."""
+    """Follows docs/guides/operating/machines.md, with an etcd member that was replaced and has an unusual port."""
     first, second, node = machines
     first.argosy("server", "--stores", "3")
     assert "one address first" in first.refused("token", "create", "--server")

@@ -1,4 +1,4 @@
-"""A cluster of hollow nodes does what docs/scale.md says."""
+"""A cluster of hollow nodes does what docs/guides/testing/scale.md says."""
 
 from __future__ import annotations
 

@@ -239,12 +239,12 @@ def test_traffic_goes_on_while_no_api_server_runs(demo: Demo, load: Any) -> None
 
 
 def test_the_tests_of_the_page_work_as_written(space: Cluster, capsys: pytest.CaptureFixture[str]) -> None:
-    """The python block of docs/faults.md, test by test."""
+    """The python block of docs/guides/testing/faults.md, test by test."""
     cluster = space
-    page = (ROOT / "docs" / "faults.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/guides/testing/faults.md").read_text(encoding="utf-8")
     (block,) = re.findall(r"^```python\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)
     module: dict[str, Any] = {}
-    exec(compile(block, "docs/faults.md", "exec"), module)
+    exec(compile(block, "docs/guides/testing/faults.md", "exec"), module)
     tests = {name: value for name, value in module.items() if name.startswith("test_")}
     assert len(tests) == block.count("def test_") == 2
     try:

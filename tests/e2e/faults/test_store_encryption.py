@@ -41,7 +41,7 @@ def sealed_by(cluster: Cluster, kind: str = "aesgcm:v1") -> dict[str, str]:
 
 
 def rewritten(cluster: Cluster, kind: str = "aesgcm:v1") -> set[str]:
-    """As docs/storage.md says; gives the keys in use. The server may not have seen the file in the first rounds."""
+    """Follow docs/kubernetes/storage.md and return the keys in use. The server may take a while to see the file."""
     everything = cluster.kubectl("get", "secrets", "-A", "-o", "json")
     cluster.kubectl("replace", "-f", "-", stdin=everything)
     return set(sealed_by(cluster, kind).values())

@@ -1,4 +1,4 @@
-"""The add-on `gateway` in a cluster's life. `docs/gateway.md`, which is typed too, has its everyday use."""
+"""The lifecycle of the `gateway` add-on. The examples of docs/kubernetes/gateway.md test its everyday use."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The recipes of docs/images.md work at the first try, as they are typed. Their images take a minute."""
+"""The recipes of docs/guides/operating/images.md work as written. Building their images takes a minute."""
 
 from __future__ import annotations
 
@@ -23,7 +23,9 @@ def follow(cluster: Cluster, tmp_path: Path) -> Iterator[Callable[[str], str]]:
     applied: list[str] = []
 
     def run(heading: str) -> str:
-        section = (ROOT / "docs" / "images.md").read_text(encoding="utf-8").partition(f"### {heading}\n")[2]
+        section = (
+            (ROOT / "docs/guides/operating/images.md").read_text(encoding="utf-8").partition(f"### {heading}\n")[2]
+        )
         script = section.partition("```sh\n")[2].partition("```")[0]
         applied.extend(re.findall(r"apply -f (\S+)", script))
         done = subprocess.run(

@@ -92,7 +92,7 @@ def test_each_node_has_one(space: Cluster) -> None:
 
 @pytest.mark.soak
 def test_a_node_that_joins_gets_one(space: Cluster) -> None:
-    """As docs/workloads.md shows it, and what becomes of it when the node leaves."""
+    """As docs/kubernetes/workloads.md shows it, and what becomes of it when the node leaves."""
     space.argosy("node add", EXTRA)
     try:
         space.wait(f"node/{EXTRA}", "condition=Ready")

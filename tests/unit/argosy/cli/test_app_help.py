@@ -1,4 +1,4 @@
-"""docs/cli.md is what the commands are, and `--help` tells each default once."""
+"""docs/reference/cli.md is what the commands are, and `--help` tells each default once."""
 
 from __future__ import annotations
 

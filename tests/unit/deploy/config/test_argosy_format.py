@@ -15,7 +15,7 @@ from argosy.deploy.config.file_settings import FileSettings
 from tests.root import ROOT
 
 HEAD = "apiVersion: argosy.dev/v1\nkind: Cluster\n"
-PAGE = ROOT / "docs" / "configuration.md"
+PAGE = ROOT / "docs/reference/configuration.md"
 ABOUT_THE_COMMAND = {
     "--like-kind",
     "--image",

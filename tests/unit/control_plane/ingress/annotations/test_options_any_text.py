@@ -80,7 +80,7 @@ def test_older_names_are_as_good_as_new_ones(name: str, older: str) -> None:
 
 @pytest.fixture
 def docs() -> str:
-    return (ROOT / "docs" / "ingress.md").read_text()
+    return (ROOT / "docs/kubernetes/ingress.md").read_text()
 
 
 def test_what_only_tunes_is_named_and_what_leads_elsewhere_answers_503() -> None:

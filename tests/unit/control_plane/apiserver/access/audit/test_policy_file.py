@@ -1,4 +1,4 @@
-"""The file of an audit policy: what is refused, and that the one in docs/audit.md is taken."""
+"""The file of an audit policy: what is refused, and that the one in docs/guides/operating/audit.md is taken."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ BAD = [
 
 
 def test_the_policy_of_the_page_works() -> None:
-    assert f"```yaml\n{EXAMPLE.read_text()}```\n" in (ROOT / "docs" / "audit.md").read_text()
+    assert f"```yaml\n{EXAMPLE.read_text()}```\n" in (ROOT / "docs/guides/operating/audit.md").read_text()
     check = [sys.executable, "-m", "argosy.control_plane.apiserver.audit"]
     assert subprocess.run([*check, str(EXAMPLE)], cwd=ROOT, check=False).returncode == 0
     refused = subprocess.run([*check, str(ROOT / "Makefile")], cwd=ROOT, check=False, capture_output=True, text=True)

@@ -119,7 +119,7 @@ async def test_keys_are_rotated_while_the_server_runs(*, tmp_path: Path) -> None
     path.write_text(config((["secrets"], [{"identity": {}}])))
 
     async def sealed_with(api, name: str) -> None:
-        """The file is followed; then every secret is written again, as docs/storage.md says."""
+        """The file is followed; then every secret is written again, as docs/kubernetes/storage.md says."""
         secrets = api.client().resource("", "v1", "secrets")
         prefix = f"k8s:enc:aesgcm:v1:{name}:".encode() if name else b"{"
         async with asyncio.timeout(20):
