@@ -1,4 +1,4 @@
-"""The autoscalers: their controllers over shared informers, while this replica is the leader."""
+"""Run the enabled autoscaler controllers on shared informers while this replica is the leader."""
 
 from __future__ import annotations
 
@@ -28,14 +28,14 @@ VERTICAL: tuple[type[Controller[Config]], ...] = (Recommender, Updater, Admissio
 
 class AutoscalerManager:
     def __init__(self, config: Config, host: Host, client: Client) -> None:
-        """Raises ValueError for a configuration that cannot work."""
+        """Create the manager. Raises ValueError if the configuration is invalid."""
         config.validate()
         self._config = config
         self._host = host
         self._client = client
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Take part in leader election, and run the controllers while leading, until cancelled."""
         config = self._config
         lease = LeaseConfig(
             LEASE_NAME,
@@ -60,7 +60,7 @@ class AutoscalerManager:
         if not (self._config.vertical_pod_autoscaling and self._config.keda_scaling):
             kinds.append(Unserved)
         if self._config.has_node_groups and not self._config.serve_externalgrpc:
-            # Only then: it brings the scheduler's rules and numpy along.
+            # Imported only when needed, because it pulls in the scheduler's plugins and numpy.
             from argosy.control_plane.autoscaler.nodes.controller import NodeAutoscaler
 
             kinds.append(NodeAutoscaler)

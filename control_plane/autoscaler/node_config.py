@@ -1,4 +1,4 @@
-"""The node autoscaler's flags, which its rules go by. Names and defaults are upstream's."""
+"""The node autoscaler's command-line flags. Names and defaults follow the upstream Cluster Autoscaler."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _SHARES: Final = (
 
 
 Bounds = tuple[int, int]
-"""The least and the most."""
+"""A (minimum, maximum) pair."""
 
 
 def _time(default_s: float, text: str) -> Any:
@@ -155,7 +155,7 @@ class Settings:
         return bool(self.node_provider or self.cloud_provider)
 
     def validate(self) -> None:
-        """Raises ValueError naming the flag."""
+        """Validate the flags. Raises ValueError naming the first invalid one."""
         if self.node_provider and not self.node_provider.startswith("unix:"):
             raise ValueError("--node-provider must be unix:PATH: who may ask for nodes is who may open it")
         if self.node_provider and self.cloud_provider:

@@ -1,1 +1,1 @@
-"""The horizontal pod autoscaler (upstream: pkg/controller/podautoscaler)."""
+"""The horizontal pod autoscaler (HPA). Upstream: pkg/controller/podautoscaler."""

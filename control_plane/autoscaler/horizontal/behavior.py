@@ -1,6 +1,6 @@
-"""How fast a number of pods may change: stabilisation windows, scaling policies, limits. Pure.
+"""Limit how fast an HPA changes the replica count: stabilization windows, scaling policies and min/max.
 
-Source: pkg/controller/podautoscaler/horizontal.go (normalizeDesiredReplicas…, convertDesiredReplicasWith…).
+Upstream: pkg/controller/podautoscaler/horizontal.go (normalizeDesiredReplicas…, convertDesiredReplicasWith…).
 """
 
 from __future__ import annotations
@@ -16,7 +16,9 @@ from argosy.objects import quantity
 from argosy.objects.types import JsonObject
 
 MAX_REMEMBERED: Final = 4096
-"""Recommendations and changes kept of one autoscaler; the longest window, an hour, has 240 at the default period."""
+"""The most recommendations or scale events kept per HPA. The longest window, one hour, holds 240 at the default sync
+period.
+"""
 
 UP: Final = "scaleUp"
 DOWN: Final = "scaleDown"
@@ -24,7 +26,7 @@ DOWN: Final = "scaleDown"
 
 @dataclass(frozen=True)
 class ReplicasVerdict:
-    """A number of pods and what the conditions AbleToScale and ScalingLimited say of it."""
+    """A replica count, with the reasons and messages for the AbleToScale and ScalingLimited conditions."""
 
     replicas: int
     able_reason: str
@@ -36,18 +38,18 @@ class ReplicasVerdict:
 
 @dataclass
 class History:
-    """What one autoscaler recommended and did, newest last, as (time, number)."""
+    """One autoscaler's recent recommendations and scale events, as (time, count) pairs with the newest last."""
 
     recommendations: deque[tuple[float, int]] = field(default_factory=lambda: deque(maxlen=MAX_REMEMBERED))
     added: deque[tuple[float, int]] = field(default_factory=lambda: deque(maxlen=MAX_REMEMBERED))
     removed: deque[tuple[float, int]] = field(default_factory=lambda: deque(maxlen=MAX_REMEMBERED))
 
     def changed(self, before: int, after: int, now_s: float) -> None:
-        """The target was scaled."""
+        """Record that the target was scaled from `before` to `after` replicas."""
         (self.added if after > before else self.removed).append((now_s, abs(after - before)))
 
     def forget(self, before_s: float) -> None:
-        """Drop what no window reaches any more."""
+        """Drop the entries older than `before_s`."""
         for each in (self.recommendations, self.added, self.removed):
             while each and each[0][0] < before_s:
                 each.popleft()
@@ -55,7 +57,7 @@ class History:
 
 @dataclass(frozen=True)
 class Defaults:
-    """What holds where the object says nothing."""
+    """The values used when an HPA's `behavior` does not set them."""
 
     downscale_stabilization_s: float = 300.0
     tolerance: float = 0.1
@@ -70,7 +72,7 @@ def tolerances(behavior: JsonObject | None, defaults: Defaults) -> Tolerances:
 
 
 def longest_window_s(behavior: JsonObject | None, defaults: Defaults) -> float:
-    """How far back a decision looks."""
+    """Return the longest stabilization window or policy period, which is how much history is needed."""
     result = defaults.downscale_stabilization_s
     for direction in (UP, DOWN):
         rules = (behavior or {}).get(direction) or {}
@@ -88,7 +90,7 @@ def normalise(
     defaults: Defaults,
     now_s: float,
 ) -> ReplicasVerdict:
-    """`limits` are the least and most pods. Notes `wanted` among the recommendations."""
+    """Apply stabilization, rate limits and the (min, max) `limits` to `wanted`, and record it in `history`."""
     history.forget(now_s - longest_window_s(behavior, defaults))
     if behavior is None:
         stable, reason = stabilise(current, wanted, 0.0, defaults.downscale_stabilization_s, history, now_s)
@@ -107,9 +109,10 @@ def normalise(
 def stabilise(
     current: int, wanted: int, up_s: float, down_s: float, history: History, now_s: float
 ) -> tuple[int, tuple[str, str]]:
-    """Up no further than the lowest recent recommendation, down no further than the highest.
+    """Apply the stabilization windows to `wanted`, and record it in `history`.
 
-    `wanted` is noted among them.
+    Scale-up stops at the lowest recent recommendation, and scale-down at the highest. Return the count with the
+    reason and message for AbleToScale.
     """
     up = min([wanted, *(number for at, number in history.recommendations if at > now_s - up_s)])
     down = max([wanted, *(number for at, number in history.recommendations if at > now_s - down_s)])
@@ -125,7 +128,7 @@ def stabilise(
 
 
 def _plain_bounds(current: int) -> tuple[int, int]:
-    """Without a behavior: at once down to anything, and up to double, or four."""
+    """Return the bounds used without a behavior: down to zero, and up to double or 4, whichever is more."""
     return 0, max(2 * current, 4)
 
 
@@ -157,14 +160,14 @@ def _limit(
 
 
 def _highest(current: int, rules: JsonObject, history: History, now_s: float) -> int:
-    """The most pods that the scale-up policies allow now."""
+    """Return the highest replica count that the scale-up policies currently allow."""
     return _rate_limit(
         current, rules, history, now_s, lambda start, percent: math.ceil(start * (100 + percent) / 100), 1
     )
 
 
 def _lowest(current: int, rules: JsonObject, history: History, now_s: float) -> int:
-    """The fewest pods that the scale-down policies allow now."""
+    """Return the lowest replica count that the scale-down policies currently allow."""
     return _rate_limit(current, rules, history, now_s, lambda start, percent: int(start * (100 - percent) / 100), -1)
 
 
@@ -187,7 +190,7 @@ def _rate_limit(
         proposals.append(start + sign * value if policy.get("type") == "Pods" else by_percent(start, value))
     if not proposals:
         return current
-    # "Max" means the policy of the greatest change: the most pods upwards, the fewest downwards.
+    # "Max" selects the policy that allows the largest change: the highest count going up, the lowest going down.
     return max(proposals) if (select == "Max") == (sign > 0) else min(proposals)
 
 

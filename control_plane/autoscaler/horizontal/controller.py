@@ -1,7 +1,7 @@
-"""HorizontalPodAutoscaler: sets a workload's replicas by its metrics, every sync period.
+"""The HorizontalPodAutoscaler controller, which sets a workload's replica count from its metrics every sync period.
 
-The rules are in `replica_calculator` (how many a metric asks for) and `behavior` (how fast); this reads, decides and
-writes. Source: pkg/controller/podautoscaler/horizontal.go.
+`replica_calculator` computes the count that each metric calls for, and `behavior` limits the rate of change. This
+module fetches the inputs and writes the result. Upstream: pkg/controller/podautoscaler/horizontal.go.
 """
 
 from __future__ import annotations
@@ -37,12 +37,12 @@ from argosy.pod_lookup import select_pods
 from argosy.resource_names import HORIZONTAL_POD_AUTOSCALERS, PODS
 
 METRIC_TIMEOUT_S: Final = 10.0
-"""For one metric: a source that hangs is one that gives nothing."""
+"""The timeout for fetching one metric. A source that hangs is treated as failed."""
 
 
 @dataclass(frozen=True)
 class Target:
-    """What is scaled, as one look found it."""
+    """The workload being scaled, with its scale subresource and pods as read in this sync."""
 
     resource: Resource
     scale: JsonObject
@@ -54,7 +54,10 @@ class Target:
         return int(meta.spec(self.scale).get("replicas") or 0)
 
     async def scale_to(self, replicas: int) -> None:
-        """Its controller writes its status all the time, and each write is a conflict. Raises ApiError."""
+        """Set the replica count, retrying on conflicts, which the workload's frequent status writes make common.
+
+        Raises ApiError on any other failure, or when the retries run out.
+        """
         scale = self.scale
         for left in reversed(range(TRIES)):
             try:
@@ -96,7 +99,7 @@ class HorizontalPodAutoscalerController(Controller[Config]):
         return self.config.concurrent_horizontal_pod_autoscaler_syncs
 
     def _changed(self, old: JsonObject, new: JsonObject) -> None:
-        # Its own writes of status are no reason to look again before the period is over.
+        # The controller's own status writes must not cause a sync before the period ends.
         if meta.spec(old) != meta.spec(new):
             self.enqueue(new)
 
@@ -189,7 +192,7 @@ class HorizontalPodAutoscalerController(Controller[Config]):
         return Target(resource, scale, selector, pods)
 
     def _rivals(self, key: str, namespace: str, pods: list[JsonObject]) -> list[str]:
-        """Other autoscalers of the namespace that select some of these pods."""
+        """Return the keys of the other HPAs in the namespace that select any of these pods."""
         prefix = f"{namespace}/"
         return [
             other
@@ -198,8 +201,10 @@ class HorizontalPodAutoscalerController(Controller[Config]):
         ]
 
     async def _measure(self, autoscaler: JsonObject, target: Target, status: Status) -> tuple[int, str] | None:
-        """The largest number that a metric asks for, and which; None when none could be told, or only fewer pods
-        while some could not."""
+        """Return the highest replica count that any metric calls for, and that metric's name.
+
+        Return None if no metric could be computed, or if some failed and the rest would scale down.
+        """
         metrics = meta.spec(autoscaler).get("metrics") or []
         allowed = tolerances(meta.spec(autoscaler).get("behavior"), self._defaults)
         seen: list[JsonObject] = []
@@ -236,7 +241,7 @@ class HorizontalPodAutoscalerController(Controller[Config]):
     async def _propose(
         self, autoscaler: JsonObject, kind: str, source: JsonObject, target: Target, allowed: Tolerances
     ) -> tuple[Proposal, str]:
-        """Raises CalculationError."""
+        """Return one metric's proposal and display name. Raises CalculationError if it cannot be computed."""
         space, selector, current = meta.namespace(autoscaler), str(target.selector), target.replicas
         wanted = source["target"]
         now_s = self.host.clock.now()

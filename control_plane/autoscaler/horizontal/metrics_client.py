@@ -1,7 +1,7 @@
-"""Where metrics come from: the aggregated APIs metrics.k8s.io, custom.metrics.k8s.io and external.metrics.k8s.io.
+"""Fetch HPA metrics from the aggregated APIs metrics.k8s.io, custom.metrics.k8s.io and external.metrics.k8s.io.
 
-A source that is away, or whose answer makes no sense (negative, not a number, older than `max_age_s`), is an error
-with a reason, never a number: the autoscaler holds and says why.
+An unavailable API or an unusable value (negative, not a number, or older than `max_age_s`) always raises an error and
+is never turned into a number. The HPA then holds its replica count and reports the reason.
 """
 
 from __future__ import annotations
@@ -25,22 +25,25 @@ DEFAULT_WINDOW_S: Final = 60.0
 
 
 class MetricsClient(Protocol):
-    """Every call raises CalculationError with what is wrong."""
+    """A source of HPA metrics. Every method raises CalculationError, with the reason, if it has no usable value."""
 
     async def resource(self, namespace: str, selector: str, resource: str, container: str) -> dict[str, PodMetric]:
-        """By pod; of one container where `container` is given."""
+        """Return a resource's usage by pod name, counting only `container` if that is set."""
 
     async def of_pods(self, namespace: str, selector: str, metric: str, labels: str) -> dict[str, PodMetric]: ...
 
     async def of_object(self, namespace: str, resource: str, name: str, metric: str, labels: str) -> int:
-        """In thousandths. `resource` is `deployments.apps`, `services`, …"""
+        """Return an object's metric in thousandths.
+
+        `resource` is qualified, as in `deployments.apps` or `services`.
+        """
 
     async def external(self, namespace: str, metric: str, labels: str) -> int:
-        """The sum over all series, in thousandths."""
+        """Return the sum of all matching series of an external metric, in thousandths."""
 
 
 class ApiMetrics:
-    """Reads them through the API server."""
+    """The `MetricsClient` that reads metrics through the API server."""
 
     def __init__(self, client: Client, clock: Clock, max_age_s: float = 300.0) -> None:
         self._client = client
@@ -94,7 +97,7 @@ class ApiMetrics:
         return sum(_sensible(item.get("value"), problem) for item in items)
 
     async def _values(self, path: str, problem: str, api: str) -> list[JsonObject]:
-        """What is fresh of a MetricValueList. Raises CalculationError when nothing is."""
+        """Fetch a MetricValueList and return its fresh items. Raises CalculationError if there are none."""
         try:
             found = await self._client.get_raw(path)
         except ApiError as error:
@@ -102,22 +105,24 @@ class ApiMetrics:
         return self._fresh([item for item in found.get("items") or () if isinstance(item, dict)], problem, api)
 
     def _fresh(self, items: Sequence[JsonObject], problem: str, api: str) -> list[JsonObject]:
-        """Those that are not too old. Raises CalculationError when there are none."""
+        """Return the items that are not too old. Raises CalculationError if there are none."""
         oldest_s = self._clock.now() - self._max_age_s
         fresh = [item for item in items if _time(item.get("timestamp")) >= oldest_s]
         if fresh:
             return fresh
         if not items:
             raise CalculationError(f"{problem}no metrics returned from {api}")
-        # The time and not the age, which would make another message, and event, of each look.
+        # Report the timestamp, not the age, or every sync would produce a new message and a new event.
         newest, limit = max(items, key=lambda item: _time(item.get("timestamp"))), durations.human(self._max_age_s)
         text = f"the metrics returned from {api} are stale: the newest is of {newest.get('timestamp')}"
         raise CalculationError(f"{problem}{text}, more than {limit} ago")
 
 
 def _usage(item: JsonObject, resource: str, container: str, problem: str) -> int | None:
-    """The usage of a PodMetrics in thousandths; None when a container has none. Raises CalculationError: one value
-    that makes no sense would hide in the sum of the others."""
+    """Return the total usage in a PodMetrics in thousandths, or None if a container reports none.
+
+    Raises CalculationError if any container's value is invalid, since the sum would hide it.
+    """
     total = 0
     found = False
     for each in item.get("containers") or ():
@@ -153,7 +158,7 @@ def _time(text: object) -> float:
 
 
 def _window(text: object) -> float:
-    """Seconds; 0 for what is no duration: then the measurement counts from its time alone."""
+    """Parse a metric's window into seconds. An invalid one counts as 0, so that only the timestamp matters."""
     try:
         return durations.parse_go(str(text or "0s"))
     except ValueError:

@@ -1,6 +1,6 @@
-"""How many pods a metric asks for. Pure: pods, samples and a target in, a number out.
+"""Compute the replica count that one metric calls for, from the pods, their samples and the target.
 
-Source: pkg/controller/podautoscaler/replica_calculator.go. Usage is in thousandths (`Quantity.milli`) everywhere.
+Usage is always in thousandths (`Quantity.milli`). Upstream: pkg/controller/podautoscaler/replica_calculator.go.
 """
 
 from __future__ import annotations
@@ -17,11 +17,11 @@ from argosy.objects.types import JsonObject
 
 NO_PODS: Final = "no pods returned by selector while calculating replica count"
 MISSING_USES_PERCENT: Final = 100
-"""What a pod without metrics is thought to use when the others ask for fewer pods: all of its request."""
+"""The assumed usage, as a percentage of its request, of a pod without metrics during scale-down."""
 
 
 class CalculationError(Exception):
-    """No number can be told; the message goes into the condition."""
+    """A replica count cannot be computed. The message goes into the HPA's condition."""
 
 
 @dataclass(frozen=True)
@@ -30,14 +30,14 @@ class PodMetric:
 
     milli: int
     at_s: float = 0.0
-    """When it was measured, Unix seconds."""
+    """The time of the measurement, in Unix seconds."""
     window_s: float = 0.0
-    """Over how long."""
+    """The length of the interval that the measurement covers."""
 
 
 @dataclass(frozen=True)
 class Tolerances:
-    """By how much the ratio of usage to target may be off before anything is done."""
+    """How far the ratio of usage to target may deviate from 1 before the HPA scales."""
 
     up: float = 0.1
     down: float = 0.1
@@ -48,7 +48,7 @@ class Tolerances:
 
 @dataclass(frozen=True)
 class Readiness:
-    """How long young pods are not believed."""
+    """The periods after a pod starts during which its CPU samples may be ignored."""
 
     cpu_initialization_s: float = 300.0
     initial_delay_s: float = 30.0
@@ -56,13 +56,13 @@ class Readiness:
 
 @dataclass(frozen=True)
 class Proposal:
-    """What a metric says."""
+    """The replica count that one metric calls for, and the usage that it is based on."""
 
     replicas: int
     milli: int
-    """Present usage: in all by `by_value`, otherwise per pod."""
+    """The current usage: the total if computed by `by_value`, otherwise per pod."""
     percent: int | None = None
-    """Of what the pods request."""
+    """The current usage as a percentage of the pods' requests."""
     at_s: float = 0.0
 
 
@@ -77,7 +77,7 @@ class Groups:
 def group(
     pods: Sequence[JsonObject], samples: Mapping[str, PodMetric], resource: str, readiness: Readiness, now_s: float
 ) -> Groups:
-    """Which pods count, by name: ready ones, those that are too young, and those without a sample."""
+    """Classify pods as ready, unready (pending or still starting), missing a sample, or ignored."""
     result = Groups()
     for pod in pods:
         name = meta.name(pod)
@@ -118,7 +118,10 @@ def by_utilization(
     readiness: Readiness,
     now_s: float,
 ) -> Proposal:
-    """For a target that is a share of what the pods request. Raises CalculationError."""
+    """Compute the proposal for a target utilization, in percent of the pods' requests.
+
+    Raises CalculationError if there are no usable samples or a request is missing.
+    """
     groups, counted = _group_pods(pods, samples, resource, readiness, now_s)
     requests = {meta.name(pod): _request(pod, resource, container) for pod in pods}
     usage = sum(sample.milli for sample in counted.values())
@@ -148,7 +151,10 @@ def by_average(
     readiness: Readiness,
     now_s: float,
 ) -> Proposal:
-    """For a target per pod, in thousandths; `resource` is empty for other metrics. Raises CalculationError."""
+    """Compute the proposal for a per-pod average target. `resource` is empty for custom metrics.
+
+    Raises CalculationError if there are no usable samples.
+    """
     groups, counted = _group_pods(pods, samples, resource, readiness, now_s)
     filled = dict.fromkeys(groups.missing, target_milli)
     usage = {name: sample.milli for name, sample in counted.items()}
@@ -161,9 +167,9 @@ def by_average(
 def by_value(
     current: int, target_milli: int, usage_milli: int, pods: Sequence[JsonObject], tolerances: Tolerances
 ) -> Proposal:
-    """For one value of an object or of the outside world, against a target for all pods together.
+    """Compute the proposal for an object or external metric whose target is a total for all pods.
 
-    Raises CalculationError.
+    Raises CalculationError if scaling is needed but no pods were found.
     """
     ratio = usage_milli / target_milli
     if current == 0:
@@ -177,7 +183,7 @@ def by_value(
 
 
 def by_value_per_pod(current: int, target_milli: int, usage_milli: int, tolerances: Tolerances) -> Proposal:
-    """For one value, shared out among the pods. `milli` of the answer is per pod."""
+    """Compute the proposal for a single value that is divided among the pods. The result's `milli` is per pod."""
     replicas = current
     if current == 0 or not tolerances.cover(usage_milli / (target_milli * current)):
         replicas = math.ceil(usage_milli / target_milli)
@@ -206,10 +212,10 @@ def _decide(
     tolerances: Tolerances,
     ratio_of: Callable[[Mapping[str, int]], float],
 ) -> int:
-    """The number of pods, kept where it is as long as pods without samples could turn the decision round.
+    """Return the replica count, leaving it unchanged if pods without samples could reverse the direction.
 
-    `filled` is what those without samples are thought to use when the others ask for fewer pods; when the others ask
-    for more, they and the unready ones are thought to use nothing.
+    On scale-down, pods without samples are assumed to use the amounts in `filled`. On scale-up, they and the unready
+    pods are assumed to use nothing.
     """
     ratio = ratio_of(usage)
     fill_unready = bool(groups.unready) and ratio > 1.0
@@ -233,7 +239,7 @@ def _when(samples: Mapping[str, PodMetric]) -> float:
 
 
 def _request(pod: JsonObject, resource: str, container: str) -> int:
-    """What a pod, or one of its containers, requests, in thousandths. Raises CalculationError."""
+    """Return the request of a pod or one container, in thousandths. Raises CalculationError if it is missing."""
     if not container and says_for_itself(pod, "requests"):
         whole = pod_peak(
             pod, "requests", lambda listed: {name: quantity.milli(text) for name, text in listed.items()}

@@ -1,4 +1,4 @@
-"""What a HorizontalPodAutoscaler's status says: conditions and the metrics last seen. Pure."""
+"""Build a HorizontalPodAutoscaler's status: its conditions and current metrics."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from argosy.objects.types import JsonObject
 
 
 class Status:
-    """A status being worked out; `result` is the new one."""
+    """An HPA status that is built up during one sync. `result` returns the finished status."""
 
     def __init__(self, autoscaler: JsonObject, now_s: float) -> None:
         self._old = meta.status(autoscaler)
@@ -18,7 +18,7 @@ class Status:
         self.current = int(self._old.get("currentReplicas") or 0)
         self.desired = int(self._old.get("desiredReplicas") or 0)
         self.metrics: list[JsonObject] | None = None
-        """None: nothing new was measured."""
+        """The current metrics, or None to keep the old ones because nothing was measured."""
         self.scaled = False
 
     def condition(self, type_: str, status: bool, reason: str, message: str) -> None:
@@ -39,7 +39,7 @@ class Status:
 
 
 def current_metric(metric: JsonObject, field: str, proposal: Proposal) -> JsonObject:
-    """The status entry of one metric of the spec; `field` is its source's, such as `containerResource`."""
+    """Return the status entry for one spec metric. `field` is its source field, such as `containerResource`."""
     source = metric[field]
     target = source.get("target") or {}
     like = str(target.get("averageValue") or target.get("value") or "")
@@ -56,5 +56,5 @@ def current_metric(metric: JsonObject, field: str, proposal: Proposal) -> JsonOb
 
 
 def format_milli(milli: int, *, is_bytes: bool) -> str:
-    """Thousandths as a quantity: with binary suffixes for bytes, else in thousandths or whole numbers."""
+    """Format thousandths as a quantity, with a binary suffix if it is a whole number of bytes."""
     return quantity.of_bytes(milli // 1000) if is_bytes and milli % 1000 == 0 else quantity.of_milli(milli)

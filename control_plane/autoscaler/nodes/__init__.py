@@ -1,1 +1,4 @@
-"""The node autoscaler: starts nodes for pods that fit nowhere, and removes nodes that are not needed."""
+"""The node autoscaler (upstream: Cluster Autoscaler).
+
+It adds nodes for unschedulable pods and removes unneeded ones.
+"""

@@ -1,4 +1,4 @@
-"""Groups that failed are left alone for a while, longer each time (upstream: utils/backoff, exponential). Pure."""
+"""Exponential backoff for node groups whose scale-up failed. Upstream: cluster-autoscaler utils/backoff."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from argosy.control_plane.autoscaler.node_config import Settings
 class Pause:
     until_s: float
     last_s: float
-    """Of the failure."""
+    """The time of the last failure."""
     length_s: float
     code: str
     message: str

@@ -1,7 +1,6 @@
-"""What the autoscaler knows of its groups from one look to the next: which nodes are there, which are still to come,
-what was asked for and did not come. Pure: the time is told.
+"""Track node groups across scans: which nodes exist, which are still expected, and which never arrived.
 
-Upstream: clusterstate/clusterstate.go.
+This module does no I/O, and callers pass in the time. Upstream: clusterstate/clusterstate.go.
 """
 
 from __future__ import annotations
@@ -23,34 +22,36 @@ NOT_READY_TAINTS: Final = frozenset(
     f"node.kubernetes.io/{name}" for name in ("not-ready", "disk-pressure", "network-unavailable")
 )
 NOT_READY_WITH: Final = ("DiskPressure", "NetworkUnavailable")
-"""Conditions."""
+"""The node conditions that make a node count as not ready when they are true."""
 
 
 @dataclass
 class GroupState:
-    """One group in one look."""
+    """The state of one node group in one scan."""
 
     group: Group
     problem: str = ""
-    """Why it is left alone."""
+    """The reason why the group is not being scaled, or empty."""
     settings: Settings = field(default_factory=Settings)
-    """The flags, with the group's own options in their place."""
+    """The global flags, overridden by the group's own options."""
     ready: list[JsonObject] = field(default_factory=list)
     starting: list[JsonObject] = field(default_factory=list)
-    """Registered, not ready yet, and young."""
+    """Nodes that are registered and not ready, but still within their startup time."""
     unready: list[JsonObject] = field(default_factory=list)
     instance_names: dict[str, str] = field(default_factory=dict)
-    """The provider's names for its Nodes, by theirs."""
+    """Maps each Node's name to the provider's instance name."""
     going: list[str] = field(default_factory=list)
     still_counted: int = 0
-    """Of those that go, how many are in the target still: the provider was not told yet."""
+    """The number of `going` instances that the target size still includes, because the provider has not been called
+    yet.
+    """
     unregistered: list[Instance] = field(default_factory=list)
     overdue: list[Instance] = field(default_factory=list)
-    """Instances that did not register in time."""
+    """Instances that did not register as Nodes in time."""
     failed: list[Instance] = field(default_factory=list)
-    """Instances that could not be made."""
+    """Instances that the provider failed to create."""
     not_coming: int = 0
-    """Of the target, what nothing stands for and has not for too long."""
+    """The part of the target size that has had no instance for longer than the maximum provision time."""
 
     @property
     def registered_nodes(self) -> list[JsonObject]:
@@ -58,14 +59,14 @@ class GroupState:
 
     @property
     def upcoming(self) -> int:
-        """Nodes that are asked for and not ready yet."""
+        """The number of nodes that were requested and are not ready yet."""
         lost = len(self.unready) + len(self.overdue) + len(self.failed) + self.not_coming + self.still_counted
         return max(0, self.group.target_size - len(self.ready) - lost)
 
 
 @dataclass(frozen=True)
 class ScaleUpRequest:
-    """Nodes that were asked for."""
+    """A scale-up that is in progress."""
 
     increase: int
     at_s: float
@@ -79,7 +80,7 @@ class TimedOut:
 
 
 class ClusterStateRegistry:
-    """`look` after each read of the provider."""
+    """The node group state that persists between scans. Call `look` after each read of the provider."""
 
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
@@ -87,7 +88,7 @@ class ClusterStateRegistry:
         self.requests: dict[str, ScaleUpRequest] = {}
         self._unregistered_s: dict[str, float] = {}
         self._missing_s: dict[str, float] = {}
-        """Since when a group's target is above what stands for it."""
+        """For each group, the time since which its target size has exceeded its number of instances."""
 
     def asked(self, group: Group, count: int, now_s: float) -> None:
         before = self.requests.get(group.name)
@@ -97,15 +98,17 @@ class ClusterStateRegistry:
         self._missing_s.pop(group.name, None)
 
     def failed(self, group: str, now_s: float, code: str, message: str) -> None:
-        """What was asked for will not come, and the group is left alone for a while."""
+        """Record a failed scale-up: drop the request and put the group into backoff."""
         self.requests.pop(group, None)
         self.backoff.fail(group, now_s, code, message)
 
     def look(
         self, offer: Offer, nodes: Iterable[JsonObject], going: Mapping[str, bool], now_s: float
     ) -> tuple[dict[str, GroupState], list[TimedOut]]:
-        """`going`: instances being removed, and whether the provider knows. Gives every group's state, and requests
-        that came to nothing: their groups are in back-off from now on."""
+        """Return the state of every group, and the scale-ups that timed out, whose groups go into backoff.
+
+        `going` maps each instance that is being removed to whether the provider has accepted its deletion.
+        """
         by_name: dict[str, JsonObject] = {}
         by_provider: dict[str, JsonObject] = {}
         for node in nodes:
@@ -195,16 +198,21 @@ def created_s(obj: JsonObject, default_s: float) -> float:
 
 
 def is_ready(node: JsonObject) -> bool:
-    """Whether pods can go there. A node that says it is ready keeps a taint for a while, until the node controller
-    has seen it: it is not one that nobody needs. Upstream: utils/kubernetes/ready.go."""
+    """Return whether pods can be scheduled on the node. Upstream: utils/kubernetes/ready.go.
+
+    A node that has just become Ready keeps its not-ready taint until the node controller notices. It counts as not
+    ready until then, so that it is not mistaken for an unneeded node.
+    """
     if any(taint.get("key") in NOT_READY_TAINTS for taint in meta.spec(node).get("taints") or ()):
         return False
     return conditions.is_true(node, "Ready") and not any(conditions.is_true(node, kind) for kind in NOT_READY_WITH)
 
 
 def as_counted(node: JsonObject, settings: Settings, gpu_label: str) -> JsonObject:
-    """A node that still has a startup taint, or whose GPUs have no driver yet, is as one that is not ready: the pods
-    that it came for bring no other meanwhile."""
+    """Return the node, marked as not ready if it still has a startup taint or its GPUs have no driver yet.
+
+    It then counts as upcoming, so the pods it was added for do not trigger another scale-up.
+    """
     is_starting = any(is_startup(taint, settings) for taint in meta.spec(node).get("taints") or ())
     lacks_driver = gpu_label in meta.labels(node) and not gpus.resource(node)
     if not is_starting and not lacks_driver:
@@ -213,7 +221,7 @@ def as_counted(node: JsonObject, settings: Settings, gpu_label: str) -> JsonObje
 
 
 def is_healthy(nodes: Iterable[JsonObject], settings: Settings, now_s: float) -> bool:
-    """Whether so few nodes are unready that it can be believed that they are, and not the one who says it."""
+    """Return whether few enough nodes are unready to trust that the nodes, not the reporting, are at fault."""
     total = unready = 0
     for node in nodes:
         total += 1

@@ -1,8 +1,10 @@
-"""The node autoscaler: looks at the cluster every scan interval, asks the provider for nodes, and takes nodes away.
+"""The node autoscaler's main loop, which scans the cluster every scan interval and adds or removes nodes.
 
-This reads the provider and the cluster, and mends what did not come; `up.growth` and `down.shrinking` do the rest, by
-rules that are pure and stand apart. Source: upstream's core/static_autoscaler.go. When the provider is away, or a
-group is said to be what cannot be, nothing is done to it and the status says why.
+This module reads the provider and the cluster and cleans up failed scale-ups. `up.growth` and `down.shrinking` do the
+scaling, using rules kept in separate modules without I/O. If the provider is unreachable or reports an invalid group,
+the affected groups are not touched and the status ConfigMap says why.
+
+Upstream: core/static_autoscaler.go.
 """
 
 from __future__ import annotations
@@ -95,7 +97,7 @@ class NodeAutoscaler(Controller[Config]):
     )
     writes = (PODS, NODES, CONFIG_MAPS)
     provider: ClassVar[NodeProvider | None] = None
-    """Of a test; else the one that the configuration names is dialled."""
+    """A provider set by tests. If None, the configured provider is opened."""
 
     def __init__(self, context: Context[Config]) -> None:
         super().__init__(context)
@@ -113,11 +115,11 @@ class NodeAutoscaler(Controller[Config]):
         self._status = StatusText()
         self._vanished = Vanished(self._provider, self.writer(NODES), self.events)
         self._last_states: dict[str, GroupState] = {}
-        """What is told of the groups while the provider is away."""
+        """The last known group states, which are reported while the provider is unreachable."""
         self._growth = Growth(self, self._provider, self.registry)
         self._shrinking = Shrinking(self, self._provider)
         self._problems: dict[str, str] = {}
-        """By group, for all with the empty name: what was told last, so that it is told once."""
+        """The last problem reported for each group ("" for the whole cluster), so that it is reported only once."""
         self._log_object = reference(self.config.status_config_map_name)
 
     async def reconcile(self, key: str) -> float | None:
@@ -143,10 +145,10 @@ class NodeAutoscaler(Controller[Config]):
             await self._provider.close()
 
     async def scan(self) -> None:
-        """One look. Raises ApiError, ProviderError.
+        """Run one scan. Raises ApiError or ProviderError if a request fails.
 
-        Each step only follows when the one before had nothing to do: an unhealthy cluster holds everything, instances
-        that cannot come are given up before new ones are asked for, and no node goes while others are asked for.
+        Each step runs only if the previous one had nothing to do: an unhealthy cluster stops everything, failed
+        instances are deleted before new ones are requested, and a scan that scales up does not scale down.
         """
         now_s = self.host.clock.now()
         report = Report(nodes=list(self._nodes.list()))
@@ -217,7 +219,10 @@ class NodeAutoscaler(Controller[Config]):
                 self._problems.pop(name, None)
 
     async def _repair(self, states: dict[str, GroupState], offer: Offer, now_s: float) -> bool:
-        """Instances that cannot come are given up, their groups left alone for a while. Whether there were any."""
+        """Clean up instances that failed or never registered, backing off on failures.
+
+        Return whether there were any.
+        """
         found = False
         for name, state in states.items():
             if state.problem:

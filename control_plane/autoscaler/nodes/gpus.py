@@ -1,4 +1,4 @@
-"""Which of a node's resources are GPUs. The names are those that upstream's utils/gpu knows."""
+"""Identify a node's GPU resource, using the resource names from upstream's utils/gpu."""
 
 from __future__ import annotations
 
@@ -11,6 +11,6 @@ NAMES: Final = ("nvidia.com/gpu", "habana.ai/gaudi", "gpu.intel.com/xe", "amd.co
 
 
 def resource(node: JsonObject) -> str:
-    """What pods call its GPUs; empty when it offers none."""
+    """Return the resource name of the node's allocatable GPUs, or "" if it has none."""
     offered = resources.allocatable(node)
     return next((name for name in NAMES if offered.get(name, 0) > 0), "")

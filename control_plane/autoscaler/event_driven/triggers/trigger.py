@@ -1,4 +1,4 @@
-"""What all triggers share: what one reads, what that demands, and its ways to the servers it asks."""
+"""Types shared by all triggers: readings, the replica demands derived from them, and access to the network."""
 
 from __future__ import annotations
 
@@ -19,27 +19,27 @@ from argosy.wire.http import HttpClient, reason
 from argosy.wire.rpc import Network
 
 TIMEOUT_S: Final = 10.0
-"""For a server's connection and answer together."""
+"""The timeout for connecting to a server and receiving its response, combined."""
 MAX_VALUE: Final = 9e15
-"""The most that a metric's thousandths, 64 bits, can hold."""
+"""The largest metric value. Its thousandths still fit in a 64-bit integer."""
 MAX_PROBLEM_CHARS: Final = 500
 
 
 class TriggerError(ValueError):
-    """A trigger, or the object that has it, cannot be; the message names it and the field."""
+    """A trigger, or the object that contains it, is invalid. The message names the field."""
 
 
 class TriggerFailure(Exception):
-    """A trigger that cannot be asked now; the message says why. It is tried again."""
+    """A trigger cannot be read right now, for the reason in the message. The next poll retries it."""
 
 
 @dataclass(frozen=True)
 class Demand:
-    """What one trigger asks for."""
+    """The replica count that one trigger calls for."""
 
     replicas: int
     active: bool
-    """There is something to do: the workload must not be at zero."""
+    """True if there is work, so the workload must not be scaled to zero."""
 
 
 IDLE: Final = Demand(0, False)
@@ -47,7 +47,7 @@ IDLE: Final = Demand(0, False)
 
 @dataclass(frozen=True)
 class Running:
-    """What is there to do the work."""
+    """The workload's current replicas and pods, and the tolerances for changing their number."""
 
     replicas: int = 0
     pods: Sequence[JsonObject] = ()
@@ -59,15 +59,18 @@ NONE_RUNNING: Final = Running()
 
 @dataclass(frozen=True)
 class Goal:
-    """How much of something one replica is to have, or (`is_total`) all of them together."""
+    """A metric's target value: per replica or, if `is_total`, for all replicas together."""
 
     amount: float
     activation: float = 0.0
-    """Not active up to this."""
+    """The trigger is active only when the value exceeds this threshold."""
     is_total: bool = False
 
     def reading(self, value: float, *, active: bool | None = None) -> Reading:
-        """`active` overrules the activation. Raises TriggerFailure for a value that nothing can be scaled by."""
+        """Build a Reading. `active`, if given, overrides the activation threshold.
+
+        Raises TriggerFailure if the value is NaN or out of range.
+        """
         if not abs(value) <= MAX_VALUE:
             raise TriggerFailure(f"nothing can be scaled by the value {value}")
         return Reading(value, self, value > self.activation if active is None else active)
@@ -75,14 +78,14 @@ class Goal:
 
 @dataclass(frozen=True)
 class Reading:
-    """One metric of a trigger, as it is now."""
+    """The current value of one of a trigger's metrics."""
 
     value: float
     goal: Goal
     active: bool
 
     def demand(self, running: Running = NONE_RUNNING) -> Demand:
-        """Raises CalculationError where the pods must be known and are not."""
+        """Return the replica demand. Raises CalculationError if it depends on the pods and there are none."""
         target, usage = max(1, round(self.goal.amount * 1000)), math.ceil(self.value * 1000)
         if self.goal.is_total:
             found = by_value(running.replicas, target, usage, running.pods, running.tolerances)
@@ -93,7 +96,7 @@ class Reading:
 
 @dataclass(frozen=True)
 class Reach:
-    """What a trigger has for one question."""
+    """The clients and context that a trigger uses for one poll."""
 
     http: HttpClient
     network: Network
@@ -101,23 +104,24 @@ class Reach:
     clock: Clock
     namespace: str
     name: str
-    """Of the object that has the trigger."""
+    """The name of the ScaledObject or ScaledJob that contains the trigger."""
     memory: dict[str, int] = field(default_factory=dict)
-    """The trigger's own, kept from one question to the next."""
+    """State that the trigger keeps from one poll to the next."""
 
 
 class Source(Protocol):
-    """A trigger that measures work."""
+    """A trigger that measures pending work, which is every type except cpu and memory."""
 
     async def read(self, reach: Reach) -> Sequence[Reading]:
-        """At least one. Raises TriggerFailure, NoEndpoint."""
+        """Return at least one reading. Raises TriggerFailure or NoEndpoint if the server cannot be queried."""
 
 
 @contextlib.asynccontextmanager
 async def talking_to(server: str) -> AsyncIterator[None]:
-    """Around a client library's work: limits its time, and turns whatever it raises into a TriggerFailure.
+    """Apply a timeout to a client library's calls, and convert any exception into a TriggerFailure.
 
-    They raise their own errors for what servers refuse, but any kind at all for a port that speaks something else.
+    The libraries raise their own errors when a server rejects a request, but may raise anything if the port speaks a
+    different protocol.
     """
     try:
         async with asyncio.timeout(TIMEOUT_S):
@@ -131,8 +135,8 @@ async def talking_to(server: str) -> AsyncIterator[None]:
 
 
 def need_library(module: str, where: str) -> None:
-    """Raises TriggerError with the command that installs it."""
+    """Check that an optional library is installed. Raises TriggerError, with the install command, if not."""
     if importlib.util.find_spec(module) is None:
-        # So that the next look finds it, once it is installed.
+        # Let the next poll find the library once it has been installed.
         importlib.invalidate_caches()
         raise TriggerError(f"{where} needs {module}, which is not installed: {extra.install_command('keda')}")

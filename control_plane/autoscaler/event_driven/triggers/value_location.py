@@ -1,7 +1,7 @@
-"""Finds the number that a `valueLocation` names in JSON, YAML, XML or Prometheus' text. Pure.
+"""Extract the number that a `valueLocation` points to from JSON, YAML, XML or Prometheus text.
 
-Paths are GJSON's, as far as they lead to one number: keys and indexes between dots, `#` for an array's length, and
-`#(key=="text")` for the first element that matches.
+Paths use the subset of GJSON syntax that selects a single number: dot-separated keys and indexes, `#` for an array's
+length, and `#(key=="text")` for the first matching element.
 """
 
 from __future__ import annotations
@@ -19,12 +19,12 @@ from argosy.control_plane.autoscaler.event_driven.triggers.trigger import Trigge
 from argosy.objects import quantity
 
 Finder = Callable[[bytes], float]
-"""Raises TriggerFailure."""
+"""Extracts the number from a response body. Raises TriggerFailure if it is not there."""
 Step = Callable[[Any], Any]
-"""Gives None where there is nothing."""
+"""Follows one path segment, and returns None if there is no such element."""
 
 MAX_YAML_BYTES: Final = 128 << 10
-"""It is read by PyYAML's slow loader, which unlike the fast one survives any depth."""
+"""The size limit for YAML. It is parsed with PyYAML's slow loader, because deep nesting crashes the fast one."""
 _QUOTED: Final = r'"(?:[^"\\]|\\.)*"'
 _STEP: Final = re.compile(
     rf"(?:#\(\s*(?P<path>[\w.-]*)\s*(?P<sign>==|!=|<=|>=|<|>|=)\s*(?P<literal>{_QUOTED}|[\w.+-]+)\s*\)"
@@ -39,7 +39,7 @@ _SELECTOR: Final = re.compile(rf"([\w:]+)\s*+(?:\{{((?:{_LABEL},?)*)\s*+\}})?")
 
 
 class LocationError(ValueError):
-    """A location that cannot be, or is not served."""
+    """A `valueLocation` is malformed or uses unsupported syntax."""
 
 
 def _steps(location: str) -> list[Step]:
@@ -130,7 +130,7 @@ def _load_yaml(body: bytes) -> Any:
 
 
 def _load_xml(body: bytes) -> Any:
-    """Paths may begin with the root's name, or below it."""
+    """Parse XML into a dict in which paths may start either at the root element or below it."""
     root = ElementTree.fromstring(body)  # noqa: S314  # expat fetches no entities, and bounds their growth
     content = _content(root)
     return {**(content if isinstance(content, dict) else {}), _local_name(root): content}
@@ -141,7 +141,7 @@ def _local_name(element: ElementTree.Element) -> str:
 
 
 def _content(element: ElementTree.Element) -> Any:
-    """Its text, or its children by name; those of the same name are an array."""
+    """Return an element's children by name, or else its text. Children with the same name become a list."""
     children: dict[str, list[Any]] = {}
     for child in element:
         children.setdefault(_local_name(child), []).append(_content(child))
@@ -177,4 +177,4 @@ FORMATS: Final[dict[str, Callable[[str], Finder]]] = {
     "xml": _by_path("XML", _load_xml),
     "prometheus": _by_selector,
 }
-"""Each makes the finder of a location, or raises LocationError."""
+"""For each format, a function that compiles a location into a Finder or raises LocationError."""

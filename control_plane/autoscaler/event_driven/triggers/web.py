@@ -1,4 +1,4 @@
-"""What triggers share that ask by HTTP: the server's URL, the modes of authentication, and one request."""
+"""Helpers for the HTTP-based triggers: URL parsing, authentication modes and GET requests."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from argosy.wire.http import MAX_BODY_BYTES, HttpError, Request
 from argosy.wire.prometheus import HttpCredentials
 
 TIMEOUT_S: Final = 3.0
-"""KEDA's (KEDA_HTTP_DEFAULT_TIMEOUT)."""
+"""The default request timeout, the same as KEDA's (KEDA_HTTP_DEFAULT_TIMEOUT)."""
 MODES: Final = ("basic", "bearer", "custom", "tls")
 SECRETS: Final = (*OF_TLS, "username", "password", "bearerToken", "token", "customAuthHeader", "customAuthValue")
 
@@ -34,13 +34,13 @@ class WebServer:
         return f"{self.scheme}://{f'[{host}]' if ':' in host else host}:{port}"
 
     def credentials(self) -> HttpCredentials:
-        """Raises TriggerFailure."""
+        """Return the request headers and TLS context. Raises TriggerFailure if the PEM data is invalid."""
         return HttpCredentials(self.headers, context_of(self.tls, self.host) if self.scheme == "https" else None)
 
     async def get(self, reach: Reach, target: str, endpoint: tuple[str, int] | None = None) -> bytes:
-        """The body of `target`, a path with its query. Raises TriggerFailure, NoEndpoint."""
+        """GET `target` (path and query) and return the body. Raises TriggerFailure or NoEndpoint on failure."""
         url = self.origin(endpoint or reach.services.resolve(self.host, self.port)) + target
-        # Without the query, which may hold a key.
+        # Leave the query out of error messages, because it may contain an API key.
         shown = self.origin((self.host, self.port)) + target.partition("?")[0]
         try:
             answer = await reach.http.send(
@@ -56,7 +56,7 @@ class WebServer:
 
 
 def url_of(given: Parameters, name: str, schemes: Sequence[str] = ("http", "https")) -> SplitResult:
-    """Raises TriggerError, without the URL, which may hold a password."""
+    """Parse a URL parameter. Raises TriggerError if it is invalid, without quoting it: it may hold a password."""
     text = given.require(name)
     if not text.lower().startswith(tuple(f"{scheme}://" for scheme in schemes)):
         raise given.wrong(name, f"must begin with {' or '.join(f'{scheme}://' for scheme in schemes)}")
@@ -71,7 +71,7 @@ def address_of(given: Parameters, name: str, url: SplitResult, default_port: int
 
 
 def server_of(given: Parameters, name: str, url: SplitResult, headers: Mapping[str, str]) -> WebServer:
-    """Of the URL in the parameter `name`; its user and password count unless `headers` say who asks."""
+    """Build a WebServer from the URL in parameter `name`. `headers` override any credentials in the URL."""
     host, port = address_of(given, name, url, 443 if url.scheme == "https" else 80)
     login = basic(unquote(url.username), unquote(url.password or "")) if url.username else {}
     head = {"Host": url.netloc.rpartition("@")[2], **login, **headers}
@@ -83,7 +83,7 @@ def basic(user: str, password: str) -> dict[str, str]:
 
 
 def authorization(given: Parameters, url: SplitResult, served: Sequence[str] = MODES) -> dict[str, str]:
-    """The headers of the trigger's `authModes`. Raises TriggerError."""
+    """Return the headers for the trigger's `authModes`. Raises TriggerError if the settings are invalid."""
     modes = given.items("authModes", "authMode")
     for mode in modes:
         if mode not in served:

@@ -1,1 +1,1 @@
-"""Fewer nodes: which are not needed, what keeps one, and taking it away."""
+"""Node scale-down: find unneeded nodes, check what blocks their removal, and remove them."""

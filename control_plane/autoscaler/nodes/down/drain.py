@@ -1,7 +1,6 @@
-"""Which pods keep a node, and which must find a place elsewhere before it goes. Pure.
+"""Decide which pods block a node's removal and which must be rescheduled before it.
 
-Rules: upstream's simulator/drainability and utils/drain, and FAQ.md, "What types of pods can prevent CA from removing
-a node?".
+Upstream: simulator/drainability, utils/drain, and FAQ.md, "What types of pods can prevent CA from removing a node?".
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ from argosy.objects.types import JsonObject
 
 SAFE_TO_EVICT: Final = "cluster-autoscaler.kubernetes.io/safe-to-evict"
 ON_COMPLETION: Final = "on-completion"
-"""A value of it: the pod is not evicted, its node goes when it is done."""
+"""A value of SAFE_TO_EVICT: the pod is not evicted, and its node is removed after it completes."""
 DAEMON_EVICTION: Final = "cluster-autoscaler.kubernetes.io/enable-ds-eviction"
 LIKE_A_DAEMON: Final = "cluster-autoscaler.kubernetes.io/daemonset-pod"
 SAFE_VOLUMES: Final = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"
@@ -28,7 +27,7 @@ KNOWN_CONTROLLERS: Final = frozenset(("ReplicationController", "ReplicaSet", "Jo
 
 
 class Blocked(Enum):
-    """Why a pod keeps its node; the words of upstream's drain.BlockingPodReason."""
+    """The reason why a pod blocks its node's removal. The names are those of upstream's drain.BlockingPodReason."""
 
     NOT_SAFE = "NotSafeToEvictAnnotation"
     NOT_REPLICATED = "NotReplicated"
@@ -45,13 +44,13 @@ class Blocking:
 
 @dataclass
 class Move:
-    """What leaving a node takes."""
+    """The pods on a node, grouped by how they are handled when it is drained."""
 
     pods: list[JsonObject] = field(default_factory=list)
-    """They need a place elsewhere."""
+    """The pods that must be rescheduled on other nodes."""
     daemons: list[JsonObject] = field(default_factory=list)
     finishing: list[JsonObject] = field(default_factory=list)
-    """They are waited for."""
+    """The pods that must complete before the node is removed."""
     blocking: Blocking | None = None
 
     @property
@@ -60,7 +59,7 @@ class Move:
 
 
 class Budgets:
-    """How many pods PodDisruptionBudgets let go now; `spend` counts what was decided but is not done yet."""
+    """The disruptions that each PDB currently allows. `spend` deducts evictions that are planned but not yet done."""
 
     def __init__(self, objects: Iterable[JsonObject]) -> None:
         self._left: dict[str, int] = {}
@@ -79,13 +78,13 @@ class Budgets:
         return [key for key, selector in self._selectors.get(meta.namespace(pod), ()) if selector.matches(labels)]
 
     def short_of(self, pods: Iterable[JsonObject]) -> JsonObject | None:
-        """The first pod that may not go beside those before it."""
+        """Return the first pod whose eviction, together with those before it, a PDB would block, or None."""
         needed: dict[str, int] = {}
         for pod in pods:
             found = self.of(pod)
             for key in found:
                 needed[key] = needed.get(key, 0) + 1
-            # The eviction API refuses a pod of several budgets.
+            # The Eviction API rejects a pod that is covered by more than one PDB.
             if len(found) > 1 or any(needed[key] > self._left[key] for key in found):
                 return pod
         return None
@@ -97,7 +96,7 @@ class Budgets:
 
 
 def move(pods: Iterable[JsonObject], budgets: Budgets, settings: Settings, now_s: float) -> Move:
-    """What becomes of a node's pods when it goes."""
+    """Classify a node's pods for a drain, and find the first one that blocks it."""
     result = Move()
     for pod in pods:
         if is_over(pod) or is_mirror(pod):
@@ -144,7 +143,7 @@ def _kept_by(pod: JsonObject, budgets: Budgets, settings: Settings, now_s: float
 
 
 def has_local_storage(pod: JsonObject) -> bool:
-    """A volume that would be lost, and is not named as one that may be."""
+    """Return whether the pod has a hostPath or on-disk emptyDir volume that is not annotated as safe to lose."""
     safe = {name.strip() for name in meta.annotations(pod).get(SAFE_VOLUMES, "").split(",")}
     for volume in meta.spec(pod).get("volumes") or ():
         empty = volume.get("emptyDir")
@@ -163,7 +162,7 @@ def is_mirror(pod: JsonObject) -> bool:
 
 
 def is_evicted_daemon(pod: JsonObject, usual: bool) -> bool:
-    """Whether a daemon set's pod is evicted before its node goes; `usual` where it says nothing."""
+    """Return whether a DaemonSet pod is evicted during a drain: as its annotation says, or else `usual`."""
     asked = meta.annotations(pod).get(DAEMON_EVICTION)
     return asked == "true" if asked in ("true", "false") else usual
 

@@ -1,4 +1,4 @@
-"""Taking a node away: taint it, evict its pods, have the provider delete it. On failure it stays, untainted.
+"""Remove a node: taint it, evict its pods, and have the provider delete it. On failure the taint is removed.
 
 Upstream: core/scaledown/actuation (actuator.go, drain.go).
 """
@@ -29,15 +29,15 @@ EVICTION_RETRY_S: Final = 10.0
 GONE_POLL_S: Final = 5.0
 POD_GONE_HEADROOM_S: Final = 30.0
 DELAY_DELETION: Final = "delay-deletion.cluster-autoscaler.kubernetes.io/"
-"""Begins the keys of annotations by which others ask for time before a drained node goes."""
+"""The prefix of the annotations with which other components delay the deletion of a drained node."""
 
 
 class RemovalError(Exception):
-    """The node stays; the message says why."""
+    """A node could not be removed, for the reason in the message."""
 
 
 async def remove(removals: Sequence[Removal], provider: NodeProvider) -> bool:
-    """Nodes of one group: all go, in one request, or none. Whether they went."""
+    """Drain nodes of one group and delete all of them in one request, or none. Return whether they were deleted."""
     items = [removal.item for removal in removals]
     try:
         for result in await asyncio.gather(*(removal.vacate() for removal in removals), return_exceptions=True):
@@ -54,7 +54,7 @@ async def remove(removals: Sequence[Removal], provider: NodeProvider) -> bool:
 
 
 class Removal:
-    """The steps of one node's way out."""
+    """The steps that remove one node."""
 
     def __init__(
         self,
@@ -69,7 +69,7 @@ class Removal:
         host: Host,
         settings: Settings,
     ) -> None:
-        """`pods_on` gives what the cache holds of a node; `log_object` is what events on the whole are about."""
+        """Prepare a removal. `pods_on` lists a node's cached pods; `log_object` receives cluster-wide events."""
         self.item = item
         self._nodes = nodes
         self._pods = pods
@@ -81,7 +81,7 @@ class Removal:
         self._settings = settings
 
     async def vacate(self) -> None:
-        """Raises RemovalError, ApiError."""
+        """Taint and drain the node. Raises RemovalError or ApiError if that fails."""
         self._say_begin()
         await self._taint()
         await asyncio.sleep(self._settings.node_delete_delay_after_taint)
@@ -129,7 +129,7 @@ class Removal:
             log.warning("a taint was not taken off", node=self.item.name, error=error.message)
 
     def _check_again(self) -> None:
-        """Between the decision and the taint a pod may have come that nobody looked for a place for."""
+        """Raise RemovalError if a pod now blocks the drain, or arrived between the decision and the taint."""
         uids = {meta.uid(pod) for pod in self.item.move.pods}
         now_s = self._host.clock.now()
         found = drain.move(self._pods_on(self.item.name), self._budgets(), self._settings, now_s)
@@ -141,7 +141,7 @@ class Removal:
                 raise RemovalError(f"pod {meta.key(come)} has come to it")
 
     async def _drain(self) -> None:
-        """Raises RemovalError when a pod cannot be evicted in time, or does not end."""
+        """Evict the pods and wait for them. Raises RemovalError if one is not evicted or does not exit in time."""
         there = [pod for pod in self.item.move.pods if self._still(pod)]
         settings, empty = self._settings, self.item.move.empty
         usual = (

@@ -1,7 +1,7 @@
-"""Which nodes are not needed, since when, and which of them go now. Pure.
+"""Decide which nodes are unneeded, track for how long, and choose the ones to remove now.
 
-A node is not needed when little of it is asked for, nothing on it must stay, and its pods fit elsewhere: its removal
-is simulated, one node after the other, so that two nodes never count on each other. Upstream: core/scaledown/planner,
+A node is unneeded if its utilization is low, no pod blocks its drain, and its pods fit on other nodes. Removals are
+simulated one after another, so that two nodes never rely on each other's capacity. Upstream: core/scaledown/planner,
 eligibility, unneeded.
 """
 
@@ -29,14 +29,14 @@ DISABLED: Final = "cluster-autoscaler.kubernetes.io/scale-down-disabled"
 
 @dataclass(frozen=True)
 class Unneeded:
-    """A node that could go."""
+    """A node that is a candidate for removal."""
 
     node: JsonObject
     group: str
     move: Move
     utilization: float
     instance: str
-    """The provider's name for it."""
+    """The provider's name for the node's instance."""
 
     @property
     def name(self) -> str:
@@ -47,13 +47,13 @@ class Unneeded:
 class ScaleDownVerdict:
     unneeded: dict[str, Unneeded] = field(default_factory=dict)
     unremovable: dict[str, str] = field(default_factory=dict)
-    """Other nodes of groups, and why they stay."""
+    """The reason why each other node in a node group cannot be removed, by node name."""
 
 
 def utilization(node: JsonObject, pods: Iterable[JsonObject], settings: Settings) -> float:
-    """The larger of the shares of cpu and memory that pods ask for; of a node with GPUs the share of those.
+    """Return the larger of the requested fractions of CPU and memory or, on a GPU node, that of its GPUs.
 
-    What pods ask for that do not count is no part of the node either.
+    The requests of ignored DaemonSet and mirror pods are subtracted from the node's allocatable resources.
     """
     room: Counter[str] = Counter(resources.allocatable(node))
     asked: Counter[str] = Counter()
@@ -79,7 +79,10 @@ def judge(
     settings: Settings,
     now_s: float,
 ) -> ScaleDownVerdict:
-    """The simulation has only nodes that pods may go to; it is used up."""
+    """Sort the groups' nodes into unneeded and unremovable.
+
+    `simulation` must contain only nodes that can accept pods. It is modified, and so is `budgets`.
+    """
     verdict = ScaleDownVerdict()
     candidates: list[Unneeded] = []
     for name, state in states.items():
@@ -107,7 +110,7 @@ def judge(
             verdict.unremovable[item.name] = "not looked at yet"
         else:
             tried += not item.move.empty
-            # Anew: what nodes before it will evict is no longer there for it.
+            # Check again, because the nodes before this one have used up some of the PDB allowance.
             fresh = drain.move(pods_on.get(item.name, ()), budgets, settings, now_s)
             if fresh.blocking is not None:
                 verdict.unremovable[item.name] = f"{fresh.blocking.reason.value}: {meta.key(fresh.blocking.pod)}"
@@ -136,9 +139,10 @@ def _stays(node: JsonObject, used: float, settings: Settings) -> str:
 def _try_removal(
     item: Unneeded, simulation: Simulation, candidates: Mapping[str, None], taking: dict[str, None]
 ) -> str:
-    """The pod that stays without a place, or nothing; then the simulation is without the node.
+    """Simulate removing a node. Return "" on success, or undo it and return the key of a pod that fits nowhere.
 
-    Pods go to nodes that stay anyway, where they can: those that take them stay too.
+    Pods are placed on non-candidate nodes where possible. Nodes that receive pods are added to `taking`, and are
+    kept.
     """
     there = item.name in simulation
     before = simulation.pods_on(item.name)
@@ -169,15 +173,15 @@ def _unbound(pod: JsonObject) -> JsonObject:
 
 @dataclass(frozen=True)
 class Going:
-    """What is under way, when it is decided what goes too."""
+    """The removals already in progress, which count against the parallelism limits."""
 
     drained: int
-    """Nodes with pods that are being removed."""
+    """The number of non-empty nodes that are being removed."""
     total: int
 
 
 class Waiting:
-    """Since when nodes are not needed. One look in which a node is needed starts its time anew."""
+    """Tracks how long each node has been unneeded. One scan in which it is needed resets its timer."""
 
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
@@ -189,8 +193,11 @@ class Waiting:
     def due(
         self, verdict: ScaleDownVerdict, states: Mapping[str, GroupState], going: Going, totals: Totals, now_s: float
     ) -> list[list[Unneeded]]:
-        """Those of `states` that go now, as they must go together: long enough unneeded, within the minimum of their
-        group and of the cluster, and within what may go at once. They are taken off `totals`."""
+        """Return the batches of nodes from the groups in `states` to remove now, and subtract them from `totals`.
+
+        A batch must have been unneeded for long enough, and must respect the group's and the cluster's minimums and
+        the parallelism limits.
+        """
         room = {name: removable(state) for name, state in states.items()}
         free = self._settings.max_scale_down_parallelism - going.total
         drains = self._settings.max_drain_parallelism - going.drained
@@ -217,7 +224,7 @@ class Waiting:
     def _batches(
         self, verdict: ScaleDownVerdict, states: Mapping[str, GroupState], now_s: float
     ) -> list[list[Unneeded]]:
-        """Of nodes that have waited long enough; each is alone, unless its group has all its nodes or none."""
+        """Batch the nodes that have waited long enough: one per batch, or together if the group is all-or-nothing."""
         batches: dict[tuple[str, str], list[Unneeded]] = {}
         for item in verdict.unneeded.values():
             state = states.get(item.group)
@@ -236,9 +243,9 @@ class Waiting:
 
 
 def removable(state: GroupState) -> int:
-    """How many nodes a group can lose: by its target, and by the nodes that are there, whichever says less.
+    """Return how many nodes a group can lose, based on the lower of its target size and its registered nodes.
 
-    A node on its way out stands in the target until the provider was told.
+    A node that is being removed is part of the target size until the provider is called, so it is subtracted.
     """
     there = len(state.ready) + len(state.unready) + len(state.starting)
     return min(state.group.target_size - state.still_counted, there) - state.group.min_size

@@ -1,4 +1,4 @@
-"""Marks nodes that are not needed, starts their removal when its time has come, and remembers those on their way."""
+"""Carry out scale-down: mark unneeded nodes, start their removal when it is due, and track removals in progress."""
 
 from __future__ import annotations
 
@@ -27,34 +27,34 @@ from argosy.resource_names import DISRUPTION_BUDGETS, NODES, PODS
 log = logs.get("autoscaler.nodes.shrinking")
 
 FORGET_REMOVED_S: Final = 900.0
-"""A node that the provider took and still shows after so long is looked at anew."""
+"""A node that still exists this long after the provider accepted its deletion is treated as a normal node again."""
 
 
 class Shrinking:
     def __init__(self, owner: Controller[Config], provider: NodeProvider) -> None:
-        """It reads, writes and tells as `owner`."""
+        """Use the informers, writers and event recorder of the `owner` controller."""
         self._owner = owner
         self._settings = owner.config
         self._provider = provider
         self._waiting = Waiting(owner.config)
         self._going: dict[str, Unneeded] = {}
-        """Nodes that are being removed, or were and are still shown."""
+        """The nodes that are being removed, or were deleted but are still listed."""
         self._removals: dict[str, asyncio.Task[bool]] = {}
-        """By node, what drains and removes it; true when it is gone."""
+        """The task that drains and removes each node. Its result is true on success."""
         self._removed_s: dict[str, float] = {}
-        """Those of `_going` that the provider took, and when."""
+        """The nodes in `_going` whose deletion the provider accepted, with the time when it did."""
         self._pause_ends_s: dict[str, float] = {}
-        """Until when no node goes: by group, or under the empty name for all."""
+        """The time until which scale-down is paused, by group. The key "" pauses all groups."""
 
     def is_going(self, node: str) -> bool:
         return node in self._going
 
     def going_instances(self) -> dict[str, bool]:
-        """With whether the provider knows."""
+        """Return the instances that are being removed, each with whether the provider has accepted its deletion."""
         return {item.instance: name in self._removed_s for name, item in self._going.items()}
 
     def start_over(self) -> None:
-        """A node that is not needed waits its whole time again."""
+        """Reset the timers of all unneeded nodes."""
         self._waiting.look({}, 0.0)
 
     def pause(self, groups: Iterable[str], until_s: float) -> None:
@@ -63,7 +63,7 @@ class Shrinking:
             self._pause_ends_s[key] = max(until_s, self._pause_ends_s.get(key, until_s))
 
     async def tidy(self) -> None:
-        """Taints of removals that a leader before this one did not finish."""
+        """Remove the taints left by removals that a previous leader did not finish."""
         for node in list(self._owner.informer(NODES).list()):
             if has_taint(node, TO_BE_DELETED):
                 try:
@@ -77,7 +77,7 @@ class Shrinking:
         await asyncio.gather(*self._removals.values(), return_exceptions=True)
 
     def collect(self, offer: Offer, now_s: float) -> None:
-        """What became of removals, and which removed nodes the provider has forgotten."""
+        """Process finished removal tasks, and forget the removed nodes that are no longer listed."""
         for name in [name for name, task in self._removals.items() if task.done()]:
             task, group = self._removals.pop(name), self._going[name].group
             if not task.cancelled() and task.exception() is None and task.result():
@@ -108,7 +108,7 @@ class Shrinking:
 
     def _judge(self, look: Look) -> ScaleDownVerdict:
         simulation = look.simulate()
-        # Pods that are about to be scheduled need their place, and their node, as much as those that run.
+        # Pods that are about to be scheduled need room, and keep their node, just as running pods do.
         left_over(look.pods, simulation)
         waiting = {info.uid for info in look.pods}
         names = [meta.name(node) for state in look.states.values() for node in state.registered_nodes]
@@ -144,7 +144,9 @@ class Shrinking:
             self._going[item.name], self._removals[item.name] = item, task
 
     async def _mark(self, verdict: ScaleDownVerdict, look: Look) -> None:
-        """Nodes that may go are the last that the scheduler takes."""
+        """Put a PreferNoSchedule taint on unneeded nodes so that the scheduler avoids them, and take it
+        off the rest.
+        """
         left = self._settings.max_bulk_soft_taint_count
         for state in look.states.values():
             for node in state.registered_nodes:

@@ -1,1 +1,1 @@
-"""The cluster autoscaler's `externalgrpc` provider, both ways: `client` drives one, `service` is one."""
+"""The Cluster Autoscaler's `externalgrpc` protocol: `client` calls a provider, and `service` implements one."""

@@ -1,6 +1,6 @@
-"""`--cloud-provider=externalgrpc`: nodes come from a program that was written for upstream's cluster autoscaler.
+"""Implement `--cloud-provider=externalgrpc`: get nodes from a provider written for the upstream Cluster Autoscaler.
 
-An instance's name is its id on the wire, which is its Node's provider ID.
+An instance is named by its ID in the protocol, which is its Node's provider ID.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ GROUPS_AT_ONCE: Final = 8
 
 
 def open_provider(config: Config, host: Host) -> ExternalGrpcProvider:
-    """Raises ValueError."""
+    """Create the externalgrpc provider. Raises ValueError if the flags or the cloud config are invalid."""
     if config.nodes or config.node_group_auto_discovery:
         raise ValueError(
             "--nodes and --node-group-auto-discovery are not for externalgrpc: its server names the groups"
@@ -48,7 +48,7 @@ def open_provider(config: Config, host: Host) -> ExternalGrpcProvider:
 
 
 class ExternalGrpcProvider:
-    """A `NodeProvider` with `Prices` that `NeedsNodes`."""
+    """A gRPC client that implements `NodeProvider`, `Prices` and `NeedsNodes`."""
 
     def __init__(self, channel: Channel, clock: Clock, defaults: GroupOptions, timeout_s: float = 5.0) -> None:
         self._channel = channel
@@ -79,7 +79,7 @@ class ExternalGrpcProvider:
         return await asyncio.gather(*map(in_turn, listed.groups))
 
     async def _group(self, item: pb.NodeGroup) -> Group:
-        """One that cannot be asked about does not hold the others."""
+        """Fetch a group's details. An error becomes the group's problem, so that other groups keep working."""
         group = Group(item.id, item.min_size, item.max_size, 0, None, gpu_label=self._gpu_label or "")
         try:
             target = await self._call("NodeGroupTargetSize", pb.OfGroup(id=item.id), pb.TargetSize)
@@ -96,7 +96,7 @@ class ExternalGrpcProvider:
             data = found.node or found.older_node
             return messages.read_object(data, "Node") if data else None
         except ProviderError as error:
-            # Nodes that the group has will do for one.
+            # One of the group's existing nodes can serve as the template instead.
             log.warning("a group has no template", group=group, error=error.message)
             return None
 
@@ -147,7 +147,7 @@ class ExternalGrpcProvider:
             raise ProviderError(f"{method}: {error.message or error.code.name}", error.code.name, busy=busy) from None
 
     async def _optional(self, method: str, request: Message, answer: type[M]) -> M:
-        """The answer is empty where the provider does not have the method."""
+        """Call an optional method, and return an empty response if the provider does not implement it."""
         try:
             return await self._call(method, request, answer)
         except ProviderError as error:

@@ -1,4 +1,4 @@
-"""The file that `--cloud-config` names for `externalgrpc`: where the provider listens, and the files for mTLS."""
+"""Parse the `--cloud-config` file for `externalgrpc`, which has the provider's address and the mTLS files."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class CloudConfig:
 
 
 def load(path: str) -> CloudConfig:
-    """Raises ValueError naming the file and what is wrong with it."""
+    """Load the file. Raises ValueError, naming the file and the problem, if it is unreadable or invalid."""
     if not path:
         raise ValueError("--cloud-provider externalgrpc needs --cloud-config: a file with `address: HOST:PORT`")
     try:
@@ -36,7 +36,7 @@ def load(path: str) -> CloudConfig:
 
 
 def _values(path: str) -> dict[str, str]:
-    """Those that are not empty. Go reads keys in any letter case."""
+    """Return the file's non-empty values by lowercase key, since Go reads keys case-insensitively."""
     with open(path, "rb") as file:
         try:
             loaded = yaml_io.load(file.read(), as_written=True)

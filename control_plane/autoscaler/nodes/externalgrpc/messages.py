@@ -1,6 +1,6 @@
-"""The messages of proto/autoscaler/externalgrpc.proto, to and from the provider's types. Pure.
+"""Convert between the messages of proto/autoscaler/externalgrpc.proto and the provider's types.
 
-What has an older and a newer form is written in both, and read from either.
+Fields that have an old and a new form are written in both and read from either.
 """
 
 from __future__ import annotations
@@ -71,7 +71,7 @@ def write_node(node: JsonObject) -> pb.Node:
 
 
 def write_object(obj: JsonObject, kind: str) -> bytes:
-    """A Node or a Pod. Raises ProviderError."""
+    """Encode a Node or Pod as Kubernetes protobuf. Raises ProviderError if it cannot be encoded."""
     try:
         return encode_raw(obj, "v1", kind)
     except ProtobufError as error:
@@ -79,7 +79,7 @@ def write_object(obj: JsonObject, kind: str) -> bytes:
 
 
 def read_object(data: bytes, kind: str) -> JsonObject:
-    """Raises ProviderError."""
+    """Decode a Node or Pod from Kubernetes protobuf. Raises ProviderError if the data is invalid."""
     try:
         return decode_envelope(envelope("v1", kind, data))
     except ProtobufError as error:
@@ -87,7 +87,7 @@ def read_object(data: bytes, kind: str) -> JsonObject:
 
 
 def write_options(options: GroupOptions, defaults: GroupOptions) -> pb.Options:
-    """The wire has no word for "as the flag says", so the defaults are repeated."""
+    """Encode a group's options, filling in the defaults because the protocol cannot express "unset"."""
     values = {name: value for own in (defaults, options) for name, value in asdict(own).items() if value is not None}
     fields: dict[str, Any] = {name: values[name] for name in _PLAIN_OPTIONS if name in values}
     for name in _TIMED_OPTIONS:
@@ -99,7 +99,10 @@ def write_options(options: GroupOptions, defaults: GroupOptions) -> pb.Options:
 
 
 def read_options(options: pb.Options) -> GroupOptions:
-    """A time that is left out stays with the flag. Upstream takes it for zero, and gives up new nodes at once."""
+    """Decode a group's options. An omitted duration falls back to the flag.
+
+    Upstream reads it as zero instead, and so gives up on new nodes immediately.
+    """
     fields = {name: getattr(options, name) for name in _PLAIN_OPTIONS}
     message: Any = options
     for name in _TIMED_OPTIONS:
@@ -111,7 +114,7 @@ def read_options(options: pb.Options) -> GroupOptions:
 
 
 def next_hour(now_s: float) -> dict[str, Any]:
-    """The fields of a price request that say for when."""
+    """Return the time range fields of a price request, for the hour that starts now."""
     start, end = pb.Seconds(seconds=int(now_s)), pb.Seconds(seconds=int(now_s) + HOUR_S)
     return {"start": start, "end": end, "older_start": start, "older_end": end}
 

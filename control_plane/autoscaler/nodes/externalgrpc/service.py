@@ -1,7 +1,7 @@
-"""Any `NodeProvider`, served to a cluster autoscaler that runs with `--cloud-provider=externalgrpc`.
+"""Serve any `NodeProvider` to a Cluster Autoscaler that runs with `--cloud-provider=externalgrpc`.
 
-That autoscaler asks about every node and group by itself, so questions are answered from one look at the provider,
-which holds until the next Refresh or change.
+That autoscaler sends a separate request for every node and group, so responses come from one snapshot of the
+provider, which is kept until the next Refresh or change.
 """
 
 from __future__ import annotations
@@ -34,12 +34,12 @@ from argosy.wire.rpc import Call, Code, Methods, Network, RpcError, Tls, Unary
 log = logs.get("autoscaler.nodes.externalgrpc")
 
 TEMPLATE_OF: Final = "argosy.dev/template-of"
-"""An annotation of templates. It comes back in a request for a price, which names no group."""
+"""An annotation that names a template's group. Price requests have no group field, but they echo this annotation."""
 STOP_S: Final = 5.0
 
 
 async def serve(provider: NodeProvider, network: Network, address: str, tls: Tls | None) -> None:
-    """Until cancelled; the provider is closed then. Raises OSError."""
+    """Serve until cancelled, and then close the provider. Raises OSError if the address cannot be bound."""
     try:
         server = await network.serve(address, methods(provider), tls)
         log.info("node groups are served by externalgrpc", address=server.address)
@@ -55,7 +55,7 @@ def methods(provider: NodeProvider) -> Methods:
     service = _Service(provider)
     handlers: dict[str, tuple[type[Message], Callable[[Any], Awaitable[Message]]]] = {
         "Refresh": (pb.Nothing, service.refresh),
-        # The provider outlives any one autoscaler.
+        # Cleanup does nothing, because the provider outlives any one client.
         "Cleanup": (pb.Nothing, _nothing),
         "GetAvailableGPUTypes": (pb.Nothing, _nothing),
         "GPULabel": (pb.Nothing, service.gpu_label),
@@ -94,13 +94,13 @@ def _answering(request: type[Message], handler: Callable[[Any], Awaitable[Messag
 class _Look:
     offer: Offer
     members: dict[str, tuple[Group, Instance]]
-    """By an instance's id, and by its name."""
+    """Each instance with its group, keyed by both instance ID and instance name."""
 
     def member(self, node: pb.Node) -> tuple[Group, Instance] | None:
         return self.members.get(node.provider_id) or self.members.get(node.name)
 
     def group(self, name: str) -> Group:
-        """Raises RpcError for one that is not there, or is to be left alone."""
+        """Return the named group. Raises RpcError if it does not exist or has a problem."""
         if name not in self.offer.groups:
             raise RpcError(Code.NOT_FOUND, f"there is no node group {name!r}")
         if name in self.offer.problems:
@@ -113,10 +113,13 @@ class _Service:
         self._provider = provider
         self._looking: asyncio.Task[_Look] | None = None
         self._changing = asyncio.Lock()
-        """Sizes that a change was checked against hold until it is made."""
+        """Serializes changes, so that the sizes a change was validated against still hold when it is made."""
 
     async def _look(self) -> _Look:
-        """Callers share one, and it goes on when they give up: a slow cloud is then not asked over and over."""
+        """Return the current snapshot, reading the provider if there is none.
+
+        Callers share one read, which continues if they give up, so that a slow cloud is not queried repeatedly.
+        """
         looking = self._looking
         if looking is None or (looking.done() and (looking.cancelled() or looking.exception())):
             looking = self._looking = asyncio.ensure_future(self._read())
@@ -183,7 +186,7 @@ class _Service:
         return pb.OptionsAnswer(options=messages.write_options(group.options, defaults))
 
     async def node_price(self, request: pb.NodePriceRequest) -> Message:
-        """The request has the node's name and labels only; what it has of cpu and memory is its group's."""
+        """Return a node's price. The request has no CPU or memory, so those come from its group's template."""
         prices, look, node = self._prices(), await self._look(), request.node
         member = look.member(node)
         group = member[0] if member else look.offer.groups.get(node.annotations.get(TEMPLATE_OF, ""))
@@ -238,7 +241,7 @@ class _Service:
                     raise RpcError(
                         Code.NOT_FOUND, f"{node.name or node.provider_id} is no node of group {group.name}"
                     )
-                # Asked again, as after an answer that was lost, the target must not fall again.
+                # A retried request, for example after a lost response, must not lower the target size twice.
                 if found[1].state is not InstanceState.DELETING:
                     names[found[1].name] = None
             if not names:
@@ -248,14 +251,14 @@ class _Service:
 
 def _listed(group: Group, offer: Offer) -> pb.NodeGroup:
     if group.name in offer.problems:
-        # Its sizes may be such as the wire cannot carry.
+        # Omit the sizes, which may be outside the range that the protocol can carry.
         return pb.NodeGroup(id=group.name, debug=f"{group.name}: {offer.problems[group.name]}")
     debug = f"{group.name} ({group.min_size}:{group.max_size})"
     return pb.NodeGroup(id=group.name, min_size=group.min_size, max_size=group.max_size, debug=debug)
 
 
 def _completed(template: JsonObject, group: str) -> JsonObject:
-    """Upstream's scheduler rules go by `allocatable` alone, and a template is of a node that is ready."""
+    """Complete a template for upstream, which reads only `allocatable` and expects the node to be Ready."""
     status = {"conditions": [{"type": "Ready", "status": "True"}], **meta.status(template)}
     status["allocatable"] = status.get("allocatable") or status.get("capacity")
     metadata = {**meta.metadata(template), "annotations": {**meta.annotations(template), TEMPLATE_OF: group}}
