@@ -1,6 +1,6 @@
-"""`python -m etcd`: one member of the store. Flags: see etcd.config.
+"""Run one etcd member: `python -m etcd`. The flags are defined in etcd.config.
 
-What `etcdctl member add` prints for a new member's environment is taken from there, where no flag says otherwise.
+The environment variables that `etcdctl member add` prints for a new member are also read. Flags override them.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ def main() -> int:
 
 
 def from_environment(environment: Mapping[str, str]) -> list[str]:
-    """Flags, which later ones override."""
+    """Convert the ETCD_* environment variables to flags, which flags later on the command line override."""
     found = []
     for name, flag in ENVIRONMENT.items():
         if value := environment.get(name):
@@ -59,7 +59,7 @@ def from_environment(environment: Mapping[str, str]) -> list[str]:
 
 
 def serve(config: Config, host: Host) -> int:
-    """Run one member until it is told to end. Gives the process's exit code."""
+    """Run one member until it is stopped, and return the process's exit code."""
     try:
         with _lock(config.data_dir):
             uvloop.run(_run(config, host))
@@ -98,7 +98,7 @@ async def _run(config: Config, host: Host) -> None:
 
 
 def _lock(data_dir: str) -> IO[bytes]:
-    """One process per data directory. Raises OSError."""
+    """Lock the data directory for this process. Raises OSError if another process holds the lock."""
     os.makedirs(data_dir, mode=0o700, exist_ok=True)
     file = open(os.path.join(data_dir, "LOCK"), "wb")  # noqa: SIM115  # held for the process's life
     try:

@@ -1,8 +1,8 @@
-"""How a member is put together once its folder may be read: its parts, in the order in which they need each other.
+"""Builds the components of an etcd member in dependency order, once its data directory can be read.
 
-`Member` (argosy.etcd.member) calls `assemble` at its start, keeps the parts, and is called back by them
-(`Callbacks`). The log and the snapshot are read and made to fit before Raft sees either. The folder has its identity
-on disk before the member first speaks. `Admission`, which lets Raft begin, comes when everything is there that Raft
+`Member` (argosy.etcd.member) calls `assemble` at startup, keeps the components and receives their `Callbacks`. The
+WAL and the snapshot are loaded and reconciled before Raft sees either. The data directory's identity is on disk
+before the member sends its first message. `Admission` starts Raft, so it is built only after everything that Raft
 calls.
 """
 
@@ -38,27 +38,27 @@ from argosy.host import Host
 
 @dataclass(frozen=True)
 class Callbacks:
-    """What the parts tell their member."""
+    """The callbacks through which the components notify their member."""
 
     raft: RaftCallbacks
     on_durable: Callable[[], None]
-    """More of the log is on disk."""
+    """Called when more of the log has been synced to disk."""
     on_restored: Callable[[], None]
-    """The state is that of a snapshot now: at the start, or because the leader sent one."""
+    """Called when the state was restored from a snapshot, at startup or because the leader sent one."""
     on_members: Callable[[], None]
-    """Others are members now."""
+    """Called when the membership has changed."""
     fail: Callable[[BaseException], None]
-    """The member must end."""
+    """Stops the member with a fatal error."""
     is_stopped: Callable[[], bool]
     tick_soon: Callable[[], None]
     spawn: Callable[[Coroutine[object, object, None]], asyncio.Task[None]]
     revoke: Callable[[int], Awaitable[object]]
-    """A lease ran out."""
+    """Revokes an expired lease, given its ID."""
 
 
 @dataclass(frozen=True)
 class Given:
-    """What a member has before its folder is read."""
+    """The dependencies that a member has before its data directory is read."""
 
     config: Config
     host: Host
@@ -67,9 +67,9 @@ class Given:
     peers: Peers
     log_writer: Submit
     notes_writer: Submit
-    """For snapshots and marks, which the log does not wait for."""
+    """Writes snapshots and marks, so that log writes do not queue behind them."""
     files: ExitStack
-    """Gets each file as soon as it is open: the member closes them also when its start fails."""
+    """Each file is registered here as soon as it is open, so that it is closed even if startup fails."""
 
 
 @dataclass(frozen=True)
@@ -87,7 +87,10 @@ class Parts:
 
 
 def assemble(given: Given, callbacks: Callbacks) -> Parts:
-    """Raises WalCorrupt, SnapshotCorrupt, BadSnapshotFile, OSError."""
+    """Open the data directory and build the member's components.
+
+    Raises WalCorrupt, SnapshotCorrupt, BadSnapshotFile or OSError if the data cannot be loaded.
+    """
     config, disk, rng = given.config, given.host.disk, given.host.rng
     own, peers = given.own, given.peers
     wal, snapshots, has_snapshot = _open_log(given, callbacks)
@@ -149,7 +152,7 @@ def assemble(given: Given, callbacks: Callbacks) -> Parts:
 
 
 def _open_log(given: Given, callbacks: Callbacks) -> tuple[Wal, Snapshots, bool]:
-    """The log and the snapshot before it, if there is one, whose state the machine then has."""
+    """Open the WAL and load the snapshot into the state machine. The last result is whether there was a snapshot."""
     config, disk, own = given.config, given.host.disk, given.own
     for folder in ("wal", "snapshot"):
         disk.makedirs(f"{config.data_dir}/{folder}")

@@ -8,22 +8,22 @@ from dataclasses import dataclass
 from argosy.daemon.flags import option
 
 MOST_REQUEST_BYTES = 10 << 20
-"""Members exchange a log entry in one message."""
+"""The upper bound of --max-request-bytes. A log entry must fit into one peer message."""
 
 
 @dataclass(frozen=True)
 class Limits:
-    """What clients may ask for; the defaults are etcd's."""
+    """Limits on client requests. The defaults are etcd's."""
 
     request_bytes: int = 1536 << 10
     txn_ops: int = 128
     quota_bytes: int = 2 << 30
-    """Size of all versions above which writes are refused."""
+    """Writes are rejected once the total size of all stored versions exceeds this."""
 
 
 @dataclass(frozen=True)
 class Config:
-    """One member of a store."""
+    """The configuration of one etcd member."""
 
     name: str = option(help="this member's name, and the name in its certificate")
     data_dir: str = option(help="directory of the log and the snapshot")
@@ -81,7 +81,7 @@ class Config:
     log_file: str = option("", help="log file; stderr without")
 
     def addresses(self) -> dict[str, str]:
-        """Peer address by member name. Raises ValueError on malformed or contradictory flags."""
+        """Return the peer addresses by member name. Raises ValueError if flags are malformed or contradictory."""
         if not self.initial_cluster:
             return {self.name: self.listen_peer}
         result: dict[str, str] = {}
@@ -107,7 +107,7 @@ class Config:
         return result
 
     def alone(self) -> str:
-        """Why a member that is alone cannot get others; empty when it can."""
+        """Return the reason why no other member could join this single member, or "" if one could."""
         address = self.addresses()[self.name]
         if not self.listen_peer or not address:
             return "this member was started without --listen-peer, so that nobody can join it"
@@ -119,11 +119,11 @@ class Config:
 
     @property
     def joins(self) -> bool:
-        """Whether a cluster is there that this member was added to."""
+        """Whether this member was added to an existing cluster."""
         return self.initial_cluster_state == "existing"
 
     def limits(self) -> Limits:
-        """Raises ValueError."""
+        """Return the request limits. Raises ValueError if a flag is out of range."""
         if not 0 < self.max_request_bytes <= MOST_REQUEST_BYTES:
             raise ValueError(f"--max-request-bytes must lie between 1 and {MOST_REQUEST_BYTES}")
         if self.max_txn_ops < 1:
@@ -131,19 +131,19 @@ class Config:
         return Limits(self.max_request_bytes, self.max_txn_ops, self.quota_bytes)
 
     def cluster_id(self) -> int:
-        """Of the token and the members' names: who disagrees about them is in another cluster."""
+        """Derive the cluster ID from the token and the member names, so that members must agree on both."""
         return _id("cluster", self.cluster_token, *sorted(self.addresses()))
 
     def member_id(self, name: str) -> int:
         return _id("member", self.cluster_token, name)
 
     def owner_id(self) -> int:
-        """Stands in every log segment: the log of one member of one cluster is nobody else's."""
+        """Derive the ID in every WAL segment that ties the log to one member of one cluster."""
         return _id("owner", self.name, self.cluster_token, *sorted(self.addresses()))
 
 
 def address_of(url: str) -> str:
-    """`host:port` of a peer's URL, or of what is that already."""
+    """Return the `host:port` of a peer URL. A plain `host:port` is returned unchanged."""
     return url.rpartition("://")[2].rstrip("/")
 
 

@@ -1,6 +1,6 @@
-"""The store's errors: etcd's codes and messages (upstream api/v3rpc/rpctypes/error.go).
+"""etcd's errors, with the same gRPC codes and messages as upstream's api/v3rpc/rpctypes/error.go.
 
-The state machine raises them without knowing the wire; the services translate them (etcd.service.common).
+The state machine raises them without depending on gRPC. The services translate them (argosy.etcd.service.store).
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ UNAUTHENTICATED = 16
 
 
 class StoreError(Exception):
-    """A request that the store refuses; `code` is gRPC's number."""
+    """A request was rejected or failed. `code` is the gRPC status code."""
 
     def __init__(self, code: int, message: str) -> None:
         super().__init__(message)
@@ -29,7 +29,7 @@ class StoreError(Exception):
 
 
 class UnknownCommand(StoreError):
-    """A newer release wrote it: a member that passed over it would no longer hold what the others do."""
+    """A newer release logged a command that this one does not know. Skipping it would make the member diverge."""
 
     def __init__(self, kind: int) -> None:
         super().__init__(UNIMPLEMENTED, f"etcdserver: this release does not know commands of kind {kind}")

@@ -1,6 +1,6 @@
-"""A whole store in one process without a log: the same machine, watches and services, nothing durable.
+"""An in-process etcd without Raft or a disk. It has the same state machine, watches and services as a member.
 
-For tests and for embedding where durability is not wanted; the API server's tests run on it over MemoryNetwork:
+Use it in tests, or to embed etcd where durability is not needed. The API server's tests run on it over MemoryNetwork:
 
     store = LocalStore(host)
     server = await network.serve("10.77.1.1:2379", store.methods())
@@ -30,7 +30,7 @@ from argosy.wire.served_calls import ServedCalls
 
 
 class LocalStore:
-    """One member, no Raft: a command is applied where it arrives. Use on one event loop."""
+    """A single member that applies each command immediately, without Raft. Use it on one event loop only."""
 
     def __init__(self, host: Host, name: str = "local") -> None:
         self.machine = Machine()
@@ -67,7 +67,7 @@ class LocalStore:
         waiter.set_result(self.apply(kind, request))
 
     def apply(self, kind: Kind, request: bytes) -> bytes:
-        """Apply at once. Raises StoreError."""
+        """Apply a command and return its encoded response. Raises StoreError if it is rejected."""
         self._applied += 1
         answer = self.machine.apply(kind, request)
         self.hub.advance()
@@ -76,7 +76,7 @@ class LocalStore:
         return answer
 
     def _applied_other(self, kind: int, request: bytes) -> None:
-        """What follows a command that is no plain write."""
+        """Run the side effects of an applied compaction, lease grant or login."""
         if kind == Kind.COMPACT:
             self.dropper.kick()
         elif kind == Kind.LEASE_GRANT:
@@ -86,10 +86,10 @@ class LocalStore:
             self.tokens.add(users_pb2.Login.FromString(request), self.clock.monotonic())
 
     async def require_extensions(self) -> None:
-        """There is no older member."""
+        """Do nothing: there is no other member that could run an older release."""
 
     async def read_barrier(self) -> None:
-        """Everything applied is visible at once."""
+        """Do nothing: applied writes are visible immediately."""
 
     def confirm(self, then: Callable[[bool], None]) -> None:
         then(True)
@@ -130,7 +130,7 @@ class LocalStore:
             raise errors.bad_transferee()
 
     def close(self) -> None:
-        """End all watch streams and timers."""
+        """Close all watch streams and cancel the lease timer."""
         if self._timer is not None:
             self._timer.cancel()
         for stream in list(self.hub.streams):

@@ -1,7 +1,7 @@
-"""One member of the store, from its start to its end: what it does at each step of Raft, and what clients ask of it.
+"""Runs one etcd member: its lifecycle, its Raft ticks and the operations that the client services call.
 
-`Member.run` is what `python -m argosy.etcd` runs, and the simulator with other seams: links over `argosy.wire.rpc`
-instead of TCP, and disk work inline instead of in threads. What it consists of, argosy.etcd.assembly puts together.
+`python -m argosy.etcd` runs `Member.run`. The simulator runs it with other seams: peer links over `argosy.wire.rpc`
+instead of TCP, and disk I/O inline instead of in threads. argosy.etcd.assembly builds the member's components.
 """
 
 from __future__ import annotations
@@ -48,11 +48,11 @@ SWEEP_S = 0.25
 TIMER_S = 0.001
 """How much too early a timer may fire."""
 LEADERLESS_BEATS = 20
-"""An election takes half of that; streams that want a leader are ended after it."""
+"""Streams that require a leader end after this many heartbeats without one. An election takes half as long."""
 
 
 class Member:
-    """See the module. It is the `Store` that the services stand on."""
+    """One etcd member. It implements the `Store` protocol that the gRPC services use."""
 
     def __init__(
         self,
@@ -63,9 +63,10 @@ class Member:
         *,
         writer: Callable[[], ThreadWriter | LoopWriter] | None = None,
     ) -> None:
-        """`writer` makes who does disk work, a thread each by default.
+        """`writer` creates the workers that do disk I/O. By default each is a thread.
 
-        Raises ValueError on contradictory flags, OSError and ssl.SSLError on bad TLS files."""
+        Raises ValueError if flags are contradictory, and OSError or ssl.SSLError if the TLS files are invalid.
+        """
         if problem := missing(config):
             raise ValueError(problem)
         self.config = config
@@ -81,7 +82,7 @@ class Member:
         self.server: Server | None = None
         self.raft: Raft
         self.is_open = False
-        """Whether its files were read: before that it has no `raft`."""
+        """Whether the data directory has been loaded. Until then, `raft` is not set."""
         self._host = host
         self._network = network
         self._tls = Tls.load(config.ca, config.certificate, config.key) if config.certificate else None
@@ -90,26 +91,26 @@ class Member:
         self._make_writer = writer or (lambda: ThreadWriter(asyncio.get_running_loop().call_soon_threadsafe))
         self._writers: list[ThreadWriter | LoopWriter] = []
         self._files = ExitStack()
-        """Closes those that are open, once the writers have stopped."""
+        """Closes the open files once the writers have stopped."""
         self._ending = asyncio.Event()
-        """No new commands: the member hands over and goes."""
+        """Set when shutdown begins: new commands are rejected and leadership is handed over."""
         self._resting: asyncio.Future[None] | None = None
-        """What `run` waits for between its steps."""
+        """The future on which `run` sleeps between ticks."""
         self._stop = asyncio.Event()
-        """Nothing is processed any more."""
+        """Set when the member no longer processes ticks or messages."""
         self._failure: BaseException | None = None
-        """Why this member ends by itself; `run` raises it."""
+        """The fatal error that stopped this member. `run` raises it."""
         self._batcher = batch.Batcher(self._submit, self._has_leader, NEVER_APPENDED, host.clock)
         self._ticking = False
-        """A tick comes at the end of this round of the event loop: what wants one meanwhile shares it."""
+        """Whether a tick is scheduled for the end of this event loop iteration. Further requests share it."""
         self._was_leader = False
-        """As `_role` last saw it. In the midst of a step of Raft it may be true no more."""
+        """Whether this member led when `_role` last ran. It may be stale in the middle of a Raft step."""
         self._leader = ""
-        """As `_after` last saw it, which lets go what waited for another."""
+        """The leader that `_after` last saw. When it changes, waiting reads and writes are retried."""
         self._announcing = Announcing(config, self.machine, self.propose)
         self._nospace_alarm = NospaceAlarm(self, host.disk, config, self._when_idle)
         self._background: dict[asyncio.Task[None], None] = {}
-        """What goes on beside the ticks; it ends with the member."""
+        """The background tasks, which are cancelled when the member stops."""
 
     @property
     def clock(self) -> Clock:
@@ -119,11 +120,14 @@ class Member:
     def rng(self) -> Rng:
         return self._host.rng
 
-    # Life
+    # Lifecycle
 
     @background.owner
     async def run(self) -> None:
-        """Until `stop` or cancellation. Raises DiskLost, Removed, WalCorrupt, SnapshotCorrupt, WalFailed, OSError."""
+        """Run the member until `stop` is called or the task is cancelled.
+
+        Raises DiskLost, Removed, UnknownCommand, WalCorrupt, SnapshotCorrupt, WalFailed or OSError on a fatal error.
+        """
         loop = asyncio.get_running_loop()
         try:
             self._own = own = await settle(self._peers, self.config, self._host)
@@ -160,7 +164,7 @@ class Member:
             await self._close()
 
     def _rest_s(self, sweep_s: float) -> float:
-        """Until the next tick. Who has nothing to do sleeps until the next sweep, or until its election is due."""
+        """Return the time until the next tick. An idle member sleeps until the next sweep or election timeout."""
         if self.raft.rests:
             return sweep_s
         if (waits_s := self.raft.waits_s()) is not None:
@@ -168,7 +172,7 @@ class Member:
         return SINGLE_TICK_S if self.raft.single else self.config.heartbeat_interval_s
 
     async def _rest(self, within_s: float) -> None:
-        """That long, or until this member ends: clients that it will not answer any more wait for that."""
+        """Sleep for `within_s`, but wake early on shutdown, so that clients are not kept waiting."""
         loop = asyncio.get_running_loop()
         self._resting = loop.create_future()
         timer = loop.call_later(0.0 if self._ending.is_set() else within_s, resolve, self._resting)
@@ -178,7 +182,7 @@ class Member:
             timer.cancel()
 
     def stop(self) -> None:
-        """End `run` cleanly; a leader hands over first."""
+        """Make `run` return cleanly. A leader transfers leadership first."""
         self._ending.set()
         self._wake()
 
@@ -187,7 +191,7 @@ class Member:
             resolve(self._resting)
 
     def _open(self) -> None:
-        """Read the folder. The parts are kept one by one, so that a read or a write calls them directly."""
+        """Load the data directory. Each component gets its own attribute, so that hot paths call it directly."""
         given = Given(
             config=self.config,
             host=self._host,
@@ -246,7 +250,7 @@ class Member:
         log.info("stopped", name=self.config.name)
 
     def _fail(self, error: BaseException) -> None:
-        """The disk refuses: nothing can be acknowledged any more, so this member goes."""
+        """Stop the member after a fatal error, such as a disk failure, without acknowledging anything more."""
         self._failure = error
         self._stop.set()
         self.stop()
@@ -266,10 +270,10 @@ class Member:
         self.raft.tick()
         self._after()
         if applied < self.raft.applied_index < self.raft.commit_index:
-            self._tick_soon()  # a long log is read, and replayed, piece by piece
+            self._tick_soon()  # a long log is read and replayed in chunks
 
     def _after(self) -> None:
-        """What follows every step of Raft, before anything else runs."""
+        """Update watches, reads and pending writes after each Raft step, before anything else runs."""
         raft = self.raft
         self.machine.raft_term = raft.term
         self.hub.advance()
@@ -286,7 +290,7 @@ class Member:
             self._tick_soon()
 
     def _role(self) -> None:
-        """pysyncobj changed its role, inside a tick or a message."""
+        """Handle a change of Raft role. pysyncobj calls this in the middle of a tick or a message."""
         self._wake()
         leads = self.raft.is_leader
         if leads != self._was_leader:
@@ -347,7 +351,7 @@ class Member:
         self._tick_soon()
 
     def _apply(self, command: bytes) -> batch.Answers | None:
-        """Called by Raft for every committed command, in order, on every member alike."""
+        """Apply a committed command. Raft calls this for every command, in the same order on every member."""
         self.machine.raft_term = self.raft.term
         try:
             return batch.apply(self.machine, command, self._applied_other)
@@ -364,7 +368,7 @@ class Member:
         await self._reads.applied(index)
 
     def _apply_change(self, data: bytes, index: int, term: int) -> StoreError | int:
-        """Called by Raft, as `_apply`."""
+        """Apply a committed membership change, and return its index or the error that rejected it."""
         try:
             return self._membership.apply(data, index, term)
         except OSError as error:
@@ -390,7 +394,7 @@ class Member:
             self._reads.rounds.again()
 
     def _applied_other(self, kind: int, request: bytes) -> None:
-        """What follows a command that is no plain write."""
+        """Run the side effects of an applied compaction, lease grant or login."""
         if kind == Kind.COMPACT:
             self.dropper.kick()
         elif kind == Kind.LEASE_GRANT and self._was_leader:
@@ -431,7 +435,7 @@ class Member:
         if self._stop.is_set():
             return
         if not self._admission.passes(peer, message):
-            self._tick_soon()  # we may have been let in
+            self._tick_soon()  # this member may just have been admitted
             return
         if isinstance(message, messages.RAFT):
             self.raft.receive(peer, message)
@@ -454,7 +458,7 @@ class Member:
         elif isinstance(message, messages.Reconfigured):
             self._reconfiguration.answered(message)
 
-    # What the services show
+    # Status for the client services
 
     def members(self) -> list[MemberInfo]:
         urls = self.machine.client_urls

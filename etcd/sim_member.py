@@ -1,4 +1,4 @@
-"""A member for the simulator: no threads, links over the simulated network, everything seeded."""
+"""Builds a deterministic etcd member for the simulator, with no threads and with links over the simulated network."""
 
 from __future__ import annotations
 
@@ -15,10 +15,11 @@ DISK_S = 0.002
 
 
 def sim_member(config: Config, host: Host, network: MemoryHost, disk_s: Callable[[], float] | None = None) -> Member:
-    """A Member whose peers are reached through `network`; run it as a task on the virtual loop.
+    """Return a Member that reaches its peers through `network`. Run it as a task on the virtual event loop.
 
-    To crash it: `MemoryNetwork.crash`, cancel the task and, for a power cut, cut its disk back. The next one is made
-    with `MemoryNetwork.host(name)` taken anew. `disk_s` says how long a write to disk takes just now.
+    To crash it, call `MemoryNetwork.crash`, cancel the task and, for a power failure, discard its disk's unsynced
+    data. Build the next one with a fresh `MemoryNetwork.host(name)`. `disk_s` returns the current latency of a disk
+    write.
     """
     peers = RpcPeers(network, config.name, config.cluster_id(), config.addresses())
     return Member(config, host, network, peers, writer=lambda: LoopWriter(disk_s or (lambda: DISK_S)))

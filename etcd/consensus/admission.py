@@ -1,30 +1,36 @@
-"""Who takes part: a member that lost its disk must neither vote nor acknowledge.
+"""Decides which members may take part in Raft: a member that lost its disk must neither vote nor acknowledge.
 
-What a member acknowledged may be on no other living disk. Come back with an empty one, it would help a member that
-lags to a majority, and the write would be gone. So members tell each other on every link by which folders they know
-each other (argosy.etcd.storage.identity), and each remembers on disk whom it met before it counts anything that one
-says. Who is known by another folder is heard no more, and on learning that ends with `DiskLost`.
+A write that a member acknowledged may exist on no other running member. If that member came back with an empty disk,
+it could form a majority with a lagging member, and the write would be lost. So on every link, members exchange the
+data directory identities that they have recorded for each other (argosy.etcd.storage.identity), and each records a
+peer's identity on disk before it acts on any message from that peer. A member that is known under another identity is
+ignored, and exits with `DiskLost` when it finds out.
 
-A folder in which no vote was ever given is a new one, and its member stands by until enough peers know it to make a
-majority with it. They take it in at once while they are new, too. Those that have voted first see a majority without
-it, however long that takes: whom they never met may have voted with others. What a member has met it passes on, so
-that such a majority knows of everybody who did.
+A data directory that has never voted is new. Its member waits until enough peers know its identity to form a majority
+with it. Peers that are new themselves admit it at once. Peers that have voted first wait, however long it takes, for
+a majority that does not include it, because a member they never met may have voted with others. Members pass on the
+identities they have recorded, so such a majority knows of every member that has voted.
 
-A folder that was put back from an older copy, or copied and run twice, is told by its marks
-(argosy.etcd.storage.marks): who remembers one that it cannot show does not hear it, and it ends. Where two members
-with data each know the other by another folder, one has that of another store: that ends whom more than half of the
-others contradict.
+A data directory that was restored from an older copy, or copied and run twice, is detected by its marks
+(argosy.etcd.storage.marks): a peer that remembers a mark which the member cannot show ignores it, and the member
+exits. If two members with data each know the other under a different identity, one has the data directory of another
+cluster. The one that more than half of the other members contradict exits.
 
-An added member has a name of its own that is never used again, so that who replaces another is not taken for it.
+An added member gets a unique name that is never reused, so a replacement is not mistaken for its predecessor.
 
-Held are: a lost disk while any member lives that was linked, even indirectly, to one that knew it; first starts, all
-at once, much later, or broken off; a folder put back. A store whose folders are older than identities takes every new
-folder for one that lost its data.
+These cases are handled:
+- a lost disk, as long as any running member was connected, even indirectly, to one that knew the old identity;
+- first starts, whether simultaneous, much later or interrupted;
+- a restored data directory.
 
-Not held are: a store of one member; a majority whose folders are all new while those who know them are away (these,
-once back, end the new ones and keep their own data); a copy of a member's folder that is younger than its last mark,
-or whose later marks nobody knows who is there; members that run a release without identities, which let everybody in
-and whom everybody lets in.
+A cluster whose data directories predate identities treats every new directory as one that lost its data.
+
+These cases are not handled:
+- a single-member cluster;
+- a majority whose directories are all new while the members that know them are down (when those return, they make the
+  new members exit and keep their own data);
+- a copy of a data directory that is newer than its last mark, or whose later marks no running member knows;
+- members that run a release without identities, which admit every peer and are admitted by every peer.
 """
 
 from __future__ import annotations
@@ -46,27 +52,27 @@ log = logs.get("etcd.admission")
 
 RETRY_S = 0.2
 PATIENCE_S = 5.0
-"""How long a new member stands by before it says why."""
+"""How long a new member waits to be admitted before it logs why it is waiting."""
 
 
 class DiskLost(Exception):
-    """This member is known by another folder than the one it was started with."""
+    """Peers know this member by a different data directory than the one it was started with."""
 
 
 class Standing(Enum):
     ADMITTED = "admitted"
     WAITING = "waiting"
-    """Nobody we know has met it, and a majority without it is to say so."""
+    """No known member has met the peer, and a majority without the peer has yet to confirm that."""
     REFUSED = "refused"
 
 
 class Removed(Exception):
-    """This member is none any more."""
+    """This member was removed from the cluster."""
 
 
 @dataclass(frozen=True)
 class Folder:
-    """A member's, and by what others know it."""
+    """A member's data directory, with the identity and the marks by which peers recognise it."""
 
     path: str
     identity: IdentityFile
@@ -76,21 +82,21 @@ class Folder:
 @dataclass(frozen=True)
 class AdmissionCallbacks:
     greet: Callable[[str, messages.Introduction], object]
-    """Tells another member."""
+    """Sends an introduction to a peer."""
     majority_answers: Callable[[], Awaitable[None]]
-    """Returns once a leader has heard from a majority since the call; raises StoreError."""
+    """Returns once a leader has heard from a majority since the call. Raises StoreError on failure."""
     spawn: Callable[[Coroutine[object, object, None]], object]
     fail: Callable[[BaseException], None]
-    """Ends this member."""
+    """Stops this member with a fatal error."""
 
 
 class Admission:
-    """Stands between the links to the other members and Raft."""
+    """Filters peer messages before they reach Raft, and starts Raft once this member is admitted."""
 
     def __init__(
         self, label: str, folder: Folder, membership: Membership, raft: Raft, callbacks: AdmissionCallbacks
     ) -> None:
-        """`label` is what people call this member; the others may do otherwise (`Membership.own`)."""
+        """`label` is the member's human-readable name. Peers may use a different one (`Membership.own`)."""
         self._name = membership.own
         self._label = label
         self._folder = folder.path
@@ -98,7 +104,7 @@ class Admission:
         self._identity = folder.identity
         self._marks = folder.marks
         self._marked: tuple[int, int] | None = None
-        """How far the log was at the last mark."""
+        """The Raft term and commit index at the time of the last mark."""
         self._next_mark_s = 0.0
         self._raft = raft
         self._greet = callbacks.greet
@@ -109,12 +115,12 @@ class Admission:
         self._said: dict[str, messages.Introduction] = {}
         self._standings: dict[str, Standing] = {}
         self._welcomes: dict[str, None] = {}
-        """Who knows this member by its folder."""
+        """The peers that have recorded this member's identity."""
         self._vetted: dict[str, None] = {}
         self._told: dict[str, str] = {}
-        """Whose other folder was logged, for one that is started again and again."""
+        """The rejected identity last logged for each peer, so that a peer in a restart loop is logged once."""
         self._farewells: dict[str, None] = {}
-        """Who told this member that it was removed."""
+        """The peers that have reported that this member was removed."""
         if raft.term or not self._others:
             raft.begin()
         else:
@@ -125,12 +131,12 @@ class Admission:
         return self._membership.others
 
     def older(self) -> list[str]:
-        """Linked members whose release does not know of changes of members."""
+        """Return the connected peers whose release does not support membership changes."""
         said = self._said
         return [name for name in self._linked if name not in said or said[name].release < messages.RELEASE]
 
     def changed(self) -> None:
-        """The members are others now, or there is a new mark: tell them."""
+        """Send all peers a new introduction, after a membership change or a new mark."""
         if self._membership.has_folder_of_another(self._label):
             self._fail(DiskLost(f"{self._folder} is the folder of another member than {self._label}"))
             return
@@ -138,9 +144,11 @@ class Admission:
             self._introduce(peer)
 
     def mark(self) -> None:
-        """To be called now and then.
+        """Create a new mark if one is due. Call this periodically.
 
-        Only who takes part makes marks, so that an older copy never makes up for those it lacks."""
+        Only a member that takes part in Raft creates marks, so an older copy can never catch up on the marks it
+        lacks.
+        """
         memory = (self._raft.term, self._raft.commit_index)
         now = asyncio.get_running_loop().time()
         if now >= self._next_mark_s and memory != self._marked and self._raft.leader and self._others:
@@ -158,7 +166,7 @@ class Admission:
 
     def connected(self, peer: str) -> None:
         self._linked[peer] = None
-        self._raft.set_older(peer, True)  # until it has said what it runs
+        self._raft.set_older(peer, True)  # until its introduction reports its release
         self._raft.connected(peer)
         self._introduce(peer)
 
@@ -169,7 +177,10 @@ class Admission:
         self._raft.disconnected(peer)
 
     def passes(self, peer: str, message: messages.Any) -> bool:
-        """Whether a message is to be acted on. Raises msgspec.DecodeError."""
+        """Handle admission messages, and return whether the caller should act on the message.
+
+        Raises msgspec.DecodeError if an introduction is malformed.
+        """
         if isinstance(message, messages.Hello):
             self._hear(peer, messages.introduction(message))
             return False
@@ -177,7 +188,7 @@ class Admission:
             self._leave(peer, message.voters)
             return False
         if peer not in self._standings:
-            # A release without identities: the others begin with theirs.
+            # The peer runs a release without identities: later releases send their introduction first.
             if self._is_outdated(peer, 0):
                 return False
             self._standings[peer] = Standing.ADMITTED
@@ -194,7 +205,7 @@ class Admission:
         self._greet(peer, introduction)
 
     def _is_outdated(self, peer: str, release: int) -> bool:
-        """Whether a peer could not follow: then it is not heard, nor told anything."""
+        """Return whether a peer's release is too old for the changed membership, and cut the peer off if so."""
         is_older = release < messages.RELEASE
         self._raft.set_older(peer, is_older)
         if not is_older or not self._membership.table.version:
@@ -206,9 +217,9 @@ class Admission:
         return True
 
     def _leave(self, peer: str, voters: int) -> None:
-        """End this member once a majority of those who are left has applied that.
+        """Record a peer's removal notice, and stop once a majority of the remaining voters has sent one.
 
-        Until then its vote may be needed by some who do not know yet.
+        Until then, members that have not applied the removal may still need this member's vote.
         """
         self._farewells[peer] = None
         if 2 * len(self._farewells) > voters:
@@ -238,13 +249,13 @@ class Admission:
             self._welcome(peer)
 
     def _is_stranger(self, peer: str) -> bool:
-        """Whether each of us knows the other by another folder."""
+        """Return whether this member and the peer each know the other under a different identity."""
         introduction, own = self._said[peer], self._identity
         former, cluster = own.known_peers.get(peer), introduction.met.get(self._name)
         return bool(former and cluster) and former != introduction.identity and cluster != own.own
 
     def _learn(self, marked: Mapping[str, Mark]) -> None:
-        """Of marks that others have seen."""
+        """Record newer marks that a peer has seen, and check the members that they belong to again."""
         known, met = self._identity.known_peers.values(), self._marks.met
         new = {
             identity: mark
@@ -258,7 +269,7 @@ class Admission:
                     self._judge(peer)
 
     def _meet(self, identities: dict[str, str]) -> None:
-        """Remember those who were not known, and tell everybody."""
+        """Record the identities that are new to this member on disk, and pass them on to all peers."""
         met = self._identity.known_peers
         new = {name: other for name, other in identities.items() if other != BEFORE and not met.get(name)}
         if not new:
@@ -303,7 +314,7 @@ class Admission:
             log.error("a member came back with another data folder; it is not heard", peer=peer)
 
     def _recalls(self, introduction: messages.Introduction) -> bool:
-        """Whether a peer can show its last mark that is known; a newer one is noted."""
+        """Return whether a peer can show its last known mark. If it has a newer one, record that."""
         identity, marks = introduction.identity, introduction.marks
         if marks is None:
             return True
@@ -315,9 +326,10 @@ class Admission:
         return True
 
     async def _vet(self, peer: str) -> None:
-        """Let a new member in once a majority without it is there, and has not heard of it either.
+        """Admit a new peer once a majority without it responds and has no earlier identity for it.
 
-        Where there are just the two, nobody else can have."""
+        In a two-member cluster no other member can have met the peer, so it is admitted at once.
+        """
         try:
             while self._standings.get(peer) is Standing.WAITING:
                 identity = self._said[peer].identity

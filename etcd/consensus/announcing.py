@@ -1,4 +1,4 @@
-"""Tells the cluster where a member serves clients, once there is a leader to tell."""
+"""Publishes a member's client URL to the cluster once there is a leader."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from argosy.pb import etcd_pb2 as pb
 
 
 class Announcing:
-    """See the module. Who cannot tell is to be told to try again."""
+    """Publishes the client URL. The owner calls `tell` while `is_due` is set; a failed attempt sets it again."""
 
     def __init__(self, config: Config, machine: Machine, propose: Callable[[Kind, bytes], Awaitable[bytes]]) -> None:
         self._config = config
@@ -20,7 +20,7 @@ class Announcing:
         self.is_due = True
 
     async def tell(self, address: str) -> None:
-        """`address` is where the server listens."""
+        """Propose the client URL unless it is already recorded. `address` is the server's listen address."""
         self.is_due = False
         scheme = "https" if self._config.certificate else "http"
         url = f"{scheme}://{self._config.advertise_client or address}"

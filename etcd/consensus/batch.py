@@ -1,17 +1,17 @@
-"""Group commit: requests that come together share one log entry.
+"""Group commit: requests that arrive together share one Raft log entry.
 
-A member gives every write to its `Batcher`, and once Raft has committed the command, each member calls `apply`. An
-entry costs each member a message, a record and a step of pysyncobj, whatever is in it. So under load one carries up
-to `MAX_REQUESTS` requests, while a lone request leaves at the end of its round of the event loop and waits for
-nobody: there is no timer that gathers. What gathers is that at most `MAX_IN_FLIGHT` commands are under way; with one
-alone the disk would rest while its answer travels.
+A member passes every write to its `Batcher`, and once Raft has committed the command, each member calls `apply`.
+Whatever its size, an entry costs each member a message, a WAL record and a pysyncobj step. So under load one entry
+carries up to `MAX_REQUESTS` requests, while a single request is sent at the end of the current event loop iteration.
+There is no batching timer: batches form because at most `MAX_IN_FLIGHT` commands are outstanding. With only one, the
+disk would be idle while the acknowledgement travels.
 
-A request is in one of three states: waiting, in flight, or answered, and that once. What was never logged waits
-again, in its old order. Of what may have been logged nobody knows whether it will be applied, so it fails and is not
-sent again: a put that is applied twice could undo another's between. Clients are told UNAVAILABLE, as by etcd, and
-decide.
+A request is waiting, in flight or completed, and it completes exactly once. Requests that were never appended to the
+log are requeued in their original order. A request that may have been appended may or may not be applied, so it fails
+and is not resent: a put applied twice could undo another client's write in between. As in etcd, the client gets
+UNAVAILABLE and decides whether to retry.
 
-A refusal is an answer like any other: all members come to the same, and those behind it in the command go on.
+A rejection is a result like any other: all members compute the same one, and the command's later requests proceed.
 """
 
 from __future__ import annotations
@@ -37,22 +37,24 @@ MAX_BYTES = 2 << 20
 MAX_IN_FLIGHT = 4
 MAX_WAITING = 50_000
 TIMEOUT_S = 7.0
-"""etcd's: 5 s and twice an election."""
+"""etcd's request timeout: 5 s plus two election timeouts."""
 RETRY_S = 0.05
 
 Answers = list["bytes | StoreError"]
-"""One for each request of a command, in its order."""
+"""One result for each request of a command, in order."""
 Command = list[tuple[int, bytes]]
-"""Kind and content of each request. It stands in logs on disk."""
+"""The kind and the payload of each request. This format is stored in the WAL."""
 
 _decoder = msgspec.msgpack.Decoder(Command)
 _encoder = msgspec.msgpack.Encoder()
 
 
 def apply(machine: Machine, command: bytes, on_applied: Callable[[int, bytes], None]) -> Answers | None:
-    """Apply a committed command's requests; `on_applied` follows each that was done, but for plain writes.
+    """Apply the requests of a committed command and return their results, or None if the command is malformed.
 
-    Raises UnknownCommand: a newer release asked for it."""
+    `on_applied` is called after each successful request other than a plain write. Raises UnknownCommand if a newer
+    release proposed a request that this one does not know.
+    """
     try:
         requests = decode(command)
     except msgspec.DecodeError as error:
@@ -76,7 +78,7 @@ def apply(machine: Machine, command: bytes, on_applied: Callable[[int, bytes], N
 
 
 def decode(command: bytes) -> Command:
-    """Raises msgspec.DecodeError."""
+    """Decode a command into its requests. Raises msgspec.DecodeError if it is malformed."""
     return _decoder.decode(command)
 
 
@@ -89,7 +91,7 @@ class _Waiting:
 
 
 class Batcher:
-    """Requests in, one waiter each; commands out through `submit`."""
+    """Batches requests into commands, proposes them through `submit`, and completes each request's waiter."""
 
     def __init__(
         self,
@@ -98,27 +100,30 @@ class Batcher:
         never_appended: tuple[int, ...],
         clock: Clock,
     ) -> None:
-        """`ready` says whether a leader is known; error codes in `never_appended` may be tried again."""
+        """`ready` returns whether a leader is known. Failures with a code in `never_appended` are safe to retry."""
         self._submit = submit
         self._ready = ready
         self._now = clock.monotonic
         self._never_appended = never_appended
         self._waiting: deque[_Waiting] = deque()
-        """By the order in which they came, but for those that were sent and never logged: these are first again."""
+        """Requests in arrival order. Those that were sent but never appended return to the front."""
         self._in_flight: dict[int, tuple[list[_Waiting], asyncio.TimerHandle]] = {}
-        """By the command's number. Who takes one out sees to its requests; a result that finds none is too late."""
+        """Batches by command number. The code that removes one completes its requests; later results are ignored."""
         self._number = 0
         self._scheduled = False
-        """Whether `_flush` runs at the end of this round."""
+        """Whether `_flush` is scheduled for the end of this event loop iteration."""
 
     def put(self, kind: Kind, request: bytes) -> asyncio.Future[bytes]:
-        """Raises StoreError when too many wait already; the future raises it too."""
+        """Queue a request and return a future for its response, which fails with StoreError on an error.
+
+        Raises StoreError at once if too many requests are waiting.
+        """
         future: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
         self.add(kind, request, future)
         return future
 
     def add(self, kind: Kind, request: bytes, waiter: Waiter[bytes]) -> None:
-        """As `put`."""
+        """Queue a request whose result goes to `waiter`. Raises StoreError if too many requests are waiting."""
         if len(self._waiting) >= MAX_WAITING:
             raise errors.too_many_requests()
         self._waiting.append(_Waiting(int(kind), request, waiter, self._now() + TIMEOUT_S))
@@ -126,20 +131,20 @@ class Batcher:
             self.kick()
 
     def kick(self) -> None:
-        """Send what waits at the end of this round of the event loop: more may come."""
+        """Schedule a flush for the end of this event loop iteration, so that more requests can join the batch."""
         if self._waiting and not self._scheduled and len(self._in_flight) < MAX_IN_FLIGHT:
             self._scheduled = True
             asyncio.get_running_loop().call_soon(self._flush)
 
     def sweep(self) -> None:
-        """Called now and then: requests that waited too long for a leader fail."""
+        """Fail the requests that have waited too long for a leader. Call this periodically."""
         now = self._now()
         while self._waiting and self._waiting[0].deadline <= now:
             _fail(self._waiting.popleft(), errors.timed_out())
         self.kick()
 
     def fail_in_flight(self) -> None:
-        """Leadership changed: what was under way may or may not be applied."""
+        """Fail all in-flight requests after a leader change, since they may or may not be applied."""
         batches, self._in_flight = self._in_flight, {}
         for batch, timer in batches.values():
             timer.cancel()

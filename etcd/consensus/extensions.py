@@ -1,4 +1,4 @@
-"""Whether all members know the kinds of commands that older releases pass over (argosy.etcd.state.machine)."""
+"""Checks that all members support the command kinds that older releases skip (argosy.etcd.state.machine)."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from argosy.etcd import errors
 from argosy.etcd.errors import StoreError
 
 QUESTION: Final = "extensions"
-"""Which older members refuse."""
+"""The peer request that probes for support. Older releases reject it."""
 
 
 async def require(names: Iterable[str], ask: Callable[[str], Awaitable[int]]) -> None:
-    """Ask them all; raises StoreError that names one who does not say yes."""
+    """Probe all the named members. Raises a StoreError that names the first one that does not confirm support."""
     others = list(names)
     found = await asyncio.gather(*map(ask, others), return_exceptions=True)
     for name, answer in zip(others, found, strict=True):

@@ -1,9 +1,9 @@
-"""Whom a leader sends new entries first: only as many members as a commit takes.
+"""Chooses the followers to which the leader sends new entries first: only as many as a commit needs.
 
-The others get them with the notice of their commit, which they would get anyway: one message instead of two, and no
-sync that anybody waits for (`Raft.tick`). Where members share a disk or processors, as those of one machine do, their
-work would be in the way of those that count. Who is asked first decides only how long a write takes: what is
-committed is counted as ever.
+The other followers get the entries with the commit notification, which they would receive anyway. That is one message
+instead of two, and no write waits for their fsync (`Raft.tick`). When members share a disk or CPUs, as they do on one
+machine, the extra work would slow down the followers that the commit depends on. The choice affects only write
+latency: the commit rule is unchanged.
 """
 
 from __future__ import annotations
@@ -16,25 +16,25 @@ from argosy.etcd.consensus.syncobj import Engine, RaftNode
 from argosy.etcd.storage.wal import WalFailed
 
 PATIENCE_S: Final = 0.004
-"""How long entries wait for the members that were asked first before all are."""
+"""How long the leader waits for the first followers before it sends the entries to all."""
 
 
 class FanOut:
-    """See the module."""
+    """Sends the leader's new entries and commit notifications to the followers."""
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
         self._late: asyncio.TimerHandle | None = None
         self._is_slow = False
-        """The last commit took longer than `PATIENCE_S`: all are asked at once, until one is in time again."""
+        """Whether the last commit exceeded `PATIENCE_S`. If so, entries go to all followers until one is in time."""
         self._askers: set[RaftNode] = set()
-        """Who passed on commands since the last commit."""
+        """The followers that have forwarded commands since the last commit."""
 
     def asked_by(self, follower: RaftNode) -> None:
         self._askers.add(follower)
 
     def logged(self) -> None:
-        """The leader's log has new entries. Raises WalFailed."""
+        """Send the entries that the leader has just appended. Raises WalFailed if the log has failed."""
         if self._is_slow:
             self._engine.send_to_all()
         else:
@@ -43,10 +43,12 @@ class FanOut:
             self._late = asyncio.get_running_loop().call_later(PATIENCE_S, self._overdue)
 
     def committed(self, *, is_all: bool) -> None:
-        """Its commit index rose, if `is_all` to the end of its log. Raises WalFailed.
+        """Notify the followers that the commit index rose. `is_all` means that it reached the end of the log.
 
-        Whom a message wakes may take the leader's processor. So those hear first whose clients wait, and the others
-        when the leader's own have their answers."""
+        A follower that a message wakes may take the leader's CPU. So followers with waiting clients are notified
+        first, and the rest after the leader's own clients have their responses. Raises WalFailed if the log has
+        failed.
+        """
         if self._late is not None:
             self._late.cancel()
             self._is_slow, self._late = False, None
@@ -58,7 +60,7 @@ class FanOut:
             self._engine.send_to_all()
 
     def close(self) -> None:
-        """A leader that ends in the midst of a step tells what it has put off."""
+        """Send any deferred notifications, in case the leader is stopping in the middle of a step."""
         if self._late is not None:
             self._late.cancel()
         self._tell_all_but(set())
@@ -70,5 +72,5 @@ class FanOut:
 
     def _tell_all_but(self, told: set[RaftNode]) -> None:
         if self._engine.is_leader:
-            with contextlib.suppress(WalFailed):  # the log has told its member, which ends
+            with contextlib.suppress(WalFailed):  # the WAL has already reported this, and the member is stopping
                 self._engine.send_entries(self._engine.followers - told)

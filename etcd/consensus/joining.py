@@ -1,4 +1,4 @@
-"""Who a member is when its folder is new: a founder of a cluster by its flags, an added one as others tell it."""
+"""Determines the identity of a new member: a founding member derives it from its flags, an added one asks peers."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ from argosy.host import Host
 log = logs.get("etcd.joining")
 
 PATIENCE_S: Final = 60.0
-"""How long others are asked: one may be there before it knows of the new member."""
+"""How long to keep asking peers. A peer may be reachable before it knows of the new member."""
 RETRY_S: Final = 0.5
 
 
 def founder(config: Config) -> MemberIdentity:
-    """Raises ValueError on contradictory flags."""
+    """Derive a founding member's identity from its flags. Raises ValueError if they are contradictory."""
     scheme = "https" if config.certificate else "http"
     rows = [
         Row(config.member_id(name), name, name, (f"{scheme}://{address}",) if address else (), certificate=name)
@@ -35,15 +35,18 @@ def founder(config: Config) -> MemberIdentity:
 
 
 def tcp_peers(config: Config) -> TcpPeers:
-    """Raises OSError, ssl.SSLError."""
+    """Create the TCP peer transport. Raises OSError or ssl.SSLError if the TLS files cannot be loaded."""
     tls = TlsFiles(config.ca, config.certificate, config.key) if config.ca else None
     return TcpPeers(config.name, config.cluster_id(), config.listen_peer, config.addresses(), tls)
 
 
 async def settle(peers: Peers, config: Config, host: Host) -> MemberIdentity:
-    """Who a member is: its folder says it once the members were changed, and others say it to a new one.
+    """Return this member's identity.
 
-    Raises ValueError when they do not, WalCorrupt, OSError."""
+    After a membership change it is read from the data directory. A newly added member gets it from its peers.
+    Otherwise it follows from the flags. Raises ValueError if no peer accepts the member, and WalCorrupt or OSError if
+    the data directory cannot be used.
+    """
     disk, folder = host.disk, config.data_dir
     disk.makedirs(folder)
     own = read_member(disk, folder)
@@ -58,7 +61,10 @@ async def settle(peers: Peers, config: Config, host: Host) -> MemberIdentity:
 
 
 async def join(peers: Peers, config: Config) -> MemberIdentity:
-    """Ask the others of `--initial-cluster` who this member is. Raises ValueError with what they said."""
+    """Ask the peers in `--initial-cluster` for this member's identity.
+
+    Raises ValueError with their reasons if none accepts the member within `PATIENCE_S`.
+    """
     addresses = config.addresses()
     question = messages.Find(config.name, addresses.pop(config.name))
     loop = asyncio.get_running_loop()

@@ -1,4 +1,4 @@
-"""Leadership moves from one member to another, so that nobody waits for an election."""
+"""Transfers leadership to another member, so that clients need not wait for an election timeout."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ RETRY_S: Final = 0.02
 
 
 class LeadershipTransfer:
-    """Of one member. `kick` makes Raft step soon."""
+    """Transfers leadership away from this member. `kick` schedules a Raft tick."""
 
     def __init__(
         self, raft: Raft, membership: Membership, stopped: Callable[[], bool], kick: Callable[[], None]
@@ -30,7 +30,10 @@ class LeadershipTransfer:
         self._kick = kick
 
     async def move(self, target_id: int) -> None:
-        """To a voter, on request. Raises StoreError."""
+        """Transfer leadership to the voter with this ID, for the MoveLeader RPC.
+
+        Raises StoreError if the target is not a voter, this member is not the leader, or the transfer times out.
+        """
         name = next((row.key for row in self._membership.table.voters if row.id == target_id), "")
         if not name:
             raise errors.bad_transferee()
@@ -40,7 +43,7 @@ class LeadershipTransfer:
             raise errors.timed_out()
 
     async def hand_over(self) -> None:
-        """A leader that goes lets another take over."""
+        """Transfer leadership to any other voter, before this leader stops or is removed."""
         for name in self._membership.voters:
             if self._stopped() or not self._raft.is_leader:
                 return
@@ -48,7 +51,7 @@ class LeadershipTransfer:
                 log.info("leadership handed over", to=name)
 
     async def _transfer(self, name: str, within_s: float) -> bool:
-        """Ask a member to take over, as soon as it is caught up, and wait until it leads."""
+        """Ask a member to take over once it has caught up, and return whether it became leader in time."""
         loop = asyncio.get_running_loop()
         deadline = loop.time() + within_s
         try:

@@ -1,8 +1,9 @@
-"""When leases run out: the leader alone knows, and the other members ask it.
+"""Expires leases. Only the leader tracks their deadlines; the other members query it.
 
-It knows by its own clock (`LeaseClock` in argosy.etcd.state.leases, which says why the log has no time), and has a
-lease that ran out revoked by the log, so that all members drop it at the same revision. From then on it
-cannot be kept alive. Only who still leads revokes: the next leader gives every lease its full time.
+The leader uses its own clock (`LeaseClock` in argosy.etcd.state.leases, which explains why the log holds no time). It
+revokes an expired lease through the log, so that all members drop it at the same revision. A lease that is being
+revoked can no longer be kept alive. A member revokes only while it is still the leader, because the next leader
+resets every lease to its full TTL.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ RETRY_S: Final = 2.0
 
 
 class LeaseKeeper:
-    """Of one member."""
+    """One member's handling of lease expiry, keep-alives and TTL queries."""
 
     def __init__(
         self,
@@ -39,7 +40,7 @@ class LeaseKeeper:
         revoke: Callable[[int], Awaitable[object]],
         spawn: Callable[[Coroutine[object, object, None]], asyncio.Task[None]],
     ) -> None:
-        """`revoke` proposes it; a lease that is still there is revoked again after `RETRY_S`."""
+        """`revoke` proposes a revocation. It is retried after `RETRY_S` if the lease still exists."""
         self._clock = clock
         self._leases = leases
         self._raft = raft
@@ -48,28 +49,28 @@ class LeaseKeeper:
         self._revoke = revoke
         self._spawn = spawn
         self._revoking: dict[int, asyncio.Task[None]] = {}
-        """By the leases that ran out and are still there."""
+        """The revocation tasks by lease ID, for expired leases that still exist."""
         self._times = LeaseClock(leases)
         peer_requests.answers |= {KEEP_ALIVE: self.keep_alive, LEFT_MS: self._left_ms}
 
     def promote(self) -> None:
-        """This member leads from now on: every lease gets its full time."""
+        """Reset every lease to its full TTL, because this member has become the leader."""
         self._times.promote(self._clock.monotonic())
 
     def demote(self) -> None:
-        """Revocations that wait for their turn must not go to the next leader."""
+        """Cancel pending revocations on losing leadership: they must not be forwarded to the next leader."""
         revoking, self._revoking = self._revoking, {}
         for task in revoking.values():
             task.cancel()
 
     def granted(self, lease_id: int) -> None:
-        """As leader."""
+        """Start the TTL of a newly granted lease. Call this only on the leader."""
         if (former := self._revoking.pop(lease_id, None)) is not None:
             former.cancel()
         self._times.touch(lease_id, self._clock.monotonic())
 
     def sweep(self) -> None:
-        """To be called now and then, as leader."""
+        """Start revoking the leases that have expired. Call this periodically on the leader."""
         now = self._clock.monotonic()
         for lease_id in [each for each in self._revoking if self._leases.get(each) is None]:
             del self._revoking[lease_id]
@@ -80,14 +81,17 @@ class LeaseKeeper:
 
     async def _end(self, lease_id: int) -> None:
         try:
-            # A leader that was paused finds every lease overdue before it hears of its successor.
+            # A leader that was paused sees every lease as expired before it learns that it has been replaced.
             await self._reads.barrier()
             await self._revoke(lease_id)
         except StoreError as error:
             log.debug("a lease is not revoked yet", lease=lease_id, error=error.message)
 
     async def keep_alive(self, lease_id: int) -> int:
-        """Give it its full time again: its seconds, 0 when it does not exist. Raises StoreError."""
+        """Renew a lease and return its TTL in seconds, or 0 if it does not exist or has expired.
+
+        Raises StoreError if the leader cannot be reached or confirmed.
+        """
         if self._raft.is_leader:
             await self._reads.barrier()
         if not self._raft.is_leader:
@@ -99,7 +103,7 @@ class LeaseKeeper:
         return lease.ttl_s
 
     async def left_s(self, lease_id: int) -> float:
-        """Raises StoreError."""
+        """Return a lease's remaining TTL in seconds. Raises StoreError if the leader cannot be reached."""
         if not self._raft.is_leader:
             return await self._peer_requests.ask(LEFT_MS, lease_id) / 1000
         return self._times.left_s(lease_id, self._clock.monotonic())

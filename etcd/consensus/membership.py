@@ -1,7 +1,7 @@
-"""Who the members are, as this one knows: by the replicated table, or by the flags where it was never changed.
+"""Tracks the cluster's members, from the replicated table or, if membership has never changed, from the flags.
 
-A change takes effect when it is applied: from then on Raft counts others, and links come and go. It is noted in the
-member's folder first, and only then is anybody told who was removed (argosy.etcd.storage.identity says why).
+A change takes effect when it is applied: Raft's quorum changes, and peer links are opened or closed. The change is
+recorded in the data directory before any removed member is notified (argosy.etcd.storage.identity explains why).
 """
 
 from __future__ import annotations
@@ -24,13 +24,13 @@ log = logs.get("etcd.membership")
 
 
 class Membership:
-    """See the module."""
+    """This member's view of the cluster's membership."""
 
     identity: IdentityFile
-    """To be set before a change is applied."""
+    """Must be set before a membership change is applied."""
 
     def __init__(self, member: MemberIdentity, machine: Machine, on_change: Callable[[], None]) -> None:
-        """`on_change` follows every change of `table` or `contacts`."""
+        """`on_change` is called after every change of `table` or `contacts`."""
         self.own = member.key
         self._member = member
         self._machine = machine
@@ -38,11 +38,11 @@ class Membership:
         self._founders = Table(member.founders)
         self._heard_version = member.contacts_version
         self._heard: Mapping[str, Contact] = member.contacts
-        """Members by a newer table than ours: we may have been away, or are only on our way in."""
+        """The members in a table learned from a peer, which is newer than ours if we were down or are joining."""
         self.voters: list[str] = []
         self.learners: list[str] = []
         self.is_learner = False
-        """Also before it knows that it was added."""
+        """Whether this member is not a voter. Also true before it has applied its own addition."""
         self._count()
 
     @property
@@ -51,21 +51,24 @@ class Membership:
 
     @property
     def others(self) -> list[str]:
-        """Whom this member is to be linked with."""
+        """The members that this one should be connected to."""
         return [key for key in self.contacts() if key != self.own]
 
     def _count(self) -> None:
-        """What is asked at every read."""
+        """Recompute the voter and learner lists, which are cached because every read uses them."""
         self.voters = [row.key for row in self.table.voters]
         self.learners = [row.key for row in self.table.rows if row.is_learner]
         self.is_learner = self.own not in self.voters
 
     def id_of(self, key: str) -> int:
-        """0 for who is no member."""
+        """Return the ID of the member with this key, or 0 if there is none."""
         return next((row.id for row in self.table.rows if row.key == key), 0)
 
     def has_folder_of_another(self, name: str) -> bool:
-        """Whether this folder is not that of `name`, who is a member, too: it was copied, or flags were mixed up."""
+        """Return whether `name` is a different member than the one that this data directory belongs to.
+
+        That happens when the directory was copied or flags were mixed up.
+        """
         names = {row.key: (row.name, row.certificate) for row in self.table.rows}
         own = names.pop(self.own, ("", ""))
         return any(own) and name not in own and any(name in other for other in names.values())
@@ -74,7 +77,7 @@ class Membership:
         return {row.key: row.contact for row in self.table.rows}
 
     def contacts(self) -> dict[str, Contact]:
-        """All members that this one knows of, and itself."""
+        """Return the contact details of all known members, including this one."""
         found = self.table_contacts()
         if self._heard_version > self.table.version:
             gone = [key for _, key in self.table.removed]
@@ -82,7 +85,7 @@ class Membership:
         return found
 
     def farewells(self) -> dict[str, bytes]:
-        """What those are told who were removed."""
+        """Return the encoded removal notice for each removed member, by key. Only voters send these."""
         voters = self.table.voters
         if all(row.key != self.own for row in voters):
             return {}
@@ -90,13 +93,13 @@ class Membership:
         return {key: message for _, key in self.table.removed}
 
     def hear(self, version: int, contacts: Mapping[str, Contact]) -> None:
-        """Another member's table."""
+        """Adopt the contacts from a peer's member table if it is newer than any seen so far."""
         if version > max(self.table.version, self._heard_version):
             self._heard_version, self._heard = version, contacts
             self._on_change()
 
     def found(self, question: messages.Find) -> messages.Found:
-        """Tell an added member who it is."""
+        """Look up the identity of an added member for its `Find` request."""
         for row in self.table.rows:
             if question.address in map(address_of, row.peer_urls) and row.certificate in ("", question.name):
                 return messages.Found(
@@ -105,7 +108,10 @@ class Membership:
         return messages.Found(f"no member {question.name} with the peer address {question.address} was added")
 
     def apply(self, data: bytes, index: int, term: int) -> StoreError | int:
-        """A committed change; gives its index, or why it changed nothing. Raises OSError."""
+        """Apply a committed membership change, and return its index or the error that rejected it.
+
+        Raises OSError if the change cannot be recorded in the data directory.
+        """
         try:
             change = members.decode(data)
             self._machine.change_members(change)
@@ -122,7 +128,7 @@ class Membership:
         return index
 
     def restored(self) -> None:
-        """The leader sent its state, with its table. Raises OSError."""
+        """Adopt the member table of a restored snapshot. Raises OSError if it cannot be recorded on disk."""
         if self._machine.members is not None:
             self._note(self._member)
         self._count()

@@ -1,8 +1,8 @@
-"""What members say to each other: an allow-list of message types, checked field by field when they are decoded.
+"""The peer protocol: an allow-list of message types, validated field by field when they are decoded.
 
-On the wire a message is a msgpack map with its `type`. Those that Raft itself handles have the shape of pysyncobj's
-dicts, so that sending encodes the dict as it is; what arrives is decoded into these structs first, and anything
-that does not fit is an error of the peer.
+On the wire a message is a msgpack map with a `type`. Raft's own messages have the shape of pysyncobj's dicts, so a
+dict can be encoded as it is. Incoming data is always decoded into these structs first, and anything that does not
+match is treated as an error of the peer.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ PROTOCOL = 1
 
 
 class Message(msgspec.Struct, tag_field="type", forbid_unknown_fields=True):
-    """Base of all."""
+    """The base class of all peer messages."""
 
 
 class Hello(Message, tag="hello"):
-    """The first message on a link, both ways."""
+    """The first message on a link, sent in both directions."""
 
     protocol: int
     cluster_id: int
@@ -32,42 +32,42 @@ class Hello(Message, tag="hello"):
 
 
 RELEASE = 2
-"""1 does not know of changes of members."""
+"""The level of peer features that this release supports. Level 1 has no membership changes."""
 
 
 class Introduction(msgspec.Struct):
-    """By which folders members know each other (admission.py); the first thing said once a link is up.
+    """The data directory identities that a member knows (admission.py). It is sent first once a link is up.
 
-    It travels as JSON in a further Hello's `to`: a release without it takes nothing that it does not know, but does
-    not listen to greetings on a link that is up.
+    It is carried as JSON in the `to` field of a second Hello. Older releases reject unknown messages and fields, but
+    ignore a Hello on an established link.
     """
 
     identity: str
     inherited: bool
     begun: bool
-    """Whether the member takes part."""
+    """Whether the sender takes part in Raft."""
     met: dict[str, str]
     release: int = 1
     version: int = 0
-    """How many changes of members this one has applied."""
+    """The number of membership changes that the sender has applied."""
     contacts: dict[str, Contact] = {}
-    """The members by them: who was away for long may know nobody who is left."""
+    """The members after those changes. A member that was down for long may know none of the current ones."""
     marks: tuple[Mark, ...] | None = None
-    """The folder's own (argosy.etcd.storage.marks); None: a release without them."""
+    """The marks of the sender's data directory (argosy.etcd.storage.marks), or None if its release has no marks."""
     marked: Mapping[str, Mark] = {}
-    """The last that others have shown, by the identities of their folders."""
+    """The latest mark that each other member has shown, by data directory identity."""
 
 
 class Find(Message, tag="find"):
-    """The first message of an added member that does not know yet what it is called, instead of a greeting."""
+    """A newly added member's request for its identity, sent instead of Hello."""
 
     name: str
     address: str
-    """Of its peer port, as it was added."""
+    """The peer address with which the member was added."""
 
 
 class Found(Message, tag="found"):
-    """The answer; the connection ends with it."""
+    """The response to Find, after which the connection is closed."""
 
     error: str
     cluster_id: int = 0
@@ -78,13 +78,13 @@ class Found(Message, tag="found"):
 
 
 class Gone(Message, tag="gone"):
-    """To a member that was removed, by one that has applied this: how many voters there are now."""
+    """A notice to a removed member from a peer that has applied the removal, with the number of remaining voters."""
 
     voters: int
 
 
 class Beat(Message, tag="beat"):
-    """Nothing to say; the link is alive."""
+    """A keep-alive for an idle link."""
 
 
 class AppendEntries(Message, tag="append_entries"):
@@ -96,7 +96,7 @@ class AppendEntries(Message, tag="append_entries"):
 
 
 class Install(Message, tag="install"):
-    """A piece of a snapshot: data, is first, is last."""
+    """A chunk of a snapshot (Raft's InstallSnapshot). `serialized` is (data, is first, is last)."""
 
     term: int
     commit_index: int
@@ -114,7 +114,7 @@ class ResponseVote(Message, tag="response_vote"):
 
 
 class NextNodeIdx(Message, tag="next_node_idx"):
-    """A follower's answer to entries; `term` is the one it was made in."""
+    """A follower's response to AppendEntries. `term` is the term in which the response was created."""
 
     term: int
     next_node_idx: int
@@ -139,7 +139,7 @@ class TimeoutNow(Message, tag="timeout_now"):
 
 
 class Ping(Message, tag="ping"):
-    """Is `term` still the newest you know of? Confirms leadership for reads."""
+    """Asks whether `term` is still the peer's latest term, to confirm leadership for linearizable reads."""
 
     term: int
     number: int
@@ -151,7 +151,10 @@ class Pong(Message, tag="pong"):
 
 
 class Ask(Message, tag="ask"):
-    """A follower asks the leader: `read_index` (argument: its term), `keep_alive` or `left_ms` (the lease)."""
+    """A follower's request to the leader.
+
+    `what` is `read_index` (the argument is the follower's term), or `keep_alive` or `left_ms` (it is a lease ID).
+    """
 
     number: int
     what: str
@@ -166,14 +169,14 @@ class Answer(Message, tag="answer"):
 
 
 class Reconfigure(Message, tag="change"):
-    """A follower asks the leader for a change of members."""
+    """A membership change that a follower forwards to the leader."""
 
     number: int
     change: bytes
 
 
 class Reconfigured(Message, tag="changed"):
-    """The answer: the index at which it is applied, or an error's code and message."""
+    """The response to Reconfigure: the index at which the change was applied, or an error code and message."""
 
     number: int
     index: int
@@ -214,14 +217,14 @@ RAFT = (
 )
 
 QUIET = (AppendEntries, NextNodeIdx)
-"""Of these those that change nothing need no step of Raft."""
+"""The message types that need no Raft tick when they change nothing."""
 
 _decoder: msgspec.msgpack.Decoder[Any] = msgspec.msgpack.Decoder(Any)
 _encoder = msgspec.msgpack.Encoder()
 
 
 def decode(data: bytes | memoryview) -> Any:
-    """Raises msgspec.DecodeError (ValidationError) on anything that is not one of the messages."""
+    """Decode a peer message. Raises msgspec.DecodeError (or ValidationError) if it matches no message type."""
     return _decoder.decode(data)
 
 
@@ -230,7 +233,7 @@ def encode(message: Message | dict[str, object]) -> bytes:
 
 
 def introduction(hello: Hello) -> Introduction:
-    """Raises msgspec.DecodeError."""
+    """Decode the introduction that a Hello carries. Raises msgspec.DecodeError if it is malformed."""
     return msgspec.json.decode(hello.to, type=Introduction)
 
 
@@ -239,7 +242,7 @@ def introduce(cluster_id: int, name: str, introduction: Introduction) -> bytes:
 
 
 def to_raft(message: Any) -> dict[str, object]:
-    """The dict that pysyncobj takes."""
+    """Convert a message to the dict that pysyncobj expects."""
     result = msgspec.structs.asdict(message)
     if isinstance(message, Install):
         result["type"] = "append_entries"
@@ -251,7 +254,7 @@ def to_raft(message: Any) -> dict[str, object]:
 
 
 def from_raft(message: dict[str, object]) -> dict[str, object]:
-    """The wire form of pysyncobj's dict. Raises ValueError for what the allow-list does not have."""
+    """Convert a pysyncobj dict to its wire form. Raises ValueError for split entries, which the protocol lacks."""
     kind = message["type"]
     if kind == "append_entries":
         if "transmission" in message:

@@ -1,7 +1,7 @@
-"""What passes between this member and the others, for the metrics: how much, and how long there and back.
+"""Measures the traffic and the round-trip time to each peer, for the metrics endpoint.
 
-It asks by the leader's own question, which every release answers (`messages.Ping`), with numbers below zero: no
-round of reads has those, so that nobody takes an answer for a confirmation.
+Probes use `messages.Ping`, which every release responds to. They have negative numbers, which ReadIndex rounds never
+use, so a response cannot be mistaken for a confirmation of leadership.
 """
 
 from __future__ import annotations
@@ -16,16 +16,16 @@ from argosy.wire.histogram import Histogram
 
 EVERY_S: Final = 5.0
 BOUNDS_S: Final = tuple(0.0001 * 2**power for power in range(16))
-"""etcd's (rafthttp `metrics.go`)."""
+"""etcd's histogram buckets (rafthttp `metrics.go`)."""
 
 
 class PeerMetrics:
-    """See the module. One question is under way at a time."""
+    """One member's peer metrics. Only one round of probes is outstanding at a time."""
 
     def __init__(self, clock: Clock, peers: Peers, id_of: Callable[[str], int]) -> None:
-        """`id_of` gives the id of a name."""
+        """`id_of` maps a member's name to its ID."""
         self.round_trips = Histogram(BOUNDS_S, ("To",))
-        """Seconds, by the others' ids."""
+        """Round-trip times in seconds, labelled with the peer's ID."""
         self._clock = clock
         self._peers = peers
         self._id_of = id_of
@@ -33,11 +33,11 @@ class PeerMetrics:
         self._asked_s = -EVERY_S
 
     def traffic(self) -> Mapping[str, Traffic]:
-        """By the others' ids."""
+        """Return the traffic counters by peer ID."""
         return {self._shown(name): traffic for name, traffic in self._peers.traffic.items()}
 
     def ask(self, term: int, names: Sequence[str]) -> None:
-        """Called now and then; asks the others when it is time to, and forgets who is no member any more."""
+        """Probe the peers if it is time to, and drop the metrics of removed members. Call this periodically."""
         now_s = self._clock.monotonic()
         if now_s - self._asked_s < EVERY_S:
             return
@@ -50,10 +50,10 @@ class PeerMetrics:
             self.round_trips.forget(*gone)
 
     def answered(self, name: str, number: int) -> None:
-        """To an earlier question there is none: a link that takes that long is given up."""
+        """Record the round-trip time of the latest probe. Earlier probes are ignored: a link that slow is closed."""
         if number == self._number:
             self.round_trips.observe(self._clock.monotonic() - self._asked_s, self._shown(name))
 
     def _shown(self, name: str) -> str:
-        """As etcd prints ids."""
+        """Return a member's ID in hexadecimal, as etcd prints it."""
         return f"{self._id_of(name):x}"

@@ -1,4 +1,4 @@
-"""What members ask each other: mostly a follower its leader, for the commit index and what it knows of leases."""
+"""Requests between members. Most go from a follower to the leader, for the commit index or a lease's TTL."""
 
 from __future__ import annotations
 
@@ -14,21 +14,24 @@ from argosy.host import Clock
 
 
 class PeerRequests:
-    """Both ends: a member asks while it follows, and answers while it leads."""
+    """Both sides of peer requests: a member sends them as a follower and handles them as the leader."""
 
     def __init__(self, raft: Raft, send: Callable[[str, bytes], bool], clock: Clock) -> None:
         self.answers: dict[str, Callable[[int], Awaitable[int]]] = {}
-        """A leader's by what is asked, to its argument; they may raise StoreError. Whoever asks adds its own."""
+        """The leader's handlers by request name, which may raise StoreError. Each component adds its own."""
         self._raft = raft
         self._send = send
         self._waiting: dict[int, asyncio.Future[int]] = {}
         self._number = int(clock.now() * 1e6)
-        """Not from 0: a late answer to a question of before a restart would give a read an outdated index."""
+        """Does not start at 0, or a late response from before a restart could give a read a stale index."""
         self._light = 0
-        """The last one that was asked lightly."""
+        """The number of the last request sent by `ask_lightly`."""
 
     async def ask(self, what: str, argument: int, peer: str = "") -> int:
-        """The leader, or another member. Raises StoreError."""
+        """Send a request to `peer`, by default the leader, and return the result.
+
+        Raises StoreError if the peer is unreachable, reports an error or does not respond in time.
+        """
         number = self._next()
         future: asyncio.Future[int] = asyncio.get_running_loop().create_future()
         self._waiting[number] = future
@@ -42,7 +45,7 @@ class PeerRequests:
             del self._waiting[number]
 
     def ask_lightly(self, what: str, argument: int) -> None:
-        """Nobody waits for just this answer: `answered` tells of the last one."""
+        """Send a request to the leader without waiting. `answered` recognises the response to the latest one."""
         self._light = self._next()
         self._send_question(self._light, what, argument)
 
@@ -55,7 +58,7 @@ class PeerRequests:
         return bool(peer) and self._send(peer, messages.encode(messages.Ask(number, what, argument)))
 
     async def answer(self, peer: str, ask: messages.Ask) -> None:
-        """Mostly as leader, for a follower."""
+        """Handle a peer's request and send the response. All but the extensions probe require the leader."""
         answer = messages.Answer(ask.number, True, 0, "")
         try:
             answering = self.answers.get(ask.what)
@@ -72,7 +75,7 @@ class PeerRequests:
         self._send(peer, messages.encode(answer))
 
     def answered(self, answer: messages.Answer) -> bool:
-        """Whether it is the last of those that were asked lightly."""
+        """Deliver a response to its waiter, and return whether it belongs to the latest `ask_lightly` request."""
         future = self._waiting.get(answer.number)
         if future is None:
             return answer.number == self._light

@@ -1,9 +1,9 @@
-"""Links between members: one TCP connection per pair, mutual TLS, length-prefixed msgpack.
+"""The peer transport: one TCP connection per pair of members, with mutual TLS and length-prefixed msgpack.
 
-The member with the greater name dials, and the other where no link comes for `PATIENCE_S`: nobody dials who
-was removed while it was away. A link counts once both sides have said Hello with the same cluster id and each has
-seen that the other's certificate carries the name that it must. A link that is silent for `SILENT_S` or whose peer
-does not read is closed and dialled anew. `Peers` is the seam: the simulator has links of its own
+The member with the greater name dials. The other dials too if there is no link after `PATIENCE_S`, because no peer
+dials a member that was removed while it was down. A link is up once both sides have sent Hello with the same cluster
+ID and each has verified the name in the other's certificate. A link that is silent for `SILENT_S`, or whose peer
+stops reading, is closed and dialled again. `Peers` is the seam: the simulator has its own implementation
 (argosy.etcd.consensus.sim_peers).
 """
 
@@ -37,47 +37,50 @@ _HEAD_BYTES = 4
 
 
 class Traffic:
-    """What passed between this member and another since it started."""
+    """Counters of the traffic to and from one peer since this member started."""
 
     __slots__ = ("failures", "received_bytes", "sent_bytes")
 
     def __init__(self) -> None:
         self.sent_bytes = self.received_bytes = 0
         self.failures = 0
-        """Messages for which there was no link, or one that nobody reads."""
+        """The number of messages dropped because there was no link or the peer was not reading."""
 
 
 class Links(Protocol):
-    """Ordered messages to the other members, lost when a link breaks."""
+    """Ordered message delivery to the other members. Messages are lost when a link breaks."""
 
     def send(self, peer: str, data: bytes) -> bool:
-        """One encoded message; False when there is no link."""
+        """Send one encoded message. Return False if there is no link to the peer."""
 
     def hold(self, peer: str, data: bytes) -> None:
-        """As `send`, for one that may wait for the next: each that comes alone wakes the peer."""
+        """Buffer a message until the next `send`, to avoid waking the peer for it alone."""
 
 
 class Peers(Links, Protocol):
-    """The links, and how they come and go."""
+    """The peer transport: message delivery, and the management of the links."""
 
     @property
     def traffic(self) -> Mapping[str, Traffic]:
-        """By the others' names; empty where nobody counts."""
+        """The traffic counters by peer name. Empty if the implementation does not count."""
 
     on_find: Callable[[messages.Find], messages.Found]
-    """Answers members that were added and do not know yet what they are called."""
+    """Handles the identity requests of newly added members."""
 
     def identify(self, name: str, cluster_id: int) -> None:
-        """What the others call this member, where its flags do not say it. Before `start`."""
+        """Set this member's name and cluster ID if they differ from its flags. Call this before `start`."""
 
     def meet(self, contacts: Mapping[str, Contact], gone: Mapping[str, bytes]) -> None:
-        """Link with these from now on, and with nobody else. Who is `gone` is told this message when it comes."""
+        """Set the members to keep links to. A member in `gone` is sent its removal notice when it connects."""
 
     async def listen(self) -> None:
-        """Be there for others, also before there are any. Raises OSError."""
+        """Accept peer connections, even if there are no peers yet. Raises OSError if the address cannot be bound."""
 
     async def find(self, name: str, address: str, question: messages.Find) -> messages.Found:
-        """Ask another member at its address. Raises OSError, TimeoutError, ValueError."""
+        """Ask the member at `address` for this member's identity.
+
+        Raises OSError or TimeoutError if it is unreachable, and ValueError if its certificate or response is wrong.
+        """
 
     async def start(
         self,
@@ -85,19 +88,19 @@ class Peers(Links, Protocol):
         on_up: Callable[[str], None],
         on_down: Callable[[str], None],
     ) -> None:
-        """Raises OSError when the address cannot be bound."""
+        """Start listening and dialling the peers. Raises OSError if the address cannot be bound."""
 
     def congested(self, peer: str) -> bool:
-        """The peer reads slower than we write: optional data should wait."""
+        """Return whether the peer reads more slowly than we write, in which case optional data should wait."""
 
     async def stop(self) -> None: ...
 
 
 class TlsFiles:
-    """PEM files of this member. The same certificate serves and dials, also when it is renewed."""
+    """This member's TLS contexts. One certificate is used for serving and dialling, including after renewal."""
 
     def __init__(self, ca: str, certificate: str, key: str) -> None:
-        """Raises OSError, ssl.SSLError."""
+        """Load the PEM files. Raises OSError or ssl.SSLError if they are unreadable or invalid."""
         self.server = RenewedContext(ssl.PROTOCOL_TLS_SERVER)
         self.server.verify_mode = ssl.CERT_REQUIRED
         self.client = RenewedContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -109,7 +112,7 @@ class TlsFiles:
 
 
 def certificate_names(certificate: Mapping[str, Any] | None) -> list[str]:
-    """Common name and DNS names of `SSLObject.getpeercert()`."""
+    """Return the common name and the DNS names in a result of `SSLObject.getpeercert()`."""
     if not certificate:
         return []
     names = [value for part in certificate.get("subject", ()) for key, value in part if key == "commonName"]
@@ -117,16 +120,16 @@ def certificate_names(certificate: Mapping[str, Any] | None) -> list[str]:
 
 
 class Link(asyncio.Protocol):
-    """One connection. `peer` is who we dialled, empty on the accepting side until Hello."""
+    """One peer connection. `peer` names the dialled member; on the accepting side it is empty until Hello arrives."""
 
     def __init__(self, owner: TcpPeers, peer: str) -> None:
         self.peer = peer
         self.ready = False
         self.was_refused = False
-        """The other side said that we are no member any more."""
+        """Whether the peer reported that this member was removed."""
         self.heard = owner.now()
         self.traffic = Traffic()
-        """Its peer's, once that is known."""
+        """Replaced by the peer's counters once the peer is known."""
         self.closed = asyncio.get_running_loop().create_future()
         self._owner = owner
         self._buffer = bytearray()
@@ -179,7 +182,7 @@ class Link(asyncio.Protocol):
 
     @property
     def connected(self) -> bool:
-        """Past the TLS handshake."""
+        """Whether the TLS handshake has completed."""
         return self._transport is not None
 
     def buffered_bytes(self) -> int:
@@ -190,7 +193,7 @@ class Link(asyncio.Protocol):
             self._transport.abort()
 
     def end(self, last: bytes = b"") -> None:
-        """Close it once all is sent."""
+        """Send `last`, if given, and close the connection once all data is flushed."""
         if last:
             self.write(last)
         if self._transport is not None:
@@ -246,7 +249,10 @@ class Link(asyncio.Protocol):
         self._check_certificate(hello.name, owner.certificates.get(hello.name, hello.name))
 
     def _check_certificate(self, peer: str, wanted: str) -> None:
-        """An empty name is that of a new member that nobody knows yet: it must not be another member's."""
+        """Raise ValueError unless the peer's certificate has the name `wanted`.
+
+        `wanted` is empty for a new member whose name is not known yet. Its certificate must not be another member's.
+        """
         if self._owner.tls is None:
             return
         assert self._transport is not None
@@ -256,17 +262,17 @@ class Link(asyncio.Protocol):
 
 
 class TcpPeers:
-    """The real Peers."""
+    """The implementation of `Peers` over TCP."""
 
     def __init__(
         self, name: str, cluster_id: int, listen: str, addresses: Mapping[str, str], tls: TlsFiles | None
     ) -> None:
-        """`addresses` has every member's `host:port`, also our own; `listen` is where we bind."""
+        """`addresses` has the `host:port` of every member, including this one. `listen` is the address to bind."""
         self.name = name
         self.cluster_id = cluster_id
         self.addresses = dict(addresses)
         self.certificates = {name: name for name in addresses}
-        """The names that their certificates must carry."""
+        """The name that each member's certificate must have."""
         self.gone: Mapping[str, bytes] = {}
         self.tls = tls
         self.traffic = {other: Traffic() for other in addresses if other != name}
@@ -282,10 +288,10 @@ class TcpPeers:
         self._beat = messages.encode(messages.Beat())
         self._accepted: dict[Link, None] = {}
         self._told: dict[str, None] = {}
-        """Why links were refused since one was taken."""
+        """The warnings already logged since a link last came up."""
 
     def tell(self, what: str, **fields: object) -> None:
-        """Log it once: who is refused comes again and again."""
+        """Log a warning only once, because a rejected peer keeps reconnecting."""
         text = f"{what} {fields}"
         if text in self._told:
             return
@@ -295,7 +301,7 @@ class TcpPeers:
         log.warning(what, **fields)
 
     def shown(self, peer: str) -> str:
-        """What people call it: members that were added are known by their ids."""
+        """Return a peer's human-readable name. Internally, added members are named by their IDs."""
         return self.certificates.get(peer) or peer
 
     def now(self) -> float:
@@ -427,7 +433,7 @@ class TcpPeers:
                 self._dials[name] = background.keep_running(functools.partial(self._dial, name), f"dial {name}")
 
     async def _until_missed(self, peer: str) -> None:
-        """Return when there is no link, and it is for us to make one."""
+        """Wait until there is no link to the peer and it is this member's turn to dial."""
         while True:
             if (link := self._links.get(peer)) is not None:
                 await asyncio.wait([link.closed])
@@ -448,14 +454,14 @@ class TcpPeers:
             link: Link | None = None
             try:
                 context = self.tls.client if self.tls is not None else None
-                # Not wait_for: cancelled as the dial ends, it forgets the one for the other (Python 3.11).
+                # Not wait_for: in Python 3.11 it loses a cancellation that arrives just as the dial finishes.
                 async with asyncio.timeout(DIAL_TIMEOUT_S):
                     _, link = await loop.create_connection(
                         lambda: Link(self, peer), host.strip("[]"), int(port), ssl=context
                     )
                 assert link is not None
                 await link.closed
-                # With TLS 1.3 the dialling side is through before its certificate is looked at.
+                # With TLS 1.3 the client's handshake completes before the server checks its certificate.
                 text = ""
                 if not link.ready and not link.was_refused:
                     text = "it ended the link without a greeting; does it trust our certificate?"
@@ -468,7 +474,7 @@ class TcpPeers:
             await asyncio.sleep(wait)
 
     async def _watch(self) -> None:
-        """Keep idle links alive and close dead ones, also strangers that never greet."""
+        """Keep idle links alive and close silent ones, including connections that never send Hello."""
         while True:
             await asyncio.sleep(BEAT_S)
             for link in [*self._links.values(), *self._accepted]:
@@ -482,6 +488,6 @@ class TcpPeers:
             log.info("closing a silent link", peer=self.shown(link.peer))
             link.abort()
             return
-        # asyncio does not say which handshakes failed, nor how; one that knocks again and again is told once.
+        # asyncio does not report which handshakes failed or why. Repeated failures are logged once.
         self._accepted.pop(link, None)
         self.tell("somebody's TLS handshake failed; is its certificate, or ours, of another cluster?")

@@ -1,8 +1,8 @@
-"""Consensus: one member's part in Raft, and the order in which its steps and its disk take turns.
+"""Runs one member's Raft node, and orders its steps and its disk writes.
 
-The election and commit rules are pysyncobj's (`syncobj`). As it is published it loses acknowledged writes when
-killed, diverges when messages are resent, and unpickles what the network sends. Here its log and snapshots are
-argosy.etcd.storage's, and every message goes through `raft_guard`, which says what makes it safe.
+The election and commit rules come from pysyncobj (`syncobj`). As published, that library loses acknowledged writes
+when killed, diverges when messages are resent, and unpickles network data. Here its log and snapshots are replaced by
+argosy.etcd.storage, and every message passes through `raft_guard`, which lists the rules that make it safe.
 """
 
 from __future__ import annotations
@@ -32,11 +32,11 @@ from argosy.host import Host
 log = logs.get("etcd.raft")
 
 UNHURRIED_S = 0.02
-"""How long a follower gathers entries that are committed already before it writes them."""
+"""How long a follower batches entries that are already committed before it writes them to disk."""
 
 
 class Raft:
-    """One member's consensus. Every method is to be called on the event loop; `tick` by the owner's timer."""
+    """One member's Raft node. Call every method on the event loop; the owner's timer calls `tick`."""
 
     def __init__(
         self,
@@ -47,19 +47,19 @@ class Raft:
         callbacks: RaftCallbacks,
         links: Links,
     ) -> None:
-        """Nothing happens before `begin`. With others `tick` is to be called every `heartbeat_s`, and when `due`."""
+        """The node is inactive until `begin`. If it has peers, call `tick` every `heartbeat_s` and when `due`."""
         self.name = members.own
         self.begun = False
         self._wal = storage.wal
         self._clock = host.clock
         self._target = ""
-        """Who is to lead next."""
+        """The target of the leadership transfer in progress."""
         self._denials: list[Callback] = []
-        """To be told at the next tick."""
+        """The callbacks of rejected proposals, which are called at the next tick."""
         self._nodes: dict[str, RaftNode] = {}
-        """Whoever was ever heard of."""
+        """Every node seen so far, by name."""
         self._founder = min(members.voters, default="")
-        """Who is to lead a new cluster."""
+        """The member that starts the first election of a new cluster."""
         self._guard = RaftGuard(storage.wal, links, host.clock, heartbeat_s)
         self._engine = Engine(
             host,
@@ -85,7 +85,7 @@ class Raft:
 
     @property
     def single(self) -> bool:
-        """Whether there is no other member."""
+        """Whether this is the only member."""
         return self._engine.is_alone
 
     term: int = alias("_engine.term")
@@ -93,16 +93,16 @@ class Raft:
     applied_index: int = alias("_engine.applied_index")
     is_leader: bool = alias("_engine.is_leader")
     leader: str = alias("_engine.leader")
-    """The last known leader's name; empty when there is none."""
+    """The name of the last known leader, or "" if there is none."""
 
     @property
     def term_is_committed(self) -> bool:
-        """Whether an entry of the current term is committed: only then a leader knows what is."""
+        """Whether an entry of the current term is committed. Only then is a leader's commit index current."""
         return self._wal.term_at(self.commit_index) == self.term
 
     @property
     def due(self) -> bool:
-        """Whether a tick would do more now than watch the clock."""
+        """Whether a tick now would have work to do besides checking timers."""
         engine, wal = self._engine, self._wal
         commit_index = engine.commit_index
         return bool(
@@ -113,15 +113,15 @@ class Raft:
 
     @property
     def rests(self) -> bool:
-        """Whether a single member has nothing to do until somebody asks for it."""
+        """Whether this is the only member and it has nothing to do until the next request."""
         return self.single and self.is_leader and self._wal.idle and self._engine.is_idle()
 
     def waits_s(self) -> float | None:
-        """How long a follower needs no tick, unless it is `due`, loses a link, or changes its role."""
+        """Return how long a follower needs no tick, unless it becomes `due`, loses a link or changes its role."""
         return self._engine.waits_s()
 
     def tick(self) -> None:
-        """One step of Raft, then the log to disk. A sole voter steps only while its log is on disk."""
+        """Run one Raft step, then write the log. A sole voter steps only when its whole log is on disk."""
         if self._wal.failed is not None or not self.begun:
             return
         denials, self._denials = self._denials, []
@@ -138,10 +138,10 @@ class Raft:
         self._write()
 
     def _step(self) -> None:
-        """Raises WalFailed."""
+        """Step the engine and, on the leader, notify the followers. Raises WalFailed if the log has failed."""
         engine, wal = self._engine, self._wal
         if engine.resigned_term == engine.term:
-            engine.send_to_all()  # they may not know yet that its removal is committed
+            engine.send_to_all()  # the followers may not know yet that this leader's removal is committed
         if engine.is_idle():
             return
         last_index, commit_index = wal.last_index, engine.commit_index
@@ -162,9 +162,10 @@ class Raft:
             self._unhurried = asyncio.get_running_loop().call_later(UNHURRIED_S, self._flush)
 
     def _is_awaited(self) -> bool:
-        """Whether somebody may wait for this member's disk. What is committed is on those of a majority already.
+        """Return whether a commit may depend on this member's disk. Committed entries are already on a majority.
 
-        A change of members is written at once all the same: it says who is a majority after a restart."""
+        A membership change is always written at once, because it defines the majority after a restart.
+        """
         engine, wal = self._engine, self._wal
         has_change = bool(wal.changes) and wal.changes[-1] > wal.durable
         return wal.last_index > engine.commit_index or engine.is_leader or has_change
@@ -176,17 +177,21 @@ class Raft:
         self._wal.flush()
 
     def close(self) -> None:
-        """While the links are still there. Nothing is sent or written after it."""
+        """Stop sending and writing. Call this while the links are still open."""
         self._fan_out.close()
         if self._unhurried is not None:
             self._unhurried.cancel()
 
     def durable(self) -> None:
-        """More of the log is on disk."""
+        """Handle the completion of a log sync by releasing the acknowledgements that waited for it."""
         self._guard.durable()
 
     def propose(self, command: bytes, callback: Callback) -> None:
-        """`callback(results, 0)` once applied here, `callback(None, reason)` on failure, or never."""
+        """Propose a command.
+
+        The callback gets `(results, 0)` once the command is applied here, or `(None, reason)` on failure. It may also
+        never be called.
+        """
         assert len(command) <= MAX_COMMAND_BYTES
         if self._guard.refuses:
             self._denials.append(callback)
@@ -194,23 +199,26 @@ class Raft:
         self._engine.propose(command, callback)
 
     def propose_change(self, change: bytes, callback: Callback) -> bool:
-        """As `propose`, for a change of members; False when this member may not make one now. Raises WalFailed."""
+        """Propose a membership change, with a callback as in `propose`.
+
+        Return False if this member may not propose one now. Raises WalFailed if the log has failed.
+        """
         return not self._guard.refuses and self._engine.propose_change(change, callback)
 
     def set_members(self, voters: Sequence[str], learners: Sequence[str]) -> None:
-        """From now on these count, and get the log."""
+        """Set the members that receive the log and the voters that count towards a majority."""
         self._engine.set_members([self._node(name) for name in voters], [self._node(name) for name in learners])
 
     def progress(self, peer: str) -> float:
-        """As leader: how much of the log another member holds, from 0 to 1."""
+        """Return the fraction of the leader's log that a peer holds, from 0 to 1. Call this only on the leader."""
         return (self._engine.match_index(self._node(peer)) or 0) / self._wal.last_index
 
     def set_older(self, peer: str, is_older: bool) -> None:
-        """Whether a peer runs a release that does not know of changes of members: it is sent none."""
+        """Record whether a peer's release lacks membership changes. Such a peer is not sent any."""
         self._guard.set_older(peer, is_older)
 
     def receive(self, peer: str, message: messages.Any) -> None:
-        """A Raft message from a peer."""
+        """Handle a Raft message from a peer."""
         if self._wal.failed is not None:
             return
         node = self._node(peer)
@@ -222,7 +230,7 @@ class Raft:
             log.error("raft stopped", error=error)
 
     def begin(self) -> None:
-        """Take part, from now on."""
+        """Start taking part in Raft."""
         self.begun = True
         self._engine.postpone_election()
         self._found()
@@ -232,7 +240,7 @@ class Raft:
         self._found()
 
     def _found(self) -> None:
-        """The members of a new cluster have nothing to compare, and no leader that might still be there."""
+        """Start a new cluster's first election at once: there are no logs to compare and no earlier leader."""
         if self.term == 0 and self.name == self._founder and self._engine.hears_majority():
             self._engine.elect_now()
 
@@ -247,10 +255,11 @@ class Raft:
         self._engine.compact()
 
     def transfer(self, peer: str) -> bool:
-        """Ask a member to take over; False when it is not caught up. To be called until another leads, then `resume`.
+        """Ask a member to take over leadership. Return False if it has not caught up yet.
 
-        From the first call on commands are denied, so that the member can catch up and its log stays new enough to be
-        elected, but for no longer than an election would take (Raft dissertation 3.10).
+        Call this repeatedly until another member leads, then call `resume`. From the first call, proposals are
+        rejected for at most one election timeout, so that the target can catch up and its log stays recent enough to
+        win (Raft dissertation 3.10).
         """
         if peer != self._target:
             self._target = peer
@@ -259,6 +268,6 @@ class Raft:
         return self._engine.hand_over(self._node(peer))
 
     def resume(self) -> None:
-        """The transfer is over, whether it came to anything or not."""
+        """Accept proposals again after a leadership transfer, whether or not it succeeded."""
         self._target = ""
         self._guard.refuses_until_s = 0.0

@@ -1,19 +1,19 @@
-"""Guards Raft: which votes and acknowledgements count, and when this member may give one.
+"""Enforces Raft's safety rules around pysyncobj: which votes and acknowledgements count, and when to send them.
 
-Every message between `syncobj.Engine` and the links to other members passes here (`Raft.receive`, `Engine`'s `send`).
+Every message between `syncobj.Engine` and the peer links passes through here (`Raft.receive`, `Engine`'s `send`). The
+rules are:
+- A follower's "success" is held until its log is on disk, and carries the term in which it was created. The leader
+  drops those of other terms and defers those beyond its own durable index, so that a committed entry is on disk on a
+  majority.
+- Entries that a follower already has with the same term are stripped from the message, because pysyncobj would
+  truncate the log from the first of them, acknowledged or not. The remaining entries are conflicting or new.
+- A message's commit index is clamped to the last entry that the message itself shows to match the leader's log.
+- Votes from non-voters and acknowledgements from non-members are not counted. A membership change is never accepted
+  as a forwarded command, and never sent to a release that would skip it. `admission` has already decided which peers
+  are heard at all.
 
-What makes it safe:
-
-- a follower's "success" waits until its log is on disk, and carries the term it was made in; a leader drops those
-  of other terms and puts off those beyond its own durable index, so that a commit is on disk at a majority;
-- entries that a follower has already with the same term are stripped from the message, for pysyncobj would cut off
-  everything behind the first one, acknowledged or not; what is left either conflicts or is new;
-- the commit index of a message never goes beyond the entries that the message itself vouches for;
-- votes of who is no voter and acknowledgements of who is no member are not counted, a change of members is taken from
-  nobody else, and none is sent to a release that would skip it. Who may speak at all, `admission` says before.
-
-And what makes it cheaper: a follower says once what it has, and again only as its leader would miss it for a sign of
-life, so that the notice of a commit is not answered.
+As an optimisation, a follower acknowledges each index once, and repeats that only as often as the leader needs a sign
+of life. So commit notifications get no response.
 """
 
 from __future__ import annotations
@@ -28,41 +28,41 @@ from argosy.etcd.storage.wal import Wal
 from argosy.host import Clock
 
 SILENT_BEATS = 4.5
-"""How many heartbeats a follower leaves unanswered that has nothing new to say. A leader gives up after 20."""
+"""How many heartbeats a follower with nothing new to report leaves unanswered. A leader gives up after 20."""
 
 Acknowledgement = dict[str, Any]
-"""A follower's to entries: pysyncobj's `next_node_idx`."""
+"""A follower's response to entries: pysyncobj's `next_node_idx` message."""
 _NO_SUCCESS = ("", 0, 0)
 _CHANGE = bytes((MEMBERS,))
 
 
 class RaftGuard:
-    """See the module."""
+    """Filters, delays and rewrites the messages between the Raft engine and the peer links."""
 
     engine: Engine
 
     def __init__(self, wal: Wal, links: Links, clock: Clock, heartbeat_s: float) -> None:
-        """`engine` is to be set before anything is sent or received."""
+        """The caller must set `engine` before any message is sent or received."""
         self._wal = wal
         self._send, self._hold = links.send, links.hold
         self._clock = clock
         self._heartbeat_s = heartbeat_s
         self.refuses_until_s = 0.0
-        """As leader, commands of others are denied until then: a transfer is under way."""
+        """Until this monotonic time the leader rejects commands, because a leadership transfer is in progress."""
         self._last_success: tuple[str, int, int] = _NO_SUCCESS
-        """To whom, in which term and up to where success was answered last."""
+        """The peer, term and next index of the last successful acknowledgement that was sent."""
         self._last_success_s = 0.0
         self._answers: list[tuple[str, Acknowledgement]] = []
-        """Ours that wait for our disk, in order."""
+        """This member's acknowledgements that wait for its log to be synced, in order."""
         self._successes: dict[str, messages.NextNodeIdx] = {}
-        """As leader, the last one of each follower that is ahead of our disk."""
+        """On the leader, each follower's latest acknowledgement that is ahead of the leader's durable index."""
         self._match_index: int | None = None
-        """Up to where the message that is being received vouches for our log, when that is less than all of it."""
+        """The last index that the message being handled shows to match, if that may be less than our whole log."""
         self._older: dict[str, None] = {}
-        """Who runs a release that does not know of changes of members."""
+        """The peers whose release does not support membership changes."""
 
     def send(self, node: RaftNode, message: dict[str, Any]) -> bool:
-        """Called by the engine."""
+        """Send, defer or suppress a message from the engine. Return False if it cannot be sent."""
         if self._wal.failed is not None or (node.id in self._older and _has_change(message)):
             return False
         if message["type"] == "next_node_idx":
@@ -76,7 +76,7 @@ class RaftGuard:
             if self._repeats(node.id, message):
                 return True
         elif "log_idx" in message:
-            # Where a follower's command stands is of use only with the entry, which is sent soon.
+            # The log position of a forwarded command is useless without the entry, which is sent soon.
             self._hold(node.id, messages.encode(message))
             return True
         return self._send(node.id, messages.encode(messages.from_raft(message)))
@@ -92,9 +92,9 @@ class RaftGuard:
         return self._clock.monotonic() < self.refuses_until_s and self.engine.is_leader
 
     def _repeats(self, peer: str, answer: Acknowledgement) -> bool:
-        """Whether the leader was told just this, and lately.
+        """Return whether the same acknowledgement was sent recently. If not, record it as sent.
 
-        While something waits to be committed the answer may be missed, should it have been lost with a connection.
+        While entries await their commit it is repeated sooner, in case it was lost with a connection.
         """
         success = (peer, answer["term"], answer["next_node_idx"]) if answer["success"] else _NO_SUCCESS
         now = self._clock.monotonic()
@@ -106,7 +106,7 @@ class RaftGuard:
         return False
 
     def durable(self) -> None:
-        """The log's durable index rose: answer and count what waited for it."""
+        """Send and count the acknowledgements that waited for the log's durable index to rise."""
         durable = self._wal.durable
         ready = 0
         for _, answer in self._answers:
@@ -157,16 +157,18 @@ class RaftGuard:
             self._match_index = None
 
     def _refuses_vote(self, node: RaftNode) -> bool:
-        """pysyncobj counts every answer to a candidate, and nothing else looks whose it is.
+        """Return whether a vote must be ignored because its sender is not a voter.
 
-        With a learner's, or a removed member's, one could lead that lacks what most voters have acknowledged."""
+        pysyncobj counts every vote without checking the sender. A vote from a learner or a removed member could elect
+        a leader that lacks entries which a majority of voters has acknowledged.
+        """
         return not self.engine.is_voter(node)
 
     def _is_routine(self, node: RaftNode, message: messages.Any) -> bool:
-        """Whether it was most of what leaders say, and is done with.
+        """Try the fast path for the leader's most common messages, and return whether it handled this one.
 
-        Entries, signs of life and notices of commits that go on where a follower's log ends. pysyncobj does the same
-        for them, at several times the cost.
+        It covers entries, heartbeats and commit notifications that continue exactly where the follower's log ends.
+        pysyncobj would do the same at several times the cost.
         """
         engine, wal = self.engine, self._wal
         return (
@@ -178,7 +180,7 @@ class RaftGuard:
         )
 
     def strip(self, message: dict[str, Any]) -> None:
-        """Leave only entries that conflict with ours or are new, and clamp the commit index."""
+        """Remove the entries that the log already has from a message, and clamp its commit index."""
         wal = self._wal
         previous, entries = message["prevLogIdx"], message["entries"]
         match_index = entries[-1][1] if entries else previous
@@ -209,7 +211,7 @@ def _has_change(message: dict[str, Any]) -> bool:
 
 
 def _covers(later: tuple[str, Acknowledgement], earlier: tuple[str, Acknowledgement]) -> bool:
-    """Whether of two answers that waited for the disk the later one says all that the earlier one does."""
+    """Return whether the later of two deferred acknowledgements makes the earlier one redundant."""
     (peer, last), (other, first) = later, earlier
     return bool(
         peer == other

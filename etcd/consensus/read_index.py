@@ -1,13 +1,13 @@
 """Linearizable reads without log entries (Raft dissertation 6.4, "ReadIndex").
 
-A read takes the leader's commit index, the leader then proves by one round of pings to a majority that it still
-leads, and the read waits until its member has applied that index. A round is shared by all reads that came before
-it began; those that come while it runs wait for the next. Followers ask the leader for the index, sharing in the
-same way.
+A read takes the leader's commit index. The leader confirms that it still leads with one round of pings to a majority,
+and the read waits until its own member has applied that index. All reads that arrived before a round began share it;
+later ones wait for the next round. Followers request the index from the leader and share those requests in the same
+way.
 
-A follower's question names its term, and leaves after its reads came: so it says all that a pong would. Of three
-voters these two are a majority, and the leader answers without a round. Earlier releases name no term, and do not
-look at one.
+A follower's request carries its term and is sent after its reads arrived, so it proves as much as a pong. With three
+voters, that follower and the leader are a majority, so the leader responds without a round. Earlier releases neither
+send nor check the term.
 """
 
 from __future__ import annotations
@@ -23,29 +23,29 @@ from argosy.etcd.state.machine import Waiter
 
 TIMEOUT_S = 5.0
 PATIENCE_S = 0.002
-"""How long a round waits for the members that it asked before it asks them all."""
+"""How long a round waits for the first members it pinged before it pings the rest."""
 
 
 class Rounds:
-    """Shared work: whoever calls `join` gets the result of a round that began after the call."""
+    """Shares rounds of work among callers. Each gets the result of a round that began after it called `join`."""
 
     def __init__(self, begin: Callable[[], None]) -> None:
-        """`begin` starts a round; the owner calls `end` when it is over."""
+        """`begin` starts a round. The owner calls `end` when the round is over."""
         self._begin = begin
         self._running: list[Waiter[int]] = []
-        """Who came before the round that runs began."""
+        """The waiters that arrived before the current round began."""
         self._next: list[Waiter[int]] = []
-        """Who came since: that round's index may lack what was committed before they asked."""
+        """The waiters that arrived later. The current round's index may miss commits that preceded them."""
         self._active = False
         self._since = 0.0
 
     @property
     def age_s(self) -> float:
-        """How long the running round has taken; 0 without one."""
+        """How long the current round has been running, or 0 if there is none."""
         return asyncio.get_running_loop().time() - self._since if self._active else 0.0
 
     def again(self) -> None:
-        """Whatever the running round waited for has changed or is lost: begin it anew."""
+        """Restart the current round, because the response it waits for is outdated or lost."""
         if self._active:
             self._begin()
 
@@ -55,13 +55,13 @@ class Rounds:
         return future
 
     def add(self, waiter: Waiter[int]) -> None:
-        """As `join`."""
+        """Register a waiter for the next round, like `join` but without creating a future."""
         self._next.append(waiter)
         if not self._active:
             self._start()
 
     def end(self, index: int | None, error: errors.StoreError | None = None) -> None:
-        """The round gave an index, or failed with `error`."""
+        """Complete the current round with an index, or fail it with `error` if `index` is None."""
         if not self._active:
             return
         self._active = False
@@ -85,26 +85,26 @@ class Rounds:
 
 
 class Quorum:
-    """The leader's proof: numbered rounds of pings, each over when a majority has answered.
+    """Confirms leadership with numbered rounds of pings. A round is complete when a majority has responded.
 
-    Only as many members are asked as that takes, first whoever was there last time; the others when it takes longer.
+    Only as many members as needed are pinged, starting with the last one to respond. The rest follow after a delay.
     """
 
     def __init__(self, send: Callable[[str, bytes], bool]) -> None:
-        """`send` gives False for members that cannot be reached."""
+        """`send` returns False if a member is unreachable."""
         self._send = send
         self._need = 0
-        """So many others make a majority with the leader."""
+        """The number of other voters that form a majority with the leader."""
         self._number = 0
-        """Of the round that runs. A pong with another one was sent before it, and proves nothing for it."""
+        """The current round's number. A pong with another number predates the round and proves nothing."""
         self._term = 0
         self._heard: dict[str, None] = {}
         self._last = ""
-        """Whose pong ended a round last."""
+        """The peer whose pong completed the previous round."""
         self._late: asyncio.TimerHandle | None = None
 
     def begin(self, term: int, others: Iterable[str]) -> None:
-        """A new round. `others` are all voters but the leader itself."""
+        """Start a new round. `others` are all voters except the leader."""
         self._stop_waiting()
         rest = sorted(others, key=lambda name: name != self._last)
         self._need = (len(rest) + 1) // 2
@@ -119,7 +119,7 @@ class Quorum:
             self._late = asyncio.get_running_loop().call_later(PATIENCE_S, self._ask, rest, ping)
 
     def pong(self, peer: str, term: int, number: int) -> bool:
-        """True when this pong completes the round."""
+        """Record a pong, and return whether it completes the round."""
         if number != self._number or term != self._term or peer in self._heard:
             return False
         self._heard[peer] = None
@@ -161,7 +161,7 @@ class AppliedWaiters:
                 future.set_result(None)
 
     def sweep(self) -> None:
-        """Called now and then: who waited too long fails."""
+        """Fail the futures that have waited too long. Call this periodically."""
         now = asyncio.get_running_loop().time()
         for _, _, future, deadline in self._heap:
             if deadline <= now:
@@ -169,6 +169,6 @@ class AppliedWaiters:
 
 
 def time_out(future: asyncio.Future[Any]) -> None:
-    """Fail it, unless it is done."""
+    """Fail a future with etcd's timeout error, unless it is already done."""
     if not future.done():
         future.set_exception(errors.timed_out())

@@ -1,4 +1,4 @@
-"""A member's linearizable reads: `read_index` says how they work, and this plays it, as leader and as follower."""
+"""Runs the ReadIndex protocol, which `read_index` describes, on the leader and on followers."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ ROUND_RETRY_S: Final = 0.5
 
 
 class Reads:
-    """See the module."""
+    """One member's linearizable reads."""
 
     def __init__(
         self, raft: Raft, membership: Membership, peer_requests: PeerRequests, send: Callable[[str, bytes], bool]
@@ -32,13 +32,16 @@ class Reads:
         self._send = send
         self._quorum = Quorum(send)
         self._index = 0
-        """What the round that runs is to confirm, as leader."""
+        """On the leader, the commit index that the current round confirms."""
         self._applied = AppliedWaiters()
         self._stopped = False
         peer_requests.answers[QUESTION] = lambda _: self.rounds.join()
 
     async def barrier(self) -> None:
-        """Return once this member's state is at least as new as the call. Raises StoreError."""
+        """Wait until this member has applied everything that was committed before the call.
+
+        Raises StoreError if that times out or the member stops.
+        """
         loop = asyncio.get_running_loop()
         deadline = loop.time() + TIMEOUT_S
         while True:
@@ -54,21 +57,23 @@ class Reads:
         await self.applied(index)
 
     def confirm(self, then: Callable[[bool], None]) -> None:
-        """As `barrier`, without a task: `then` hears whether the state is as new as the call. If not, a task may wait
-        for that."""
+        """Check without a task whether this member has applied everything that was committed before the call.
+
+        `then` is called with the result. If it is False, the caller can fall back to `barrier`.
+        """
         self.rounds.add(_Confirmation(self._raft, then))
 
     async def applied(self, index: int) -> None:
-        """Return once this member has applied it. Raises StoreError."""
+        """Wait until this member has applied `index`. Raises StoreError on a timeout."""
         if self._raft.applied_index < index:
             await self._applied.wait(index)
 
     def advance(self) -> None:
-        """More may have been applied."""
+        """Wake the reads whose index has now been applied."""
         self._applied.advance(self._raft.applied_index)
 
     def sweep(self) -> None:
-        """To be called now and then."""
+        """Time out overdue reads and restart a stalled round. Call this periodically."""
         self._applied.sweep()
         age_s = self.rounds.age_s
         if age_s > TIMEOUT_S:
@@ -81,7 +86,7 @@ class Reads:
         self.rounds.end(None, errors.stopped())
 
     def _begin(self) -> None:
-        """Start, or start again, the round that all waiting reads share."""
+        """Start or restart the round that all waiting reads share."""
         raft = self._raft
         if not raft.is_leader:
             self._peer_requests.ask_lightly(QUESTION, raft.term)
@@ -100,7 +105,7 @@ class Reads:
         asyncio.get_running_loop().call_later(RETRY_S, self.rounds.again)
 
     def answer_at_once(self, peer: str, ask: messages.Ask) -> bool:
-        """As leader: answer a question for the index that is proof enough by itself; False for any other."""
+        """Respond to a read index request at once if it alone proves leadership, and return whether it did."""
         raft, voters = self._raft, self._membership.voters
         is_majority = peer in voters and raft.name in voters and len(voters) <= 3
         if ask.what != QUESTION or ask.argument != raft.term or not is_majority:
@@ -111,13 +116,13 @@ class Reads:
         return True
 
     def pong(self, peer: str, message: messages.Pong) -> None:
-        """As leader: a member still follows."""
+        """Count a voter's confirmation that this member is still the leader."""
         counts = self._raft.is_leader and message.term == self._raft.term and peer in self._membership.voters
         if counts and self._quorum.pong(peer, message.term, message.number):
             self.rounds.end(self._index)
 
     def answered(self, answer: messages.Answer) -> None:
-        """To any question of this member's."""
+        """Handle the response to any peer request, and end the round if it carries the read index."""
         if not self._peer_requests.answered(answer) or self._raft.is_leader:
             return
         if answer.ok:
@@ -134,7 +139,7 @@ class _Confirmation:
         self._then = then
 
     def done(self) -> bool:
-        """It hears of each round once."""
+        """Return False: this waiter cannot be cancelled, and its round completes it only once."""
         return False
 
     def set_result(self, index: int) -> None:

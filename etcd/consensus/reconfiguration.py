@@ -1,8 +1,8 @@
-"""Changes of members, one at a time: asked for on any member, checked and logged by the leader.
+"""Makes membership changes one at a time. Any member accepts a request; the leader validates and proposes it.
 
-The checks are those by which etcd keeps a cluster from losing its majority (its strict reconfiguration check,
-upstream server/etcdserver/server.go): enough members have started, and those that count are linked since a while. A
-learner is promoted once it holds nine tenths of the leader's log. A leader that is to go hands over first.
+The checks are etcd's strict reconfiguration check (server/etcdserver/server.go), which keeps a cluster from losing
+its quorum: enough members must have started, and enough voters must have been connected for a while. A learner can be
+promoted once it holds 90% of the leader's log. A leader that is being removed transfers leadership first.
 """
 
 from __future__ import annotations
@@ -28,9 +28,9 @@ from argosy.etcd.state.members import ADD, PROMOTE, REMOVE, MemberChange
 log = logs.get("etcd.reconfiguration")
 
 TIMEOUT_S: Final = 7.0
-"""As for other commands."""
+"""The same timeout as for other commands."""
 HEALTHY_S: Final = 5.0
-"""Links count that are up for so long: etcd's HealthInterval."""
+"""How long a link must have been up for its peer to count as healthy: etcd's HealthInterval."""
 RETRY_S: Final = 0.02
 CAUGHT_UP: Final = 0.9
 
@@ -38,15 +38,15 @@ CAUGHT_UP: Final = 0.9
 @dataclass(frozen=True)
 class ReconfigurationCallbacks:
     older: Callable[[], list[str]]
-    """Names linked members that run a release that cannot follow."""
+    """Returns the connected peers whose release does not support membership changes."""
     hand_over: Callable[[], Awaitable[None]]
-    """Lets another member lead."""
+    """Transfers leadership to another member."""
     kick: Callable[[], None]
-    """Makes Raft step soon."""
+    """Schedules a Raft tick."""
 
 
 class Reconfiguration:
-    """See the module."""
+    """One member's handling of membership changes, as the leader or by forwarding them to it."""
 
     def __init__(
         self,
@@ -68,7 +68,7 @@ class Reconfiguration:
         self._kick = callbacks.kick
         self._one = asyncio.Lock()
         self._linked: dict[str, float] = {}
-        """Since when."""
+        """The time at which each connected peer's link came up."""
         self._asked: dict[int, asyncio.Future[int]] = {}
         self._number = 0
 
@@ -79,7 +79,7 @@ class Reconfiguration:
         self._linked.pop(peer, None)
 
     async def make(self, change: MemberChange) -> int:
-        """Gives the index at which it is applied. Raises StoreError."""
+        """Make a membership change and return its log index. Raises StoreError if it is rejected or times out."""
         deadline = _now() + TIMEOUT_S
         while True:
             try:
@@ -114,7 +114,10 @@ class Reconfiguration:
                 raise errors.timed_out() from None
 
     async def _prepare(self, change: MemberChange) -> None:
-        """Whether all could live with it. Raises StoreError."""
+        """Check that all members support the change, and open the peer port for an added member.
+
+        Raises StoreError if a peer's release is too old or no member could join this one.
+        """
         older = [peer for peer in self._older() if self._membership.id_of(peer) != change.id]
         if older:
             text = f"{', '.join(older)} must run this release first: an older one cannot follow changed members"
@@ -130,7 +133,10 @@ class Reconfiguration:
                 ) from None
 
     def _propose(self, change: MemberChange) -> asyncio.Future[int] | None:
-        """None while this leader may not: a former change is under way, or it has just been elected."""
+        """Propose a change and return a future for its index.
+
+        Return None if an earlier change is still in progress or this leader has only just been elected.
+        """
         if self._machine.members is None:
             founders = self._membership.table.rows
             change = MemberChange(
@@ -151,10 +157,10 @@ class Reconfiguration:
         self._kick()
         return done
 
-    # What etcd asks before it lets anybody change the members
+    # etcd's preconditions for a membership change
 
     def _check(self, change: MemberChange) -> None:
-        """Raises StoreError."""
+        """Raise StoreError if the change is invalid or would endanger the quorum."""
         table = self._membership.table
         table.changed(change)
         voters = table.voters
@@ -177,12 +183,12 @@ class Reconfiguration:
                 raise errors.unhealthy()
 
     def _healthy(self) -> int:
-        """How many voters are linked since a while, with this one."""
+        """Count this member and the voters that have been connected for at least `HEALTHY_S`."""
         before = _now() - HEALTHY_S
         own = self._membership.own
         return sum(key == own or self._linked.get(key, before + 1) <= before for key in self._membership.voters)
 
-    # Between members
+    # Forwarding to the leader
 
     async def _ask(self, change: MemberChange, deadline: float) -> int:
         self._number += 1
@@ -201,7 +207,7 @@ class Reconfiguration:
             del self._asked[number]
 
     async def answer(self, peer: str, question: messages.Reconfigure) -> None:
-        """As leader, for a follower."""
+        """Make a change that a follower forwarded to this leader, and send the result back."""
         try:
             if not self._raft.is_leader:
                 raise _Elsewhere
@@ -224,11 +230,11 @@ class Reconfiguration:
 
 
 class _Elsewhere(Exception):
-    """Nothing was logged: another member leads, or will."""
+    """The change was not appended to the log, because another member is or will be the leader."""
 
 
 def _require(started: int, members_then: int) -> None:
-    """Raises StoreError when those that have started are no majority of those that will be."""
+    """Raise StoreError unless the started members are a majority of the cluster after the change."""
     if started < members_then // 2 + 1:
         raise errors.not_enough_started()
 

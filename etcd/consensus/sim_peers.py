@@ -1,8 +1,8 @@
-"""Member links over the memory network: what the simulator and tests use in place of TCP.
+"""The peer transport over the in-memory network, which the simulator and tests use instead of TCP.
 
-Each member serves one stream and reads it from every other one, so that a MemoryNetwork's partitions, latencies and
-crashes hold for Raft as they do for clients. More than half of a simulated cluster's messages are these, so nothing
-wakes a task for one: they are handed over where they arrive. No threads, no iterated sets.
+Each member serves one stream and reads the stream of every other member, so a MemoryNetwork's partitions, latencies
+and crashes affect Raft as they affect clients. More than half of a simulated cluster's messages are peer messages, so
+they are delivered by callback without waking a task. For determinism there are no threads and no iteration over sets.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ CONGESTED = 64
 
 
 class RpcPeers:
-    """`peers.Peers` over a MemoryNetwork. A link is up while each side listens to the other."""
+    """The implementation of `peers.Peers` over a MemoryNetwork. A link is up while each side reads from the other."""
 
     def __init__(self, network: MemoryHost, name: str, cluster_id: int, addresses: Mapping[str, str]) -> None:
         self._network = network

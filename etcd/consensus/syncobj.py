@@ -1,12 +1,12 @@
-"""pysyncobj with plain names: its election and commit rules, reached nowhere else. Its only importer.
+"""Wraps pysyncobj, which provides Raft's election and commit rules. No other module imports it.
 
-`Engine` is one member's state in Raft. It says by methods what `argosy.etcd.consensus.raft` and `raft_guard` need to
-know and do, for pysyncobj keeps most of that to itself: the names with `_SyncObj__` are its private ones, and
-tests/unit/etcd/consensus/test_syncobj.py looks whether the installed version has them all. What is taken at every
-command and tick is a whole step there, rather than a getter for each field.
+`Engine` is one member's Raft state. It exposes what `argosy.etcd.consensus.raft` and `raft_guard` need, because
+pysyncobj keeps most of that private. Names with `_SyncObj__` are the library's private attributes, and
+tests/unit/etcd/consensus/test_syncobj.py checks that the installed version has them all. For speed, work that runs
+for every command or tick is one method rather than a getter per field.
 
-pysyncobj's journal is argosy.etcd.storage.wal, its serializer argosy.etcd.storage.snapshot, and its module globals
-for time, randomness and pickle are exchanged.
+pysyncobj's journal is replaced by argosy.etcd.storage.wal and its serializer by argosy.etcd.storage.snapshot. Its
+module globals for time, randomness and pickle are replaced too.
 """
 
 from __future__ import annotations
@@ -29,8 +29,8 @@ from argosy.etcd.storage.snapshot import Snapshots
 from argosy.etcd.storage.wal import Wal
 from argosy.host import Host, Rng
 
-# pysyncobj puts a function for Windows into the standard library, on Linux, too: whatever else is in this process, or
-# forked from it, would read no address any more.
+# Importing pysyncobj patches the socket module with a Windows-only function, even on Linux. Undo that, or it would
+# break address conversion in this process and in every process forked from it.
 socket.inet_ntop = _socket.inet_ntop
 
 SUCCESS: int = FAIL_REASON.SUCCESS
@@ -41,18 +41,18 @@ NEVER_APPENDED: tuple[int, ...] = (
     FAIL_REASON.NOT_LEADER,
     FAIL_REASON.REQUEST_DENIED,
 )
-"""Such a command was not logged anywhere and may be tried again."""
+"""Failure codes which mean that no member appended the command, so it is safe to retry."""
 MAX_COMMAND_BYTES = 11 << 20
-"""More than the largest request that there may be (argosy.etcd.config)."""
+"""Larger than the largest allowed request (argosy.etcd.config)."""
 _BATCH_BYTES = MAX_COMMAND_BYTES + 2
-"""What is sent at once. An entry, which has a byte more than its command, must be shorter, or it would be pickled."""
+"""The most bytes sent in one message. An entry (its command plus one byte) must be shorter, or it is pickled."""
 _NEVER = 1 << 60
 LINK_LOST = 0.4
-"""Of the usual time without a leader, once its link was closed."""
+"""The fraction of the election timeout to wait after the link to the leader has closed."""
 _COMMAND: int = library._COMMAND_TYPE.REGULAR
-"""An entry's first byte."""
+"""The first byte of an entry that holds a command."""
 EMPTY_ENTRY = bytes((library._COMMAND_TYPE.NO_OP,))
-"""What a log begins with."""
+"""The no-op entry with which every log begins."""
 _FOLLOWER: int = library._RAFT_STATE.FOLLOWER
 _LEADER: int = library._RAFT_STATE.LEADER
 
@@ -61,12 +61,12 @@ N = TypeVar("N")
 
 
 def alias(path: str) -> Any:
-    """A property that reads another attribute without a call in Python: a write asks for some a hundred times."""
+    """Return a property that reads another attribute without a Python call. A write does about 100 such reads."""
     return property(attrgetter(path))
 
 
 class RaftNode(Node):  # type: ignore[misc]  # pysyncobj ships no types
-    """A node whose hash does not depend on PYTHONHASHSEED, for sets of them are iterated."""
+    """A node whose hash does not depend on PYTHONHASHSEED, so that sets of nodes iterate deterministically."""
 
     id: str = alias("_id")
 
@@ -83,7 +83,7 @@ class RaftNode(Node):  # type: ignore[misc]  # pysyncobj ships no types
 
 @dataclass(frozen=True)
 class RaftMembers(Generic[N]):
-    """Who counts, and who only gets the log, when a member starts. By names, or as nodes."""
+    """This member, the voters and the learners at startup, either as names or as nodes."""
 
     own: N
     voters: Sequence[N]
@@ -92,7 +92,7 @@ class RaftMembers(Generic[N]):
 
 @dataclass(frozen=True)
 class RaftStorage:
-    """A member's log and snapshot, loaded and made to fit."""
+    """A member's WAL and snapshot, loaded and consistent with each other."""
 
     wal: Wal
     snapshots: Snapshots
@@ -101,18 +101,18 @@ class RaftStorage:
 
 @dataclass(frozen=True)
 class RaftCallbacks:
-    """What Raft tells its member."""
+    """The callbacks through which Raft notifies its member."""
 
     apply: Callable[[bytes], object]
-    """A committed command. What it gives is the proposal's result."""
+    """Applies a committed command. The return value becomes the proposal's result."""
     apply_change: Callable[[bytes, int, int], object]
-    """A committed change of members, its index and term. It is to call `set_members`."""
+    """Applies a committed membership change, given with its index and term. It must call `set_members`."""
     on_role: Callable[[], None]
-    """After every change of role."""
+    """Called after every change of Raft role."""
 
 
 class _NoPickle:
-    """Commands are bytes; nothing is ever unpickled."""
+    """A replacement for pickle that always fails: commands are bytes, and nothing may be unpickled."""
 
     @staticmethod
     def loads(data: bytes) -> object:
@@ -124,10 +124,10 @@ class _NoPickle:
 
 
 class _NoSockets:
-    """pysyncobj's poller has no sockets to look after, and would ask the system about them at every tick."""
+    """A no-op poller. pysyncobj has no sockets here, and its own poller would make a system call at every tick."""
 
     def poll(self, timeout_s: float) -> None:
-        """Nothing came."""
+        """Do nothing."""
 
 
 class _Random:
@@ -136,13 +136,13 @@ class _Random:
 
 
 class _SnapshotPath(str):
-    """What pysyncobj takes for the dump's file name; it only asks whether such a file exists."""
+    """A stand-in for pysyncobj's dump file name. The library only checks whether the file exists."""
 
     snapshots: Snapshots
 
 
 class _Sender(Transport):  # type: ignore[misc]
-    """What pysyncobj sends by. It is told what comes by `Engine.receive`."""
+    """pysyncobj's transport, used only for sending. Incoming messages go to `Engine.receive`."""
 
     ready = True
 
@@ -165,13 +165,13 @@ def _exchange_globals(host: Host) -> None:
 
 
 class Engine(SyncObj):  # type: ignore[misc]
-    """One member's state in Raft, and the steps that change it.
+    """One member's Raft state and the steps that change it.
 
-    Some of pysyncobj's own private steps are cut short where they mostly find nothing, or look for what never is:
-    these are taken for each command and tick.
+    Some private pysyncobj methods that run for every command and tick are overridden with shortcuts, where they
+    usually find nothing to do or check for cases that cannot occur here.
 
-    pysyncobj's own change of members is not safe and not used. Its sets of nodes are: the other voters, whom it asks
-    for votes and counts, and its read-only nodes, to whom it only sends the log. These are the learners.
+    pysyncobj's own membership change is unsafe and is not used. Its sets of nodes are set directly: its "other nodes"
+    are the other voters, and its "read-only nodes", which only receive the log, are the learners.
     """
 
     _SyncObj__raftCommitIndex: int
@@ -187,7 +187,7 @@ class Engine(SyncObj):  # type: ignore[misc]
         callbacks: RaftCallbacks,
         send: Callable[[RaftNode, dict[str, Any]], bool],
     ) -> None:
-        """`send` gets messages in pysyncobj's shape (`messages.from_raft`)."""
+        """`send` is called with messages in pysyncobj's format (see `messages.from_raft`)."""
         _exchange_globals(host)
         own, voters, learners = members.own, members.voters, members.learners
         wal, snapshots = storage.wal, storage.snapshots
@@ -201,13 +201,13 @@ class Engine(SyncObj):  # type: ignore[misc]
         self._heartbeat_s = heartbeat_s
         self._is_voter = False
         self._voters = 0
-        """How many there are, with this member."""
+        """The number of voters, including this member if it is one."""
         self._in_time: dict[RaftNode, int] = {}
-        """As leader: the last index that each member acknowledged before it was committed."""
+        """On the leader, the last index that each follower acknowledged before that index was committed."""
         self.is_alone = False
-        """Whether there is no other member at all."""
+        """Whether there are no other voters and no learners."""
         self.resigned_term = -1
-        """In which this member led and was removed."""
+        """The term in which this member stepped down as leader because it was removed."""
         is_alone = list(voters) == [own] and not learners
         conf = _configuration(_times(is_alone, heartbeat_s), heartbeat_s, storage, callbacks.on_role)
         super().__init__(own, [node for node in voters if node != own], conf, transport=_Sender(send))
@@ -216,7 +216,7 @@ class Engine(SyncObj):  # type: ignore[misc]
         snapshots.applied = lambda: self.applied_index
         self.set_members(voters, learners)
 
-    # What it knows
+    # State
 
     term: int = alias("_SyncObj__raftCurrentTerm")
     commit_index: int = alias("_SyncObj__raftCommitIndex")
@@ -224,7 +224,7 @@ class Engine(SyncObj):  # type: ignore[misc]
 
     @property
     def leader_commit_index(self) -> int | None:
-        """As its leader last said; None before one did."""
+        """The commit index that the leader last reported, or None if no leader has reported one."""
         index: int | None = self._SyncObj__leaderCommitIndex
         return index
 
@@ -234,10 +234,10 @@ class Engine(SyncObj):  # type: ignore[misc]
 
     @property
     def leader(self) -> str:
-        """The last known leader's name; empty when there is none."""
+        """The name of the last known leader, or "" if there is none."""
         node = self._SyncObj__raftLeader
         if node is None or (
-            # Who asks nobody for votes holds on to a leader that is silent for good.
+            # A follower that cannot start an election would otherwise keep a dead leader forever.
             self._SyncObj__raftState == _FOLLOWER
             and self._monotonic() > self._SyncObj__raftElectionDeadline
             and not self._SyncObj__connectedToAnyone()
@@ -246,7 +246,7 @@ class Engine(SyncObj):  # type: ignore[misc]
         return str(node.id)
 
     def at_majority(self, index: int) -> bool:
-        """As leader: whether enough members have said that they hold the log up to there."""
+        """Return whether a majority has acknowledged the log up to `index`. Call this only on the leader."""
         indexes = self._SyncObj__raftMatchIndex
         return bool(2 * (1 + sum([indexes[node] >= index for node in self._SyncObj__otherNodes])) > self._voters)
 
@@ -255,27 +255,27 @@ class Engine(SyncObj):  # type: ignore[misc]
 
     @property
     def is_sole_voter(self) -> bool:
-        """Whether what it logs is committed without anybody else."""
+        """Whether this member is the only voter, so that it commits entries on its own."""
         return self._is_voter and self._voters == 1
 
     def is_voter(self, node: RaftNode) -> bool:
-        """Of the others."""
+        """Return whether `node` is one of the other voters."""
         return node in self._SyncObj__otherNodes
 
     def match_index(self, node: RaftNode) -> int | None:
-        """As leader: up to where another member said that it holds the log; None for one that is none."""
+        """Return the last index that a follower has acknowledged to this leader, or None if it is not a member."""
         index: int | None = self._SyncObj__raftMatchIndex.get(node)
         return index
 
     def quickest(self) -> list[RaftNode]:
-        """As leader: as many linked voters as make a majority with it, those who were in time last."""
+        """Return as many connected voters as the leader needs for a majority, preferring recently fast ones."""
         linked = self._SyncObj__otherNodes & self._SyncObj__connectedNodes
         return sorted(linked, key=lambda node: -self._in_time.get(node, 0))[: self._voters // 2]
 
     def is_idle(self) -> bool:
-        """Whether a tick would find nothing.
+        """Return whether a tick would have nothing to do.
 
-        A follower mostly waits, or has a log to write. A single member leads nobody, so it waits for requests.
+        That is usual for a follower, which waits or writes its log, and for a single member between requests.
         """
         if self._SyncObj__raftLastApplied != self._SyncObj__raftCommitIndex:
             return False
@@ -286,14 +286,14 @@ class Engine(SyncObj):  # type: ignore[misc]
         return not self._SyncObj__commandsQueue._FastQueue__queue and self._is_undisturbed()
 
     def waits_s(self) -> float | None:
-        """How long a tick would find nothing for sure, as a follower that hears nothing; None for all others."""
+        """Return how long an idle follower needs no tick if it receives nothing. Return None in any other state."""
         if self._SyncObj__raftState != _FOLLOWER or self.resigned_term == self.term or not self.is_idle():
             return None
-        # What it hears meanwhile may bring its election forward, but not to less than that.
+        # A message may bring the election forward in the meantime, but not below the minimum timeout.
         return float(min(self._SyncObj__raftElectionDeadline - self._monotonic(), self.conf.raftMinTimeout))
 
     def _is_undisturbed(self) -> bool:
-        """Neither an election is due nor anything about snapshots."""
+        """Return whether neither an election nor any snapshot work is due."""
         return bool(
             (self._SyncObj__raftState == _LEADER or self._monotonic() <= self._SyncObj__raftElectionDeadline)
             and not self._SyncObj__forceLogCompaction
@@ -301,10 +301,10 @@ class Engine(SyncObj):  # type: ignore[misc]
             and self._snapshots.is_idle
         )
 
-    # What happens to it
+    # Events
 
     def tick(self) -> None:
-        """Raises WalFailed."""
+        """Run one step of Raft. Raises WalFailed if the log has failed."""
         if self._SyncObj__raftState == _FOLLOWER and self._is_undisturbed():
             self._SyncObj__applyLogEntries()
             self._checkCommandsToApply()
@@ -315,10 +315,11 @@ class Engine(SyncObj):  # type: ignore[misc]
         self._applyCommand(command, callback, _COMMAND)
 
     def propose_change(self, change: bytes, callback: Callback) -> bool:
-        """Log a change of members at once; False when this member may not, now.
+        """Append a membership change at once. Return False if this member may not do so now.
 
-        It leads, knows what is committed, and has applied every change before. So two majorities in a row always
-        share a member (Raft dissertation 4.1), also those of a leader that begins (its correction of 2015).
+        It must be the leader, have applied an entry of its own term, and have applied all earlier changes. Then
+        consecutive majorities always overlap (Raft dissertation 4.1), even across a leader change (its 2015
+        correction).
         """
         wal = self._wal
         if (
@@ -334,7 +335,7 @@ class Engine(SyncObj):  # type: ignore[misc]
         return True
 
     def set_members(self, voters: Sequence[RaftNode], learners: Sequence[RaftNode]) -> None:
-        """Who counts, and who only gets the log, from now on. This member may be among them, or not."""
+        """Set the voters and the learners, which may or may not include this member."""
         own, now = self._own, self._monotonic()
         others = [node for node in voters if node != own]
         guests = [node for node in learners if node != own]
@@ -350,23 +351,23 @@ class Engine(SyncObj):  # type: ignore[misc]
                 self._SyncObj__lastResponseTime[node] = now
         self._SyncObj__otherNodes, self._SyncObj__readonlyNodes = set(others), set(guests)
         self.followers = {*others, *guests}
-        """Whom it sends its log, as leader."""
+        """The members to which this one sends its log when it is the leader."""
         self._snapshots.cluster = {own, *others, *guests}
         self.conf.__dict__.update(times := _times(self.is_alone, self._heartbeat_s))
         self.election_s = times["raftMaxTimeout"]
-        """No election is waited for longer."""
+        """The maximum election timeout."""
         if self.is_leader and not self._is_voter:
             self.resigned_term = self.term
             self._SyncObj__raftLeader = None
             self._SyncObj__setState(_FOLLOWER)
 
     def send_to_all(self) -> None:
-        """What each was not sent yet, and the commit index. As leader, or in `resigned_term`."""
+        """Send all followers their missing entries and the commit index, as the leader or in `resigned_term`."""
         self._SyncObj__newAppendEntriesTime = self._monotonic() + self.conf.appendEntriesPeriod
         self.send_entries(self.followers)
 
     def send_entries(self, nodes: Iterable[RaftNode]) -> None:
-        """As `send_to_all`, to some. If one of them lags, pysyncobj sees to all."""
+        """Send these followers their missing entries. If one is far behind, let pysyncobj send to all followers."""
         wal, next_indexes = self._wal, self._SyncObj__raftNextIndex
         for node in nodes:
             if node not in self._SyncObj__connectedNodes:
@@ -389,7 +390,7 @@ class Engine(SyncObj):  # type: ignore[misc]
             self._send(node, message)
 
     def receive(self, peer: RaftNode, message: dict[str, Any]) -> None:
-        """Raises WalFailed."""
+        """Handle a message in pysyncobj's format. Raises WalFailed if the log has failed."""
         self._SyncObj__onMessageReceived(peer, message)
 
     def connected(self, peer: RaftNode) -> None:
@@ -399,9 +400,11 @@ class Engine(SyncObj):  # type: ignore[misc]
         self._SyncObj__onNodeDisconnected(peer)
 
     def acknowledge(self, follower: RaftNode, index: int) -> None:
-        """As leader: a follower holds the log up to there, and lives.
+        """Record on the leader that a follower is alive and holds the log up to `index`.
 
-        pysyncobj would send again all that is on its way behind that. Who misses an entry says so at the next."""
+        pysyncobj would resend all later entries that are still in flight. There is no need: a follower that misses an
+        entry rejects the next one.
+        """
         indexes, next_indexes = self._SyncObj__raftMatchIndex, self._SyncObj__raftNextIndex
         if indexes[follower] < index:
             indexes[follower] = index
@@ -411,7 +414,10 @@ class Engine(SyncObj):  # type: ignore[misc]
         self._SyncObj__lastResponseTime[follower] = self._monotonic()
 
     def follow(self, leader: RaftNode, commit_index: int, entries: Sequence[Entry]) -> bool:
-        """Take what a leader has behind this whole log, if anything; False when this member does not follow it."""
+        """Append a leader's entries at the end of the log, take its commit index and acknowledge them.
+
+        Return False, having done nothing, unless this member follows that leader and no transfer is in progress.
+        """
         if (
             self._SyncObj__raftState != _FOLLOWER
             or self._SyncObj__raftLeader is not leader
@@ -429,21 +435,23 @@ class Engine(SyncObj):  # type: ignore[misc]
         return True
 
     def postpone_election(self) -> None:
-        """A leader gets the usual time to show itself."""
+        """Restart the election timeout."""
         self._SyncObj__raftElectionDeadline = self._monotonic() + self._SyncObj__generateRaftTimeout()
 
     def hasten_election(self) -> None:
-        """The leader's link was closed. One that lives is linked again, and heard, within two heartbeats: part of the
-        usual time is enough."""
+        """Shorten the election timeout, because the link to the leader has closed.
+
+        A live leader reconnects and is heard within two heartbeats, so a fraction of the usual timeout is enough.
+        """
         soon_s = self._monotonic() + LINK_LOST * self._SyncObj__generateRaftTimeout()
         self._SyncObj__raftElectionDeadline = min(self._SyncObj__raftElectionDeadline, soon_s)
 
     def elect_now(self) -> None:
-        """Ask for votes at the next tick."""
+        """Start an election at the next tick."""
         self._SyncObj__raftElectionDeadline = 0.0
 
     def hand_over(self, to: RaftNode) -> bool:
-        """Ask a member to take over; False when it does not hold the whole log."""
+        """Ask a member to take over leadership. Return False if it does not hold the whole log."""
         reasons: list[int] = []
         self.transferLeadership(to, lambda _, reason: reasons.append(reason))
         return reasons == [SUCCESS]
@@ -452,10 +460,10 @@ class Engine(SyncObj):  # type: ignore[misc]
         """Take a snapshot at the next tick."""
         self.forceLogCompaction()
 
-    # pysyncobj's steps, cut short
+    # Overrides of pysyncobj's private methods
 
     def _SyncObj__doApplyCommand(self, entry: bytes) -> object:
-        """An entry is a command, a change of members, or the empty one of a new leader."""
+        """Apply an entry: a command, a membership change, or a new leader's no-op."""
         if entry[0] == _COMMAND:
             return self._apply(entry[1:])
         if entry[0] == MEMBERS:
@@ -464,9 +472,9 @@ class Engine(SyncObj):  # type: ignore[misc]
         return None
 
     def _SyncObj__connectedToAnyone(self) -> bool:
-        """Whether to ask for votes when no leader is heard.
+        """Return whether this member may start an election when it hears no leader.
 
-        Not before all is applied that is known to be committed: a change of members may be in it.
+        It must first apply all entries known to be committed, because they may include a membership change.
         """
         others = self._SyncObj__otherNodes
         return (
@@ -476,7 +484,7 @@ class Engine(SyncObj):  # type: ignore[misc]
         )
 
     def _SyncObj__onBecomeLeader(self) -> None:
-        """What follows commits this member's first entry at once when only it votes: learners may keep it then."""
+        """Become leader. A sole voter syncs its first entry, which is committed at once and sent to learners."""
         SyncObj._SyncObj__onBecomeLeader(self)
         if self.is_sole_voter and not self.is_alone:
             self._wal.persist()
@@ -486,7 +494,7 @@ class Engine(SyncObj):  # type: ignore[misc]
             super()._checkCommandsToApply()
 
     def _SyncObj__tryLogCompaction(self) -> None:
-        """Compaction is asked for, and then looked after until it is done."""
+        """Run pysyncobj's compaction step only if a snapshot was requested or is in progress."""
         if self._SyncObj__forceLogCompaction or not self._snapshots.is_idle:
             SyncObj._SyncObj__tryLogCompaction(self)
 
@@ -504,7 +512,7 @@ def _is_much(entries: Sequence[Entry]) -> bool:
 
 
 def _times(is_alone: bool, heartbeat_s: float) -> dict[str, float]:
-    """Those of pysyncobj's configuration that depend on whether there are other members."""
+    """Return the pysyncobj timing settings that depend on whether there are other members."""
     if is_alone:
         return {"appendEntriesPeriod": 0.01, "raftMinTimeout": 0.04, "raftMaxTimeout": 0.05}
     return {
@@ -523,7 +531,7 @@ def _configuration(
         autoTick=False,
         journalFile=storage.wal,
         fullDumpFile=path,
-        appendEntriesUseBatch=True,  # so it sends only heartbeats by itself: see `fan_out`
+        appendEntriesUseBatch=True,  # so that pysyncobj itself sends only heartbeats: see `fan_out`
         appendEntriesBatchSizeBytes=_BATCH_BYTES,
         logCompactionMinEntries=_NEVER,
         logCompactionMinTime=_NEVER,

@@ -1,4 +1,4 @@
-"""The etcd v3 gRPC services, one file each; `methods` is what a member's server answers."""
+"""The etcd v3 gRPC services, one per file. `methods` combines them into the handlers that a member serves."""
 
 from __future__ import annotations
 
@@ -22,11 +22,11 @@ from argosy.etcd.service.watch import WatchService
 from argosy.wire.rpc import Methods
 
 OVERHEAD_BYTES = 512 << 10
-"""What a message may have beyond the largest request; a longer one is not even read."""
+"""How much a gRPC message may exceed the request size limit. A longer message is rejected unread."""
 
 
 def methods(store: Store, leaderless_s: float = 2.0) -> Methods:
-    """All services over one store. Streams that want a leader end when there has been none for `leaderless_s`."""
+    """Return the handlers of all services. Streams that require a leader end after `leaderless_s` without one."""
     access = Access(store)
     kv, leases = KvService(store, access), LeaseService(store, access)
     contenders = Contenders(store, kv, leases)

@@ -1,8 +1,9 @@
-"""Who asks, and what of it goes into the log: between etcd's services and the store.
+"""Identifies the user behind a request and proposes commands on that user's behalf.
 
-With users switched on every request needs one: by the token that a login gave, or by the common name of a client's
-certificate. What a request may do is looked up where its answer is made, so that no change of users falls between:
-for a read here, for a write again when it is applied (argosy.etcd.state.machine). Without users that costs one check.
+With authentication enabled, every request needs a user, taken from a login token or from the common name of the
+client certificate. Permissions are checked at the point where the response is computed, so that they cannot change in
+between: here for a read, and again at apply time for a write (argosy.etcd.state.machine). With authentication
+disabled, the cost is one check.
 """
 
 from __future__ import annotations
@@ -22,13 +23,13 @@ from argosy.wire.rpc import Call
 
 
 class Access:
-    """See the module."""
+    """Authenticates and authorises client calls for the etcd services."""
 
     def __init__(self, store: Store) -> None:
         self._store = store
 
     def propose(self, kind: Kind, request: bytes, call: Call) -> Awaitable[bytes]:
-        """Have a client's command applied, in its user's name. Raises StoreError, also when awaited."""
+        """Propose a client's command as its user. Raises StoreError on failure, at once or when awaited."""
         store = self._store
         if len(request) > store.limits.request_bytes:
             raise errors.too_large()
@@ -43,7 +44,7 @@ class Access:
         try:
             name = self._allowed_user(kind, request, call)
         except errors.StoreError:
-            # This member may not have heard yet of a permission that was granted, or that users were switched off.
+            # This member may not yet have applied a permission grant, or the disabling of authentication.
             await self._store.read_barrier()
             if not self._store.machine.users.enabled:
                 return await self._store.propose(kind, request)
@@ -52,7 +53,7 @@ class Access:
         return await self._store.propose(Kind.AS_USER, asked.SerializeToString())
 
     def _allowed_user(self, kind: Kind, request: bytes, call: Call) -> str:
-        """Raises StoreError."""
+        """Return the caller's user name. Raises StoreError if that user may not run the command."""
         name = self.user(call)
         try:
             self._store.machine.check(name, kind, request)
@@ -61,28 +62,34 @@ class Access:
         return name
 
     async def settle(self, call: Call) -> None:
-        """To be awaited before `user`: this member may not have heard of the login yet. Raises StoreError."""
+        """Catch up with the leader if the call's token is unknown here, since its login may not be applied yet.
+
+        Await this before calling `user`. Raises StoreError if the read barrier fails.
+        """
         token = _token(call)
         if token and self._store.machine.users.enabled and token not in self._store.tokens:
             await self._store.read_barrier()
 
     def users(self, call: Call) -> tuple[Users, str] | None:
-        """Who asks, and against what to hold it; None while there are no users. Raises StoreError."""
+        """Return the user database and the caller's name, or None if authentication is disabled.
+
+        Raises StoreError if the token is invalid.
+        """
         users = self._store.machine.users
         return (users, self.user(call)) if users.enabled else None
 
     def require_user(self, call: Call) -> None:
-        """Raises StoreError."""
+        """Raise StoreError if authentication is enabled and the caller is not a known user."""
         if asks := self.users(call):
             asks[0].require_known(asks[1])
 
     def require_root(self, call: Call) -> None:
-        """Raises StoreError."""
+        """Raise StoreError if authentication is enabled and the caller lacks the `root` role."""
         if asks := self.users(call):
             asks[0].require_root(asks[1])
 
     def user(self, call: Call) -> str:
-        """Empty for somebody who shows nothing. Raises StoreError for a token that is none."""
+        """Return the caller's user name, or "" without credentials. Raises StoreError if the token is invalid."""
         if token := _token(call):
             found = self._store.tokens.use(token, self._store.clock.monotonic())
             if found is None or not self._store.machine.users.is_valid(*found):
@@ -92,14 +99,14 @@ class Access:
 
 
 def _token(call: Call) -> str:
-    """Empty when none is shown. HTTP has it under the second name."""
+    """Return the call's token, or "" if it has none. The HTTP gateway passes it as `authorization`."""
     shown = call.metadata.get("token") or call.metadata.get("authorization") or ""
     return shown.removeprefix("Bearer ") if isinstance(shown, str) else ""
 
 
 @lru_cache(256)
 def _common_name(certificate: bytes) -> str:
-    """Of a client's certificate, which was verified."""
+    """Return the common name of a client certificate that TLS has already verified."""
     from cryptography import x509
 
     names = x509.load_pem_x509_certificate(certificate).subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)

@@ -1,4 +1,4 @@
-"""etcdserverpb.Auth: users, roles and logins. Passwords end here: what goes on has their digests."""
+"""The etcdserverpb.Auth service: users, roles and logins. Passwords are hashed here and never reach the log."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ class AuthService:
         request = parse(pb.AuthUserChangePasswordRequest, data)
         await self._access.settle(call)
         self._access.require_root(call)
-        digest = await self._passwords.digest(request.password) if request.password else ""  # which none matches
+        digest = await self._passwords.digest(request.password) if request.password else ""  # no password matches ""
         request.password, request.hashedPassword = "", digest
         return await self._propose(Kind.USER_CHANGE_PASSWORD, request.SerializeToString(), call)
 
@@ -107,14 +107,14 @@ class AuthService:
     # Reading
 
     async def _status(self, data: bytes, call: Call) -> bytes:
-        """Told to everybody: who has no token yet asks whether one is needed."""
+        """Report whether authentication is enabled. This needs no token: clients use it to see if they need one."""
         parse(pb.AuthStatusRequest, data)
         await self._store.read_barrier()
         users = self._store.machine.users
         return self._answer(pb.AuthStatusResponse(enabled=users.enabled, authRevision=users.revision))
 
     async def _user(self, data: bytes, call: Call) -> bytes:
-        """Everybody may ask for their own roles."""
+        """Return a user's roles. Users may read their own; reading others requires `root`."""
         name = parse(pb.AuthUserGetRequest, data).name
         await self._store.read_barrier()
         asks = self._access.users(call)
@@ -129,7 +129,7 @@ class AuthService:
         return self._answer(pb.AuthUserListResponse(users=self._store.machine.users.names()))
 
     async def _role(self, data: bytes, call: Call) -> bytes:
-        """Everybody may ask for the roles that they have."""
+        """Return a role's permissions. Users may read the roles that they have; other roles require `root`."""
         role = parse(pb.AuthRoleGetRequest, data).role
         await self._store.read_barrier()
         users = self._store.machine.users
@@ -151,7 +151,7 @@ class AuthService:
 
 
 def _answering(call: Unary) -> Unary:
-    """Errors of the store as the wire has them."""
+    """Wrap a handler so that it translates StoreError to RpcError."""
 
     async def handler(data: bytes, asked: Call) -> bytes:
         try:

@@ -1,4 +1,4 @@
-"""etcdserverpb.Cluster: who the members are, and how they change."""
+"""The etcdserverpb.Cluster service, which lists, adds, removes, updates and promotes members."""
 
 from __future__ import annotations
 

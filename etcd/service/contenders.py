@@ -1,7 +1,8 @@
-"""Who is first among the keys of a name, by the order of their creation: what locks and elections are made of.
+"""Queues clients for a named lock or election, in the order in which their keys were created.
 
-Each asks by a key of its own, `NAME/LEASE`, which goes with its lease. Clients that do the same themselves take part
-(upstream client/v3/concurrency). What this needs of the store it asks as the caller does, with the caller's token.
+Each contender creates its own key, `NAME/LEASE`, which is deleted with its lease. This is compatible with clients
+that run the same protocol themselves (upstream's client/v3/concurrency). All requests are made with the caller's
+credentials.
 """
 
 from __future__ import annotations
@@ -21,23 +22,23 @@ from argosy.pb import etcd_pb2 as pb
 from argosy.wire.rpc import Call, RpcError
 
 LEASE_TTL_S: Final = 60
-"""Of a lease made for who names none."""
+"""The TTL of the lease that is granted when the caller supplies none."""
 
 
 @dataclass
 class Contender:
-    """One key among those of a name."""
+    """One client's key in the queue of a lock or an election."""
 
     key: bytes
     revision: int
-    """At which it was created."""
+    """The revision at which the key was created."""
     lease: int
     header: pb.ResponseHeader
     value: bytes
 
 
 class Contenders:
-    """See the module. Everything raises RpcError."""
+    """The queue operations that locks and elections share. All methods raise RpcError on failure."""
 
     def __init__(self, store: Store, kv: KvService, leases: LeaseService) -> None:
         self._store = store
@@ -46,7 +47,7 @@ class Contenders:
         self._leaving: set[asyncio.Task[None]] = set()
 
     async def stand(self, name: bytes, lease: int, value: bytes, call: Call) -> Contender:
-        """Take a place, or find the one that the lease has already."""
+        """Join the queue by creating the lease's key, or return the key if it already exists."""
         if not lease:
             grant = pb.LeaseGrantRequest(TTL=LEASE_TTL_S).SerializeToString()
             lease = pb.LeaseGrantResponse.FromString(await self._leases.grant(grant, call)).ID
@@ -65,7 +66,7 @@ class Contenders:
         return Contender(key, found.create_revision, lease, answer.header, found.value)
 
     async def wait(self, name: bytes, own: Contender, call: Call) -> None:
-        """Until none is there that came before. Who gives up, or fails, leaves the place."""
+        """Wait until no earlier key is left. On cancellation or failure, delete the contender's own key."""
         try:
             while before := await self.last(name, own.revision - 1, call):
                 async with aclosing(self.events(before.kvs[0].key, b"", before.header.revision + 1)) as events:
@@ -82,14 +83,14 @@ class Contenders:
         try:
             await self.txn(owned(own.key, own.revision, _delete(own.key)), call)
         except RpcError:
-            return  # its lease ends it
+            return  # the key is deleted anyway when its lease expires
 
     async def first(self, name: bytes, call: Call) -> pb.RangeResponse:
-        """Whose turn it is; no keys when there is nobody."""
+        """Return the oldest key under a name. The response has no keys if the queue is empty."""
         return await self.range(_of(name, pb.RangeRequest.ASCEND), call)
 
     async def last(self, name: bytes, until: int, call: Call) -> pb.RangeResponse | None:
-        """The youngest key created at revision `until` or before."""
+        """Return the newest key created at or before revision `until`, or None if there is none."""
         request = _of(name, pb.RangeRequest.DESCEND)
         request.max_create_revision = until
         found = await self.range(request, call) if until > 0 else None
@@ -102,7 +103,7 @@ class Contenders:
         return pb.TxnResponse.FromString(await self._kv.txn(request.SerializeToString(), call))
 
     async def events(self, key: bytes, range_end: bytes, revision: int) -> AsyncGenerator[pb.Event, None]:
-        """From a revision on, until the reader has enough, or that revision is compacted."""
+        """Yield the events of a key range from `revision` on. The iterator ends if that revision is compacted."""
         stream = self._store.hub.stream()
         try:
             stream.create(pb.WatchCreateRequest(key=key, range_end=range_end, start_revision=revision))
@@ -118,7 +119,7 @@ class Contenders:
 
 
 def owned(key: bytes, revision: int, then: pb.RequestOp) -> pb.TxnRequest:
-    """Do it if the key is still the one that was created at that revision."""
+    """Build a transaction that runs `then` only if the key is still the one created at `revision`."""
     condition = pb.Compare(key=key, target=pb.Compare.CREATE, create_revision=revision)
     return pb.TxnRequest(compare=[condition], success=[then])
 
@@ -128,7 +129,7 @@ def _delete(key: bytes) -> pb.RequestOp:
 
 
 def _of(name: bytes, order: pb.RangeRequest.SortOrder) -> pb.RangeRequest:
-    """One key of a name, by the order of creation."""
+    """Build a request for the oldest or the newest key under a name, depending on `order`."""
     return pb.RangeRequest(
         key=name + b"/", range_end=name + b"0", limit=1, sort_order=order, sort_target=pb.RangeRequest.CREATE
     )

@@ -1,4 +1,4 @@
-"""v3electionpb.Election: who is first among the keys of a name leads, and its key's value is what it proclaims."""
+"""The v3electionpb.Election service. The owner of the oldest key under a name leads, and proclaims its value."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ class ElectionService:
         return pb.LeaderResponse(header=found.header, kv=found.kvs[0]).SerializeToString()
 
     async def observe(self, requests: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
-        """Each leader, and each value it proclaims; not those that were replaced before they could be sent."""
+        """Stream each leader and each value it proclaims, skipping leaders replaced before they could be sent."""
         async for data in requests:
             name = parse(pb.LeaderRequest, data).name
             while True:
@@ -80,7 +80,7 @@ class ElectionService:
 
 
 def _leader(request: pb.ProclaimRequest | pb.ResignRequest) -> pb.LeaderKey:
-    """Raises RpcError."""
+    """Return the request's leader key. Raises RpcError if it is missing."""
     if not request.HasField("leader"):
         raise RpcError(Code.UNKNOWN, '"leader" field must be provided')
     return request.leader

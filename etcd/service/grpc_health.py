@@ -1,4 +1,4 @@
-"""grpc.health.v1.Health, by which gRPC probes ask: as with etcd, a member that answers serves."""
+"""The grpc.health.v1.Health service for gRPC probes. As in etcd, a member that responds is always SERVING."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from argosy.wire.rpc import Call, Code, Methods, RpcError
 
 
 class HealthService:
-    """Of the whole server only, whose name is empty."""
+    """Reports the health of the whole server, which has the empty service name. Other names are unknown."""
 
     def methods(self) -> Methods:
         return Methods({"/grpc.health.v1.Health/Check": self.check}, {"/grpc.health.v1.Health/Watch": self.watch})
@@ -22,7 +22,7 @@ class HealthService:
         return _answer(pb.HealthCheckResponse.SERVING)
 
     async def watch(self, requests: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
-        """Its status does not change until the member stops, which ends the stream."""
+        """Send the status once. It does not change until the member stops, which ends the stream."""
         async for data in requests:
             known = not parse(pb.HealthCheckRequest, data).service
             yield _answer(pb.HealthCheckResponse.SERVING if known else pb.HealthCheckResponse.SERVICE_UNKNOWN)

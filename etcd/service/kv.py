@@ -1,8 +1,8 @@
-"""etcdserverpb.KV: reads from this member's state, writes through the log.
+"""The etcdserverpb.KV service. Reads are served from this member's state, and writes go through the Raft log.
 
-Most puts, transactions and reads of one key do not come here: `kv_fast_path` takes them. Whoever adds a check to
-`put`, `txn` or `range`, or to what stands before them (`methods` in argosy.etcd.service), adds it there as well, and
-its case to tests/unit/etcd/service/test_kv_fast_path.py.
+Most puts, transactions and single-key reads are handled by `kv_fast_path` instead. If you add a check to `put`, `txn`
+or `range`, or to their wrappers (`methods` in argosy.etcd.service), add it there too, with a case in
+tests/unit/etcd/service/test_kv_fast_path.py.
 """
 
 from __future__ import annotations
@@ -86,7 +86,10 @@ class KvService:
             raise to_rpc(error) from None
 
     def _plan(self, data: bytes) -> tuple[Kind, write_requests.TxnPlan]:
-        """With the kind of its command: older releases do not take all that etcd does. Raises StoreError."""
+        """Parse a transaction, and return its command kind and its plan. Raises StoreError if it is invalid.
+
+        The kind is ANY_TXN if the transaction uses features that older releases reject.
+        """
         most = self._store.limits.txn_ops
         try:
             plan = read(write_requests.read_txn, data, "TxnRequest")

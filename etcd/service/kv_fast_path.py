@@ -1,15 +1,15 @@
-"""Writes, and reads of single keys, most of what a loaded member is asked, without a task for each.
+"""Handles writes and single-key reads, which are most of a busy member's load, without a task per request.
 
-A call that is unusual in any way, or wrong, is left to the ordinary handler (argosy.etcd.service.kv): False says so.
-So nothing is refused here, but whatever the ordinary way refuses, or does otherwise, must be noticed:
-
-- what is wrong with the request itself: `write_requests` and `range` look for both;
+For an unusual or invalid call the handlers return False, which passes it to the regular handler
+(argosy.etcd.service.kv). So this path rejects nothing itself, but it must detect every case that the regular path
+rejects or treats differently:
+- an invalid request (both paths validate with `write_requests` and `range`);
 - a request that is too large, and alarms (`access`, `require_room`);
-- users, whose permissions count (`access`);
-- a learner (`learner`), and a client that wants a member with a leader (`require_leader`).
+- enabled authentication (`access`);
+- a learner (`learner`), and a client that requires a leader (`require_leader`).
 
-A check that is added on one of the two ways is to be added on the other. They do not share one function for it: each
-of these is a comparison here, and a call would cost every put more than all of them.
+A check added to one path must be added to the other. They share no function for this because each check is a single
+comparison here, and one call would cost every put more than all of them together.
 """
 
 from __future__ import annotations
@@ -35,15 +35,15 @@ RANGE: Final = "/etcdserverpb.KV/Range"
 
 
 class KvFastPath:
-    """See the module."""
+    """The fast-path handlers for Put, Txn and Range. Each returns whether it took the call."""
 
     def __init__(self, store: Store) -> None:
         self._store = store
         self._reads: list[tuple[pb.RangeRequest, Responder]] = []
-        """Those that came in this round of the event loop: they share a barrier, and are counted together."""
+        """The reads of this event loop iteration. They share one read barrier and are counted together."""
         self._asked_bytes = 0
         self._is_busy = False
-        """Reads come together, or one is on its way. One that comes alone waits neither for others nor for a task."""
+        """Whether reads are concurrent or one is in flight. Otherwise a read skips batching and needs no task."""
         self._running: dict[asyncio.Task[None], None] = {}
 
     def methods(self) -> dict[str, Direct]:
@@ -128,7 +128,7 @@ class KvFastPath:
         try:
             await self._store.read_barrier()
             if self._store.machine.users.enabled:
-                raise errors.user_empty()  # they were switched on meanwhile
+                raise errors.user_empty()  # authentication was enabled in the meantime
         except StoreError as error:
             for _, answer in reads:
                 answer.set_exception(to_rpc(error))
@@ -162,7 +162,7 @@ class KvFastPath:
 
 
 class _Write:
-    """Whom the store tells how a command ended."""
+    """A waiter that passes a command's result to the gRPC responder."""
 
     __slots__ = ("_answer", "set_result")
 
@@ -171,7 +171,7 @@ class _Write:
         self.set_result = answer.set_result
 
     def done(self) -> bool:
-        """It is settled once and by the store only."""
+        """Return False: this waiter cannot be cancelled, and it is completed only once."""
         return False
 
     def set_exception(self, error: StoreError) -> None:

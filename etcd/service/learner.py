@@ -1,4 +1,4 @@
-"""A learner serves no clients but for its status and reads that may be old (upstream api/v3rpc/interceptor.go)."""
+"""Restricts a learner to status, snapshots and serializable reads (upstream api/v3rpc/interceptor.go)."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from argosy.wire.rpc import Call, Methods, Stream, Unary
 
 _SERVED: Final = ("/etcdserverpb.Maintenance/Status", "/etcdserverpb.Maintenance/Snapshot")
 _GRPC_S_OWN: Final = "/grpc."
-"""Health checks and reflection."""
+"""The prefix of gRPC's own services: health checks and reflection."""
 _RANGE: Final = "/etcdserverpb.KV/Range"
 
 
 def guarded(store: Store, methods: Methods) -> Methods:
-    """The same, refused while this member is a learner."""
+    """Wrap the methods so that they reject unsupported calls while this member is a learner."""
 
     def unary(name: str, handler: Unary) -> Unary:
         def answer(request: bytes, call: Call) -> Awaitable[bytes]:

@@ -1,4 +1,4 @@
-"""etcdserverpb.Lease."""
+"""The etcdserverpb.Lease service, which grants, revokes, renews and lists leases."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""v3lockpb.Lock: who is first among the keys of a name holds its lock."""
+"""The v3lockpb.Lock service. The owner of the oldest key under a name holds the lock."""
 
 from __future__ import annotations
 

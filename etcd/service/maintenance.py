@@ -1,4 +1,4 @@
-"""etcdserverpb.Maintenance: status, alarms, hashes, leadership, snapshots; the rest is refused by name."""
+"""The etcdserverpb.Maintenance service: status, alarms, hashes, leadership and snapshots. Downgrade is rejected."""
 
 from __future__ import annotations
 
@@ -64,13 +64,13 @@ class MaintenanceService:
         try:
             if request.action == pb.AlarmRequest.ACTIVATE and request.alarm == pb.NONE:
                 self._access.require_root(call)
-                return machine.header()  # not decided in the log: members of earlier releases would keep an alarm
+                return machine.header()  # not proposed, because members of earlier releases would store an alarm
             return await self._access.propose(Kind.ALARM, data, call)
         except StoreError as error:
             raise to_rpc(error) from None
 
     async def defragment(self, data: bytes, call: Call) -> bytes:
-        """Nothing to do: the state is in memory and log segments are dropped whole."""
+        """Do nothing: the state is in memory and WAL segments are deleted whole, so nothing fragments."""
         parse(pb.DefragmentRequest, data)
         return self._store.machine.header()
 
@@ -101,7 +101,7 @@ class MaintenanceService:
         return self._store.machine.header()
 
     async def snapshot(self, requests: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
-        """This member's state, also when it has no leader: that is what one wants to save then."""
+        """Stream this member's state. This works without a leader, which is when a backup is needed most."""
         async for request in requests:
             parse(pb.SnapshotRequest, request)
         store = self._store

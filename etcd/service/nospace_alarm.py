@@ -1,4 +1,4 @@
-"""A member's NOSPACE alarm: raised while its disk or its quota is full, cleared when there is room again."""
+"""Raises a member's NOSPACE alarm when its disk or its quota is full, and clears it when there is room again."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ log = logs.get("etcd.nospace_alarm")
 
 
 class NospaceAlarm:
-    """Of one member. Its owner calls `check` now and then."""
+    """One member's NOSPACE alarm. The owner calls `check` periodically."""
 
     def __init__(
         self,
@@ -25,22 +25,22 @@ class NospaceAlarm:
         config: Config,
         when_idle: Callable[[Callable[[], Coroutine[object, object, None]]], None],
     ) -> None:
-        """`when_idle` runs something in the background, unless there is other work."""
+        """`when_idle` runs a job in the background, or skips it if other background work is running."""
         self._store = store
         self._disk = disk
         self._config = config
         self._when_idle = when_idle
         self._is_ours: bool | None = None
-        """Whether an alarm is ours to clear: raised by us, or found at start."""
+        """Whether this member may clear the alarm, because it raised the alarm or found it at startup."""
         self._is_told = False
-        """Whether the log has it: while nobody leads, the alarm is proposed again and again."""
+        """Whether the condition has been logged. Without a leader, raising the alarm is attempted repeatedly."""
 
     def _is_raised(self) -> bool:
         machine = self._store.machine
         return (machine.member_id, int(pb.NOSPACE)) in machine.alarms
 
     def check(self) -> None:
-        """Raise the alarm, and clear it unless somebody else raised it."""
+        """Raise the alarm if space is short. Clear it once there is room, unless a client raised it."""
         raised = self._is_raised()
         if self._is_ours is None and self._store.leader_id():
             self._when_idle(self._find)
@@ -63,7 +63,7 @@ class NospaceAlarm:
             self._is_told = False
 
     async def _find(self) -> None:
-        """An alarm that was there when this member started is its own; before a read barrier it may not show yet."""
+        """Adopt an alarm that was active at startup. It may be visible only after a read barrier."""
         try:
             await self._store.read_barrier()
         except StoreError:

@@ -1,6 +1,6 @@
-"""Digests of passwords, by scrypt: what the log and the snapshots have instead of them.
+"""Hashes passwords with scrypt, so that the log and the snapshots hold only digests.
 
-One takes 16 MiB and tens of milliseconds, so it is made in a thread, two at a time, and only so many may wait.
+One hash takes 16 MiB and tens of milliseconds, so hashing runs in threads, two at a time, with a bounded queue.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _BLOCK: Final = 8
 
 
 class Passwords:
-    """See the module."""
+    """Hashes and verifies passwords with limited concurrency."""
 
     def __init__(self, rng: Rng) -> None:
         self._rng = rng
@@ -30,12 +30,15 @@ class Passwords:
         self._waiting = 0
 
     async def digest(self, password: str) -> str:
-        """Raises StoreError when too many wait."""
+        """Return a salted digest of a password. Raises StoreError if too many requests are waiting."""
         salt = self._rng.token(SALT_BYTES)
         return _text(salt, await self._derive(password, salt))
 
     async def matches(self, password: str, digest: str) -> bool:
-        """Takes as long without a digest, so that nobody learns which users there are. Raises StoreError."""
+        """Return whether a password matches a digest. Raises StoreError if too many requests are waiting.
+
+        An empty digest takes just as long, so that timing does not reveal which users exist.
+        """
         salt = base64.b64decode(digest.split("$")[2]) if digest else bytes(SALT_BYTES)
         found = _text(salt, await self._derive(password, salt))
         return hmac.compare_digest(found.encode(), digest.encode())

@@ -1,4 +1,4 @@
-"""gRPC's server reflection: tools such as grpcurl learn from it which services there are, and their messages."""
+"""gRPC server reflection, from which tools such as grpcurl discover the services and their message types."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from argosy.pb import reflection_pb2 as pb
 from argosy.wire.rpc import Call, Code, Methods
 
 SERVED = (etcd_pb2, lock_pb2, election_pb2, health_pb2, pb)
-"""The modules whose services a member has."""
+"""The protobuf modules whose services a member serves."""
 
 
 class ReflectionService:
     def methods(self) -> Methods:
-        """Older tools ask for v1alpha, which is the same."""
+        """Return the handlers for v1 and for the identical v1alpha, which older tools use."""
         versions = ("v1", "v1alpha")
         return Methods(
             {}, {f"/grpc.reflection.{name}.ServerReflection/ServerReflectionInfo": self.info for name in versions}
@@ -53,7 +53,7 @@ def _services(file: FileDescriptor) -> Iterable[str]:
 
 
 def _files(file: FileDescriptor) -> pb.ServerReflectionResponse:
-    """With those that it imports."""
+    """Build a response with the descriptors of a proto file and its direct imports."""
     files = {one.name: one.serialized_pb for one in (file, *file.dependencies)}
     found = pb.FileDescriptorResponse(file_descriptor_proto=files.values())
     return pb.ServerReflectionResponse(file_descriptor_response=found)

@@ -1,7 +1,7 @@
-"""Calls of clients that want a member with a leader: metadata `hasleader: true`, clientv3's WithRequireLeader.
+"""Handles calls that require a leader: the metadata `hasleader: true`, set by clientv3's WithRequireLeader.
 
-Without a leader such a call is refused at once. Streams that run are ended only after there has been none for some
-time, for to make them anew costs more than an election takes (upstream api/v3rpc/interceptor.go).
+Without a leader, such a call is rejected at once. Running streams are ended only after there has been no leader for
+some time, because recreating them costs more than waiting for an election (upstream api/v3rpc/interceptor.go).
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ WANTED: Final = "true"
 
 
 class LeaderGuard:
-    """`leaderless_s`: how long streams outlive their member's leader."""
+    """Enforces `hasleader` on calls. `leaderless_s` is how long streams survive without a leader."""
 
     def __init__(self, store: Store, leaderless_s: float) -> None:
         self._store = store
@@ -29,10 +29,10 @@ class LeaderGuard:
         self._streams: dict[_Running, None] = {}
         self._timer: asyncio.TimerHandle | None = None
         self._lost_at: float | None = None
-        """When it was first seen that there is no leader."""
+        """When the absence of a leader was first noticed."""
 
     def methods(self, methods: Methods) -> Methods:
-        """The same, guarded; calls that ask for nothing pass without a task or generator of ours."""
+        """Wrap the methods in the leader check. Calls without `hasleader` get no extra task or generator."""
         return Methods(
             {name: self._unary(handler) for name, handler in methods.unary.items()},
             {name: self._stream(handler) for name, handler in methods.stream.items()},
@@ -74,7 +74,7 @@ class LeaderGuard:
 
     @background.essential_callback
     def _check(self) -> None:
-        """By a timer, which runs only while a stream asks for it."""
+        """End the guarded streams if there has been no leader for too long. The timer runs only while any exist."""
         self._timer = None
         if not self._streams:
             return
@@ -91,14 +91,14 @@ class LeaderGuard:
 
 
 class _Running:
-    """One stream; its task is interrupted only where it waits for the handler's next answer."""
+    """One guarded stream. Its task is interrupted only while it waits for the handler's next message."""
 
     def __init__(self) -> None:
         self.lost = False
         self._waiting: asyncio.Task[object] | None = None
 
     async def next(self, answers: AsyncIterator[bytes]) -> bytes | None:
-        """None at the end. Raises RpcError when the leader is lost."""
+        """Return the next message, or None at the end of the stream. Raises RpcError if the leader is lost."""
         task = self._waiting = asyncio.current_task()
         try:
             return await anext(answers, None)

@@ -1,6 +1,6 @@
-"""Calls that need no key's permission, but a user, or one with the role `root`, where users are switched on.
+"""Guards the calls that touch no key but need a user, or the `root` role, when authentication is enabled.
 
-Which ones is upstream's choice since CVE-2026-33413 (server/etcdserver/api/v3rpc: maintenance.go, member.go, key.go).
+The lists follow upstream since CVE-2026-33413 (server/etcdserver/api/v3rpc: maintenance.go, member.go, key.go).
 """
 
 from __future__ import annotations
@@ -20,13 +20,13 @@ _ROOT: Final = {
     "/etcdserverpb.KV/": ("Compact",),
 }
 _USER: Final = {"/etcdserverpb.Maintenance/": ("Status", "Alarm"), "/etcdserverpb.Cluster/": ("MemberList",)}
-"""To change an alarm takes `root` as well (argosy.etcd.state.machine)."""
+"""The calls that any user may make. Changing an alarm also requires `root` (argosy.etcd.state.machine)."""
 
 Require = Callable[[Call], Awaitable[None]]
 
 
 def restrict(methods: Methods, access: Access) -> Methods:
-    """The same methods, some of them guarded."""
+    """Return the methods with the restricted ones wrapped in their permission check."""
     unary, stream = dict(methods.unary), dict(methods.stream)
 
     async def root(call: Call) -> None:

@@ -1,4 +1,4 @@
-"""What all etcd services share: the store they stand on, and the translation of its errors to the wire."""
+"""What all etcd services share: the `Store` protocol, request parsing, and the translation of errors to gRPC."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from argosy.wire.rpc import Code, RpcError
 from argosy.wire.served_calls import ServedCalls
 
 VERSION = "3.5.21"
-"""The etcd API level that clients may expect, e.g. dependable progress requests."""
+"""The etcd version reported to clients, which use it to detect features such as reliable progress requests."""
 
 M = TypeVar("M", bound=Message)
 R = TypeVar("R")
@@ -42,7 +42,7 @@ class MemberInfo:
 
 
 class Traffic(Protocol):
-    """What passed between this member and another since it started."""
+    """Counters of the traffic to and from one peer since this member started."""
 
     @property
     def sent_bytes(self) -> int: ...
@@ -50,21 +50,21 @@ class Traffic(Protocol):
     def received_bytes(self) -> int: ...
     @property
     def failures(self) -> int:
-        """Messages that no link could take."""
+        """The number of messages that could not be sent."""
 
 
 class PeerMetrics(Protocol):
-    """The other members, by their ids."""
+    """Metrics about the other members, by member ID."""
 
     @property
     def round_trips(self) -> Histogram:
-        """Seconds."""
+        """Round-trip times in seconds."""
 
     def traffic(self) -> Mapping[str, Traffic]: ...
 
 
 class Store(Protocol):
-    """The state machine, and how to change and read it safely: argosy.etcd.member, or argosy.etcd.local."""
+    """The state machine, with safe ways to read and change it. See argosy.etcd.member and argosy.etcd.local."""
 
     @property
     def machine(self) -> Machine: ...
@@ -82,63 +82,69 @@ class Store(Protocol):
     def limits(self) -> Limits: ...
 
     async def propose(self, kind: Kind, request: bytes) -> bytes:
-        """Replicate, apply and answer a command. Raises StoreError (UNAVAILABLE: it may still be applied)."""
+        """Replicate and apply a command, and return its encoded response.
+
+        Raises StoreError on failure. If the code is UNAVAILABLE, the command may still be applied.
+        """
 
     def propose_for(self, kind: Kind, request: bytes, waiter: Waiter[bytes]) -> None:
-        """As `propose`, for somebody who is told. Raises StoreError when it is not even tried."""
+        """Propose a command and pass its result to `waiter`. Raises StoreError if it is rejected at once."""
 
     async def require_extensions(self) -> None:
-        """Raises StoreError unless every member knows the kinds of commands that older releases pass over."""
+        """Raise StoreError unless every member supports the command kinds that older releases skip."""
 
     async def read_barrier(self) -> None:
-        """Return once this member's state is at least as new as the call. Raises StoreError UNAVAILABLE."""
+        """Wait until this member has applied all earlier commits. Raises StoreError (UNAVAILABLE) if it cannot."""
 
     def confirm(self, then: Callable[[bool], None]) -> None:
-        """As `read_barrier`, without a task: `then` hears whether it is so. If not, `read_barrier` may wait."""
+        """Check without a task whether this member has applied all earlier commits, and pass the result to `then`.
+
+        If it is False, the caller can fall back to `read_barrier`.
+        """
 
     async def keep_alive(self, lease_id: int) -> int:
-        """Give a lease its full time again: its seconds, 0 when it does not exist. Raises StoreError."""
+        """Renew a lease and return its TTL in seconds, or 0 if it does not exist. Raises StoreError on failure."""
 
     async def lease_left_s(self, lease_id: int) -> float:
-        """Seconds left of an existing lease. Raises StoreError."""
+        """Return the remaining TTL of an existing lease in seconds. Raises StoreError on failure."""
 
     def members(self) -> list[MemberInfo]: ...
     def is_learner(self) -> bool:
-        """Whether this member only gets the log as yet."""
+        """Return whether this member is a learner, which receives the log but does not vote."""
 
     async def change_members(self, change: MemberChange) -> None:
-        """Return once it is applied here. Raises StoreError."""
+        """Make a membership change and wait until it is applied here. Raises StoreError on failure."""
 
     def leader_id(self) -> int:
-        """0 when unknown."""
+        """Return the leader's member ID, or 0 if no leader is known."""
 
     def raft_index(self) -> tuple[int, int]:
-        """Commit index and applied index."""
+        """Return the commit index and the applied index."""
 
     @property
     def leader_changes(self) -> int:
-        """How often this member saw a new leader."""
+        """The number of leader changes that this member has seen."""
 
     @property
     def sync_times(self) -> SyncTimes | None:
-        """None without a log."""
+        """The WAL's sync latencies, or None if there is no WAL."""
 
     @property
     def calls(self) -> ServedCalls:
-        """What clients asked."""
+        """Counters of the client calls that were served."""
 
     @property
     def peer_metrics(self) -> PeerMetrics | None:
-        """None where there can be none."""
+        """The peer metrics, or None if this implementation cannot have peers."""
 
     def disk_bytes(self) -> int:
-        """What the data directory takes; 0 without one."""
+        """Return the size of the data directory, or 0 if there is none."""
 
     async def move_leader(self, target_id: int) -> None:
-        """Raises StoreError."""
+        """Transfer leadership to the member with this ID. Raises StoreError on failure."""
 
     def problems(self) -> list[str]:
-        """What Status reports as errors."""
+        """Return the errors to report in the Status response."""
 
 
 def parse(message: type[M], data: bytes) -> M:
@@ -147,7 +153,7 @@ def parse(message: type[M], data: bytes) -> M:
 
 
 def read(reader: Callable[[bytes], R], data: bytes, what: str) -> R:
-    """As `parse`, for a reader that raises DecodeError; what else it raises passes."""
+    """Decode a request with `reader`, turning DecodeError into RpcError. Other exceptions propagate."""
     try:
         return reader(data)
     except DecodeError:
@@ -155,7 +161,7 @@ def read(reader: Callable[[bytes], R], data: bytes, what: str) -> R:
 
 
 def require_room(store: Store) -> None:
-    """Raises StoreError while a NOSPACE alarm is raised: what makes the store grow is refused."""
+    """Raise StoreError if a NOSPACE alarm is active. Call this for requests that add data."""
     if store.machine.alarms and has_alarm(store, pb.NOSPACE):
         raise errors.no_space()
 
@@ -165,7 +171,7 @@ def has_alarm(store: Store, wanted: pb.AlarmType) -> bool:
 
 
 def alarm_name(kind: int) -> str:
-    """Also of one that is stored and that we do not know."""
+    """Return the name of an alarm type, or "UNKNOWN" for a stored type that this release does not know."""
     return pb.AlarmType.Name(kind) if kind in pb.AlarmType.values() else "UNKNOWN"
 
 
@@ -174,7 +180,7 @@ def to_rpc(error: StoreError) -> RpcError:
 
 
 async def failing(error: RpcError) -> AsyncIterator[bytes]:
-    """The answer of a streaming call that is refused."""
+    """Return a stream that fails with `error` before it yields anything."""
     nothing: tuple[bytes, ...] = ()
     for message in nothing:
         yield message

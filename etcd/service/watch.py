@@ -1,4 +1,4 @@
-"""etcdserverpb.Watch: one task reads a client's requests, the call itself sends what its stream has."""
+"""The etcdserverpb.Watch service. A task reads the client's requests while the call itself sends the responses."""
 
 from __future__ import annotations
 
@@ -30,14 +30,14 @@ class WatchService:
                 yield message
             if reader.done() and not reader.cancelled() and reader.exception() is not None:
                 await reader
-            # Only a member that stops closes streams; a clean end would be final to clients, who are to go elsewhere.
+            # Streams close only when the member stops. An error makes clients reconnect; a clean end would be final.
             raise to_rpc(errors.stopped())
         finally:
             reader.cancel()
             stream.close()
 
     async def _read(self, requests: AsyncIterator[bytes], stream: WatchStream, call: Call) -> None:
-        """A client that only half-closes keeps its watches, as with etcd; a bad request ends the stream."""
+        """Handle the client's requests. A bad one ends the stream; as in etcd, a half-close keeps the watches."""
         try:
             async for data in requests:
                 request = parse(pb.WatchRequest, data)

@@ -1,8 +1,8 @@
-"""Users and roles in a snapshot file: once as etcd keeps them, once as Argosy's store does.
+"""Stores users and roles in a snapshot file, both in upstream etcd's format and in Argosy's.
 
-etcd's digests of passwords are others than Argosy's, so neither can check what the other has. An etcd that is
-restored knows users and roles, keeps its keys as closed as they were, and lets nobody in by a password. Argosy's
-store finds everything again, unless an etcd has changed it meanwhile.
+The two hash passwords differently, so neither can verify the other's digests. An upstream etcd restored from the file
+knows the users and roles and keeps the keys protected, but accepts no password. Argosy restores everything, unless an
+upstream etcd has changed the users in the meantime.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ AUTH: Final = b"auth"
 AUTH_USERS: Final = b"authUsers"
 AUTH_ROLES: Final = b"authRoles"
 OWN: Final = b"argosy"
-"""The bucket that only Argosy's store knows."""
+"""The bucket that only Argosy reads and writes."""
 ENABLED: Final = b"authEnabled"
 REVISION: Final = b"authRevision"
 _USERS: Final = b"users"
@@ -27,7 +27,7 @@ Pairs = list[tuple[bytes, bytes]]
 
 
 def tables(saved: bytes) -> dict[bytes, Pairs]:
-    """Buckets for what `argosy.etcd.state.users.Users.save` gave."""
+    """Build the auth buckets from the output of `argosy.etcd.state.users.Users.save`."""
     if not saved:
         return {AUTH: [], AUTH_USERS: [], AUTH_ROLES: []}
     found = users_pb2.Users.FromString(saved)
@@ -40,7 +40,10 @@ def tables(saved: bytes) -> dict[bytes, Pairs]:
 
 
 def read(bucket: Callable[[bytes], Iterable[tuple[bytes, bytes]]]) -> bytes:
-    """For `Users.load`. Raises NotBolt where keys would be open that were not."""
+    """Return the input for `Users.load`, or b"" if the file has no users that Argosy can restore.
+
+    Raises NotBolt if upstream etcd enabled authentication, because dropping the users would expose protected keys.
+    """
     auth, own = dict(bucket(AUTH)), dict(bucket(OWN)).get(_USERS, b"")
     if own and users_pb2.Users.FromString(own).revision == int.from_bytes(auth.get(REVISION, b""), "big"):
         return own

@@ -1,7 +1,7 @@
-"""Reads a whole bbolt file, page by page: its buckets' keys and values, in order.
+"""Reads the keys and values of a bbolt file's buckets in order, one page at a time.
 
-The file may come from anywhere, so nothing in it is believed: places and sizes are held against the page they are in,
-pages against the file, and no page is gone to twice.
+The file is untrusted: offsets and sizes are checked against their page, page numbers against the file, and cycles
+among pages are detected.
 """
 
 from __future__ import annotations
@@ -18,14 +18,14 @@ _MOST_LEVELS = 32
 
 
 class NotBolt(ValueError):
-    """It is no bbolt file, or a damaged one; the message says what is wrong."""
+    """The file is not a bbolt file, or is damaged. The message says what is wrong."""
 
 
 class BoltReader:
-    """One file. Buckets in buckets are not read: etcd has none."""
+    """A reader of one bbolt file. Nested buckets are not supported, because etcd has none."""
 
     def __init__(self, file: File, size_bytes: int) -> None:
-        """The file's first `size_bytes` count. Raises NotBolt, OSError."""
+        """Open the database in the file's first `size_bytes`. Raises NotBolt if it is invalid, or OSError."""
         self._file = file
         found = [meta for place in _meta_places() if (meta := _meta(file, place)) is not None]
         if not found:
@@ -36,7 +36,10 @@ class BoltReader:
         self._buckets = {name: value for name, value, flags in self._tree(root) if flags & bolt.IS_BUCKET}
 
     def bucket(self, name: bytes) -> Iterator[tuple[bytes, bytes]]:
-        """Its keys and values, ascending by key; nothing where there is no such bucket. Raises NotBolt, OSError."""
+        """Yield a bucket's keys and values in key order, or nothing if the bucket does not exist.
+
+        Raises NotBolt if it is damaged, or OSError.
+        """
         value = self._buckets.get(name)
         if value is None:
             return
@@ -51,7 +54,7 @@ class BoltReader:
             yield key, content
 
     def last(self, name: bytes) -> bytes | None:
-        """The highest key of a bucket. Raises NotBolt, OSError."""
+        """Return a bucket's highest key, or None if it has none. Raises NotBolt if it is damaged, or OSError."""
         value = self._buckets.get(name, b"")
         number = bolt.BUCKET.unpack_from(value)[0] if len(value) >= bolt.BUCKET.size else 0
         data, kind = self._page(number) if number else (value[bolt.BUCKET.size :], bolt.LEAF)
@@ -63,7 +66,7 @@ class BoltReader:
         raise NotBolt("its pages go round in a circle")
 
     def _tree(self, root: int) -> Iterator[tuple[bytes, bytes, int]]:
-        """Keys, values and flags of its leaves."""
+        """Yield the key, value and flags of every leaf element in the tree under page `root`."""
         left = self._pages
         levels = [iter((root,))]
         while levels:
@@ -120,7 +123,7 @@ class BoltReader:
 
 
 def _meta_places() -> Iterator[int]:
-    """The second one is a page behind the first, and how large a page is stands in them."""
+    """Yield every offset at which a meta page may be. The page size is not known until one has been read."""
     yield 0
     size_bytes = _LEAST_PAGE_BYTES
     while size_bytes <= _MOST_PAGE_BYTES:
@@ -129,7 +132,7 @@ def _meta_places() -> Iterator[int]:
 
 
 def _meta(file: File, place: int) -> tuple[int, int, int, int] | None:
-    """Transaction, size of a page, root page and number of pages; None where no sound meta page is."""
+    """Return a meta page's transaction ID, page size, root page and page count, or None if it is not valid."""
     data = file.pread(_META_BYTES, place)
     if len(data) < _META_BYTES:
         return None

@@ -1,7 +1,7 @@
-"""Writes a whole bbolt file, page after page, without holding it in memory or on a disk.
+"""Generates a bbolt file page by page, without holding it in memory or on disk.
 
-A meta page stands first and tells where the trees end, so everything is laid out twice: once to count pages, once to
-write them. What is kept meanwhile is one key a page.
+The meta pages come first but record where the trees end, so the layout is computed twice: once to count the pages and
+once to write them. Only one key per page is kept in memory.
 """
 
 from __future__ import annotations
@@ -14,23 +14,23 @@ from argosy.etcd.snapshot_file import bolt
 _FREE_LIST_PAGE = bolt.META_PAGES
 _FIRST_PAGE = _FREE_LIST_PAGE + 1
 _ELEMENT_BYTES = bolt.LEAF_ELEMENT.size
-"""A branch's has the same size."""
+"""The size of a leaf element, and also of a branch element."""
 
 
 @dataclass(frozen=True)
 class Bucket:
     name: bytes
     pairs: Callable[[], Iterable[tuple[bytes, bytes]]]
-    """Keys, ascending, and values. It is called twice and must give the same each time."""
+    """Returns the keys and values in key order. It is called twice and must return the same both times."""
 
 
 @dataclass(frozen=True)
 class _Page:
-    """A page, and those that follow it where it has a large element."""
+    """A page, including its overflow pages if it has a large element."""
 
     number: int
     elements: list[tuple[bytes, bytes]]
-    """Of a branch, the values are the numbers of pages."""
+    """The keys and values. In a branch page, the values are page numbers."""
     size_bytes: int
 
     @property
@@ -56,18 +56,18 @@ class _Page:
 
 
 class BoltWriter:
-    """First `measure` to its end, then `pages`. Both are generators, so that the caller chooses when to go on."""
+    """Writes a bbolt file. Exhaust `measure`, then `pages`. Both are generators, so the caller sets the pace."""
 
     def __init__(self, buckets: Sequence[Bucket], transaction: int = 1) -> None:
-        """`buckets` ascend by name."""
+        """`buckets` must be sorted by name."""
         self.size_bytes = 0
-        """Of the file, once it is measured."""
+        """The size of the file, which is known once `measure` has finished."""
         self._buckets = buckets
         self._transaction = transaction
         self._roots: list[tuple[bytes, bytes]] = []
 
     def measure(self) -> Iterator[None]:
-        """One step a page."""
+        """Compute the layout, yielding once per page."""
         end = _FIRST_PAGE
         for bucket in self._buckets:
             root = end
@@ -81,7 +81,7 @@ class BoltWriter:
         self.size_bytes = end * bolt.PAGE_BYTES
 
     def pages(self) -> Iterator[bytes]:
-        """The file, in pieces of one page or more. Raises ValueError where pairs are others than before."""
+        """Yield the file in chunks of one or more pages. Raises ValueError if a bucket changed since `measure`."""
         for number in range(bolt.META_PAGES):
             yield self._meta(number)
         yield bolt.PAGE.pack(_FREE_LIST_PAGE, bolt.FREE_LIST, 0, 0).ljust(bolt.PAGE_BYTES, b"\0")
@@ -105,7 +105,7 @@ class BoltWriter:
 
 
 def _tree(pairs: Iterable[tuple[bytes, bytes]], start: int) -> Iterator[tuple[_Page, int]]:
-    """The pages of a tree, and their kinds, from page `start` on: the leaves first, the root last."""
+    """Yield the pages of a tree with their kinds, numbered from `start`: the leaves first, the root last."""
     kind = bolt.LEAF
     while True:
         above: list[tuple[bytes, bytes]] = []
@@ -120,7 +120,7 @@ def _tree(pairs: Iterable[tuple[bytes, bytes]], start: int) -> Iterator[tuple[_P
 
 
 def _filled(pairs: Iterable[tuple[bytes, bytes]], number: int, kind: int) -> Iterator[_Page]:
-    """Successive pages, as full as they can be; one that is empty for no pairs."""
+    """Pack the pairs into consecutive pages, each as full as possible. No pairs produce one empty page."""
     elements: list[tuple[bytes, bytes]] = []
     size_bytes = bolt.PAGE.size
     for key, value in pairs:

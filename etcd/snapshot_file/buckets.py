@@ -1,4 +1,4 @@
-"""What etcd keeps in which bucket of its file: the store's state as `etcdctl snapshot restore` expects it.
+"""Lays out the state in the bbolt buckets that `etcdctl snapshot restore` expects.
 
 Names and encodings are those of etcd's server/storage/schema and server/storage/mvcc.
 """
@@ -23,20 +23,20 @@ LEASE: Final = b"lease"
 MEMBERS: Final = b"members"
 META: Final = b"meta"
 _EMPTY: Final = (b"cluster", b"members_removed")
-"""Expected to be there."""
+"""Buckets that etcd expects to exist. They are written empty."""
 
 REVISION: Final = struct.Struct(">QcQ")
-"""A key of the bucket `key`: revision, `_`, and the how manieth change of that revision it is."""
+"""A key in the `key` bucket: the revision, `_`, and the change's position within that revision."""
 NUMBER: Final = struct.Struct(">Q")
 SEPARATOR: Final = b"_"
 TOMBSTONE: Final = b"t"
-"""Ends the key of what is a deletion."""
+"""The key suffix that marks a deletion."""
 SCHEDULED_COMPACTION: Final = b"scheduledCompactRev"
 FINISHED_COMPACTION: Final = b"finishedCompactRev"
 
 
 class MemberRecord(NamedTuple):
-    """A member of the store, as the bucket `members` has it."""
+    """An etcd member, as stored in the `members` bucket."""
 
     id: int
     name: str
@@ -45,22 +45,22 @@ class MemberRecord(NamedTuple):
 
 
 class State(NamedTuple):
-    """Everything that is written but for the keys."""
+    """Everything in a snapshot file except the keys."""
 
     compacted: int
     raft_index: int
     raft_term: int
     leases: Sequence[tuple[int, int]]
-    """Id and time to live in seconds."""
+    """Pairs of lease ID and TTL in seconds."""
     alarms: Sequence[tuple[int, int]]
-    """Member and AlarmType."""
+    """Pairs of member ID and AlarmType."""
     members: Sequence[MemberRecord]
     users: bytes = b""
-    """What `argosy.etcd.state.users.Users.save` gives."""
+    """The output of `argosy.etcd.state.users.Users.save`."""
 
 
 def buckets(state: State, versions: Callable[[], Iterable[bytes]]) -> list[Bucket]:
-    """`versions` gives the KeyValue messages of all versions, ascending by revision, each time it is called."""
+    """Build all buckets. Each call of `versions` must return every encoded KeyValue in revision order."""
     tables: dict[bytes, list[tuple[bytes, bytes]]] = {
         **{name: [] for name in _EMPTY},
         **auth_buckets.tables(state.users),
@@ -90,7 +90,7 @@ def _changes(versions: Iterable[bytes]) -> Iterator[tuple[bytes, bytes]]:
 
 
 def _number(value: int) -> bytes:
-    """Lease ids may be negative."""
+    """Encode a 64-bit integer as big-endian. It may be negative, as lease IDs can be."""
     return NUMBER.pack(value & (1 << 64) - 1)
 
 

@@ -1,4 +1,4 @@
-"""What is in a file that `etcdctl snapshot save` wrote, of Argosy's store or of etcd, as Argosy's store holds it."""
+"""Reads a file from `etcdctl snapshot save`, taken from Argosy or upstream etcd, into Argosy's representation."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ from argosy.pb import stored_pb2
 
 _DIGEST_BYTES = hashlib.sha256().digest_size
 _SECTOR_BYTES = 512
-"""A bbolt file is a multiple of that, so what is more is the digest that etcdctl appends."""
+"""A bbolt file's size is a multiple of this, so any remainder is the digest that etcdctl appends."""
 _PIECE_BYTES = 1 << 20
 
 
 class BadSnapshotFile(ValueError):
-    """The file cannot be restored; the message names it and says why."""
+    """The snapshot file cannot be restored. The message names the file and the reason."""
 
 
 @dataclass(frozen=True)
@@ -36,13 +36,12 @@ class _Change:
 
 
 class Contents:
-    """One file. It must not change while it is used."""
+    """The contents of one snapshot file, which must not change while it is in use."""
 
     def __init__(self, file: File, path: str, *, without_digest: bool = False) -> None:
-        """Reads the file once, to check it. `without_digest` takes one that ends without, such as a member's own
-        file `member/snap/db`.
+        """Read and validate the file. Raises BadSnapshotFile if it is invalid, or OSError.
 
-        Raises BadSnapshotFile, OSError.
+        `without_digest` accepts a file with no trailing SHA-256, such as a member's own `member/snap/db`.
         """
         self._path = path
         size_bytes = file.size()
@@ -62,13 +61,15 @@ class Contents:
             raise BadSnapshotFile(f"{path}: {error}") from None
 
     def bump(self, revisions: int) -> None:
-        """The store goes on so much later, and everything up to there counts as compacted: who watched, or knows
-        revisions that are not in the file, is told to list anew."""
+        """Advance the revision by `revisions` and mark everything up to there as compacted.
+
+        Clients that were watching, or that know revisions newer than the file, are then forced to list again.
+        """
         self.revision += revisions
         self.compacted = self.revision
 
     def versions(self) -> Iterator[bytes]:
-        """What `History.load` takes. Raises BadSnapshotFile, OSError."""
+        """Yield the versions for `History.load`. Raises BadSnapshotFile if the file is damaged, or OSError."""
         try:
             yield from self._versions()
         except (NotBolt, DecodeError, struct.error) as error:
@@ -76,7 +77,7 @@ class Contents:
 
     def _versions(self) -> Iterator[bytes]:
         last: dict[bytes, int] = {}
-        """Of each key that is there at the compacted revision, the number of its last change until then."""
+        """For each key that exists at the compacted revision, the number of its last change up to there."""
         for change in self._changes():
             if change.revision > self.compacted:
                 break
@@ -96,7 +97,7 @@ class Contents:
                 raise NotBolt(f"{place!r} is no revision")
             kv = pb.KeyValue.FromString(encoded)
             if not kv.key:
-                continue  # `etcdutl snapshot restore --bump-revision` leaves such a one
+                continue  # `etcdutl snapshot restore --bump-revision` writes an entry without a key
             if mark:
                 encoded = Item.tombstone(kv.key, revision).encoded
             elif kv.mod_revision != revision or not 0 < kv.create_revision <= revision or kv.version <= 0:
@@ -104,12 +105,12 @@ class Contents:
             yield _Change(number, revision, bool(mark), encoded, kv.key)
 
     def _find_revision(self) -> int:
-        """As etcd has it: of the last change, unless compaction left none of the last ones."""
+        """Return the revision of the last change or, if that is higher, the compacted revision, as etcd does."""
         place = self._bolt.last(buckets.KEY)
         return max(1, self.compacted, buckets.REVISION.unpack_from(place)[0] if place else 0)
 
     def _find_compacted(self) -> int:
-        """One that was begun is finished here."""
+        """Return the compacted revision. A compaction that was only scheduled counts as finished."""
         meta = dict(self._bolt.bucket(buckets.META))
         names = (buckets.SCHEDULED_COMPACTION, buckets.FINISHED_COMPACTION)
         return max([buckets.REVISION.unpack_from(meta[name])[0] for name in names if name in meta], default=0)
@@ -119,13 +120,13 @@ class Contents:
         return [(lease.ID, lease.TTL) for lease in found]
 
     def _find_alarms(self) -> list[tuple[int, int]]:
-        """That a member had no space says nothing of where the store is restored."""
+        """Return the alarms except NOSPACE, which says nothing about the machine that restores the file."""
         found = [pb.AlarmMember.FromString(key) for key, _ in self._bolt.bucket(buckets.ALARM)]
         return [(alarm.memberID, int(alarm.alarm)) for alarm in found if alarm.alarm != pb.NOSPACE]
 
 
 def _check_digest(file: File, size_bytes: int) -> None:
-    """Raises NotBolt, OSError."""
+    """Raise NotBolt unless the SHA-256 at the end of the file matches its first `size_bytes`."""
     digest = hashlib.sha256()
     for place in range(0, size_bytes, _PIECE_BYTES):
         digest.update(file.pread(min(_PIECE_BYTES, size_bytes - place), place))

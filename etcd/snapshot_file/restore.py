@@ -1,7 +1,7 @@
-"""A new member's folder that begins with what a snapshot file holds: `etcdctl snapshot restore`, for Argosy's store.
+"""Initialises a new member's data directory from a snapshot file, like `etcdctl snapshot restore`.
 
-All members of a new store begin with the same file. Their logs begin alike, too, and in term 0: to each other they
-are new members (argosy.etcd.consensus.admission).
+All members of the new cluster start from the same file. Their logs start identically and in term 0, so they treat
+each other as new members (argosy.etcd.consensus.admission).
 """
 
 from __future__ import annotations
@@ -19,14 +19,13 @@ from argosy.host import Disk
 log = logs.get("etcd.restore")
 
 MOST_REVISIONS = 1 << 62
-"""Beyond, a store could not go on for long: revisions are signed and have 64 bits."""
+"""The highest revision to start from. Revisions are signed 64-bit integers and need room to grow."""
 
 
 def begin(disk: Disk, config: Config, wal: Wal) -> None:
-    """Write what `config.initial_snapshot` says, if anything, where the log is empty; otherwise the member has begun
-    already. Broken off, it is done again.
+    """Restore `config.initial_snapshot` if it is set and the log is still empty.
 
-    Raises BadSnapshotFile, OSError.
+    An interrupted restore is repeated at the next start. Raises BadSnapshotFile if the file is invalid, or OSError.
     """
     path = config.initial_snapshot
     if not path:
@@ -65,7 +64,10 @@ def begin(disk: Disk, config: Config, wal: Wal) -> None:
 
 
 def begin_folder(disk: Disk, config: Config) -> None:
-    """The same for a member that does not run. Raises BadSnapshotFile, WalCorrupt, OSError."""
+    """Restore the initial snapshot for a member that is not running.
+
+    Raises BadSnapshotFile if the file is invalid, WalCorrupt if an existing log is damaged, or OSError.
+    """
     for folder in ("", "/wal", "/snapshot"):
         disk.makedirs(config.data_dir + folder)
     wal = Wal(disk, f"{config.data_dir}/wal", config.owner_id(), _at_once, segment_bytes=config.segment_bytes)

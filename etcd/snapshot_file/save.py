@@ -1,7 +1,7 @@
-"""What `etcdctl snapshot save` is sent: the store as an etcd's file, then the SHA-256 of that.
+"""Produces the stream for `etcdctl snapshot save`: the state as an etcd bbolt file, followed by its SHA-256.
 
-The file is made piece by piece while it is sent, from a view of one moment. So it takes neither room on the disk nor
-memory beyond what changes meanwhile. The work is done by threads, as sorting a large store's keys takes a second.
+The file is generated from a point-in-time view while it is sent, so it needs no disk space, and memory only for what
+changes in the meantime. The work runs in threads, because sorting the keys of a large database takes a second.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from argosy.etcd.state.machine import Machine
 
 PIECE_BYTES = 256 << 10
 _MEASURED_PAGES = 1000
-"""At a time, so that a member that stops waits for little."""
+"""How many pages are measured per thread call, so that a stopping member does not wait long."""
 
 T = TypeVar("T")
 
@@ -25,7 +25,7 @@ T = TypeVar("T")
 async def pieces(
     machine: Machine, raft_index: int, members: list[buckets.MemberRecord]
 ) -> AsyncIterator[tuple[int, bytes]]:
-    """What is still to come, in bytes, and a piece."""
+    """Yield the snapshot as pairs of the number of bytes remaining and the next chunk."""
     capture = machine.history.capture()
     state = buckets.State(
         compacted=machine.history.compacted,
@@ -50,7 +50,7 @@ async def pieces(
 
 
 def _advance(steps: Iterator[None]) -> bool:
-    """Whether there is more to do."""
+    """Run up to `_MEASURED_PAGES` steps, and return whether more may remain."""
     return all(next(steps, True) is None for _ in range(_MEASURED_PAGES))
 
 

@@ -1,11 +1,11 @@
-"""Every change since the compacted revision, in order: the newest ready to use, older ones packed.
+"""Stores every change since the compacted revision in order: recent ones as objects, older ones compressed.
 
-Most of a busy store's memory would be versions that were replaced long ago, and hardly any is read again. So beyond
-`recent_bytes` the oldest changes are joined to blocks and compressed. Successive versions of an API object compress
-to a tenth; what does not compress still loses the 250 bytes that an `Item` costs beside its content. To read an old
-change its block is unpacked, which takes about 0.1 ms, and the last few stay unpacked for whoever reads on.
+Most of a busy member's memory would otherwise hold old versions that are rarely read again. So beyond `recent_bytes`,
+the oldest changes are joined into blocks and compressed. Successive versions of an API object compress to a tenth,
+and even incompressible data saves the 250 bytes of overhead per `Item`. Reading an old change decompresses its block,
+which takes about 0.1 ms; the last few blocks stay cached for sequential reads.
 
-Changes are numbered for ever, by the order in which they were made.
+Each change has a permanent sequence number.
 """
 
 from __future__ import annotations
@@ -24,13 +24,13 @@ BLOCK_BYTES = 32 << 10
 UNPACKED_BLOCKS = 8
 SAMPLE_BYTES = 4 << 10
 WORTHWHILE = 0.7
-"""What a sample must compress to."""
+"""A block is compressed only if a sample shrinks below this fraction of its size."""
 ITEM_BYTES = 250
-"""What an item takes beside its encoded bytes, about."""
+"""The approximate memory overhead of an `Item` beyond its encoded bytes."""
 
 
 class Block:
-    """Successive changes, compressed where that saves much. Immutable."""
+    """An immutable run of consecutive changes, compressed if that is worthwhile."""
 
     __slots__ = ("_content", "_is_packed", "end", "offsets", "start")
 
@@ -38,21 +38,21 @@ class Block:
         self.start = items[0].number
         self.end = self.start + len(items)
         self.offsets = array("I", accumulate([len(item.encoded) for item in items], initial=0))
-        """Where each change begins in what `unpack` gives, and where the last ends."""
+        """The offset of each change in the output of `unpack`, followed by the end of the last one."""
         content = b"".join([item.encoded for item in items])
-        # To compress what is encrypted, or packed in base64, takes five times as long, and for little. A large value
-        # has a block of its own: left as it is, it is held by the same bytes as its key's newest version.
+        # Compressing encrypted data, or compressed data in base64, takes five times as long and saves little. A large
+        # value has its own block, which if uncompressed shares its bytes with the key's newest version.
         sample = content[len(content) // 2 :][:SAMPLE_BYTES]
         self._is_packed = len(zlib.compress(sample, 1)) < WORTHWHILE * len(sample)
         self._content = zlib.compress(content, 1) if self._is_packed else content
 
     def unpack(self) -> bytes:
-        """The KeyValue messages, one after the other."""
+        """Return the block's KeyValue messages, concatenated."""
         return zlib.decompress(self._content) if self._is_packed else self._content
 
 
 class Changes:
-    """See the module. Those with `start <= number < end` are held."""
+    """The sequence of changes. It holds those with `start <= number < end`."""
 
     def __init__(self, recent_bytes: int = RECENT_BYTES) -> None:
         self.start = 0
@@ -63,9 +63,9 @@ class Changes:
         self._recent_size = 0
         self._revisions = array("Q")
         self._revisions_start = 0
-        """The number of the change that the first of `_revisions` belongs to."""
+        """The number of the change that `_revisions[0]` belongs to."""
         self._unpacked: dict[Block, bytes] = {}
-        """The blocks that were read last, the oldest first."""
+        """The cache of decompressed blocks, least recently used first."""
 
     def __len__(self) -> int:
         return self.end - self.start
@@ -80,7 +80,7 @@ class Changes:
             self._pack()
 
     def __getitem__(self, number: int) -> Item:
-        """Raises IndexError for a change that is not held."""
+        """Return the change with this number. Raises IndexError if it is not held."""
         if not self.start <= number < self.end:
             raise IndexError(number)
         first = self.end - len(self._recent)
@@ -91,29 +91,29 @@ class Changes:
         return Item.decode(self._unpack(block)[start:end], number)
 
     def between(self, start: int, end: int) -> Iterator[Item]:
-        """The changes with `start <= number < end`. There must be no others until the last was taken."""
+        """Yield the changes with `start <= number < end`. Do not modify the sequence while iterating."""
         first = self.end - len(self._recent)
         for number, encoded in enumerate(self._encode_packed(start, min(end, first)), start):
             yield Item.decode(encoded, number)
-        # A slice, for what stands before it is many: going past it would cost more than all else of a write.
+        # Use a slice: iterating past the many earlier items would cost more than the rest of a write.
         yield from self._recent[max(start - first, 0) : max(end - first, 0)]
 
     def encode(self, start: int) -> Iterator[bytes]:
-        """The KeyValue messages of the changes from number `start` on, without the cost of an `Item` each."""
+        """Yield the encoded KeyValue of each change from number `start` on, without building `Item` objects."""
         first = self.end - len(self._recent)
         yield from self._encode_packed(start, first)
         yield from (item.encoded for item in self._recent[max(start - first, 0) :])
 
     def at(self, revision: int) -> int:
-        """The number of the first change held that was made at `revision` or later, else `end`."""
+        """Return the number of the first held change at or after `revision`, or `end` if there is none."""
         return max(self.start, self._revisions_start + bisect_left(self._revisions, revision))
 
     def revision(self, number: int) -> int:
-        """At which revision a change was made."""
+        """Return the revision at which a change was made."""
         return self._revisions[number - self._revisions_start]
 
     def drop(self, until: int) -> None:
-        """Forget the changes before number `until`, block by block."""
+        """Drop the changes before number `until`. Compressed ones are freed in whole blocks."""
         self.start = until
         first = self.end - len(self._recent)
         if until >= first:
@@ -128,7 +128,7 @@ class Changes:
             self._revisions_start = until
 
     def copy(self) -> Changes:
-        """What is held now, for another thread: this object may change meanwhile."""
+        """Return a copy that another thread can read while this object keeps changing."""
         other = copy(self)
         other._blocks, other._recent, other._revisions = self._blocks[:], self._recent[:], self._revisions[:]
         other._unpacked = {}

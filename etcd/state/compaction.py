@@ -1,8 +1,8 @@
-"""Compaction: forgetting old revisions, at once for readers and bit by bit in memory.
+"""Compaction: old revisions become unreadable at once, and their memory is freed incrementally.
 
-A compact command takes effect immediately: reads and watches below its revision are refused. The versions it frees
-are dropped in slices between other work, for a million changes in one go would hold the event loop for a second.
-The slices need not run at the same moments on all members: what they drop, nobody can see any more.
+A compact command takes effect immediately: reads and watches below its revision are rejected. The obsolete versions
+are dropped in slices between other work, because dropping a million at once would block the event loop for a second.
+Members need not run the slices at the same time, since no client can see what they drop.
 """
 
 from __future__ import annotations
@@ -14,13 +14,14 @@ from argosy.etcd import errors
 from argosy.etcd.state.history import History
 
 SLICE_CHANGES = 1000
-"""About 2 ms of work."""
+"""The number of changes dropped per slice: about 2 ms of work."""
 
 
 def check_compaction(history: History, revision: int) -> None:
-    """Raises StoreError for a revision already compacted or still to come.
+    """Raise StoreError if `revision` is already compacted or in the future.
 
-    Revision 0 is taken until something is compacted, as etcd does: clients that remember no revision begin with it.
+    As in etcd, revision 0 is accepted until the first compaction, because clients that know no revision start with
+    it.
     """
     if revision <= history.compacted and (revision or history.compacted):
         raise errors.compacted()
@@ -37,7 +38,7 @@ class Dropper:
         self._waiting: list[Callable[[], None]] = []
 
     def kick(self) -> None:
-        """After commands were applied: there may be something to drop."""
+        """Schedule dropping. Call this after a compaction has been applied."""
         if not self._scheduled:
             self._scheduled = True
             asyncio.get_running_loop().call_soon(self._slice)

@@ -1,10 +1,12 @@
-"""Keys and their versions: the multi-version part of the state machine, pure and without a wire.
+"""The multi-version (MVCC) key-value data of the state machine. It is pure and does no I/O.
 
-`current` holds each live key's newest version. Every version since the compacted revision stands among the `changes`
-(argosy.etcd.state.changes), which watches replay, and `past` tells which of them a key once was. `base` holds what
-keys that have changed since were at the compacted revision. A version (`Item`) is immutable and carries its encoded
-KeyValue, made once. One operation costs a dict lookup plus, for a new or deleted key, O(log n) in `SortedKeys`; a key
-costs about 250 bytes beside its name and value, a version that was replaced about 20.
+`current` holds each live key's newest version. `changes` (argosy.etcd.state.changes) holds every version since the
+compacted revision, for watches to replay, and `past` indexes each key's older versions in it. `base` holds the
+version at the compacted revision of keys that have changed since. A version (`Item`) is immutable and carries its
+KeyValue, encoded once.
+
+An operation costs a dict lookup plus, for a new or deleted key, O(log n) in `SortedKeys`. A key takes about 250 bytes
+beyond its name and value, and a replaced version about 20.
 """
 
 from __future__ import annotations
@@ -20,14 +22,14 @@ from argosy.etcd.state.item import Item
 from argosy.etcd.state.sorted_keys import SortedKeys
 
 DROP_BYTES = 4 << 20
-"""Of large versions fewer are dropped at a time."""
+"""The most bytes dropped per slice, which limits the slice when versions are large."""
 
 
 class History:
     """All versions of all keys from the compacted revision on."""
 
     def __init__(self, recent_bytes: int = RECENT_BYTES) -> None:
-        """`recent_bytes` of the newest changes are not packed."""
+        """The newest `recent_bytes` of changes are kept uncompressed."""
         self.revision = 1
         self.compacted = 0
         self.current: dict[bytes, Item] = {}
@@ -36,18 +38,19 @@ class History:
         """The numbers of a key's superseded versions and tombstones among the changes, ascending."""
         self.base: dict[bytes, Item] = {}
         self.size_bytes = 0
-        """Encoded bytes of all versions held."""
+        """The total encoded size of all versions held."""
         self._live = SortedKeys()
         self._dead = SortedKeys()
         self._settled = 0
-        """What can be seen of changes before this number stands in `current` or `base`."""
+        """Compaction has processed the changes before this number: what is still visible is in `current` or `base`.
+        """
         self._to_settle = 0
-        """The first change after the compacted revision: `drop` gets there bit by bit."""
+        """The number of the first change after the compacted revision. `drop` works towards it in slices."""
 
     # Reading
 
     def get(self, key: bytes, revision: int | None = None) -> Item | None:
-        """The version of a key visible at `revision` (None: the newest). The revision is not checked."""
+        """Return a key's version at `revision` (by default the newest), or None. The revision is not validated."""
         item = self.current.get(key)
         if revision is None or (item is not None and item.mod_revision <= revision):
             return item
@@ -56,17 +59,17 @@ class History:
         return item if item is not None and item.version else None
 
     def count(self, start: bytes, end: bytes | None) -> int:
-        """Live keys in [start, end)."""
+        """Count the live keys in [start, end)."""
         return self._live.count(start, end)
 
     def items(self, start: bytes, end: bytes | None, limit: int = 0) -> list[Item]:
-        """Live keys' versions in [start, end) in key order, at most `limit` when that is above 0."""
+        """Return the live keys' versions in [start, end) in key order, at most `limit` if that is positive."""
         current = self.current
         keys = self._live.between(start, end)
         return [current[key] for key in (islice(keys, limit) if limit > 0 else keys)]
 
     def items_at(self, start: bytes, end: bytes | None, revision: int) -> list[Item]:
-        """What `items` gave when the store was at `revision`, which must not be compacted."""
+        """Return the versions in [start, end) as they were at `revision`, which must not be compacted."""
         until = self.changes.at(revision + 1)
         found: dict[bytes, Item | None] = {}
         replaced: list[tuple[int, bytes]] = []
@@ -78,12 +81,12 @@ class History:
                 if number is not None:
                     replaced.append((number, key))
             found[key] = item
-        for number, key in sorted(replaced):  # in the order of the changes, which unpacks each block once
+        for number, key in sorted(replaced):  # in change order, so that each block is decompressed once
             found[key] = self.changes[number]
         return [item for item in found.values() if item is not None and item.version]
 
     def _last(self, key: bytes, until: int) -> int | None:
-        """The number of a key's last superseded version or tombstone before change number `until`."""
+        """Return the number of a key's last superseded version or tombstone before change `until`, or None."""
         numbers = self.past.get(key)
         at = bisect_left(numbers, until) if numbers else 0
         return numbers[at - 1] if numbers and at else None
@@ -91,7 +94,7 @@ class History:
     # Writing: the caller sets `revision` once its operation is complete
 
     def put(self, item: Item) -> Item | None:
-        """Store a new version; gives the one before."""
+        """Store a new version and return the previous one, if any."""
         key = item.key
         old = self.current.get(key)
         if old is None:
@@ -106,7 +109,7 @@ class History:
         return old
 
     def delete(self, key: bytes, revision: int) -> Item:
-        """Store a tombstone over a live key; gives the version before."""
+        """Replace a live key with a tombstone and return its last version."""
         old = self.current.pop(key)
         self._live.remove(key)
         self._supersede(old)
@@ -126,7 +129,7 @@ class History:
         self.size_bytes += len(tombstone.encoded)
 
     def _leave(self, item: Item) -> None:
-        """From now on an item is found among the changes only."""
+        """Index an item in `past`, because it can now be found only among the changes."""
         numbers = self.past.get(item.key)
         if numbers is None:
             self.past[item.key] = array("Q", (item.number,))
@@ -136,12 +139,12 @@ class History:
     # Compaction: `compact` decides, `drop` does the work in slices (argosy.etcd.state.compaction says why)
 
     def compact(self, revision: int) -> None:
-        """Forget what is not visible at `revision` or later. The revision is not checked."""
+        """Compact up to `revision`, which is not validated. The memory is freed later by `drop`."""
         self.compacted = revision
         self._to_settle = self.changes.at(revision + 1)
 
     def drop(self, budget: int) -> bool:
-        """Physically drop versions of up to `budget` changes; False when nothing is left to drop."""
+        """Free the obsolete versions among the next `budget` changes, and return whether more remain."""
         until = min(self._settled + budget, self._to_settle)
         size_bytes = 0
         for number, item in enumerate(self.changes.between(self._settled, until), self._settled + 1):
@@ -151,12 +154,12 @@ class History:
                 until = number
                 break
         self._settled = max(self._settled, until)
-        # Changes of the compacted revision itself are settled, and stay for watches that begin there.
+        # Changes at the compacted revision itself are processed but kept, for watches that start there.
         self.changes.drop(min(self._settled, self.changes.at(self.compacted)))
         return self._settled < self._to_settle
 
     def _settle(self, change: Item) -> None:
-        """Of a key's versions up to the compacted revision the last can still be seen, unless it is a tombstone."""
+        """Process one compacted change. Only a key's last such version stays visible, unless it is a tombstone."""
         key, number, size_bytes = change.key, change.number, len(change.encoded)
         newest = self.current.get(key)
         numbers = self.past.get(key)
@@ -186,13 +189,14 @@ class History:
     # Snapshots
 
     def capture(self) -> Capture:
-        """A fixed view for a snapshot writer in another thread, cheap to take."""
+        """Return a cheap point-in-time view for a snapshot writer in another thread."""
         return Capture(self)
 
     def load(self, revision: int, compacted: int, versions: Iterable[bytes]) -> None:
-        """Into a new history, what `Capture.versions` gave.
+        """Fill an empty history from the output of `Capture.versions`.
 
-        Raises ValueError when that cannot be, and google.protobuf.message.DecodeError.
+        Raises ValueError if the versions are inconsistent, and google.protobuf.message.DecodeError if one is
+        malformed.
         """
         last = 0
         for encoded in versions:
@@ -212,11 +216,11 @@ class History:
         self.compact(compacted)
 
     def become(self, other: History) -> None:
-        """Take over another's content, which is to be used no more: those who hold this object see it."""
+        """Take over the content of `other` in place, so that existing references see it. Do not use `other` again."""
         self.__dict__.update(other.__dict__)
 
     def _begin_with(self, item: Item) -> None:
-        """A version from before the compacted revision: it is no change."""
+        """Load a version from before the compacted revision, without recording it as a change."""
         if item.version == 0 or item.key in self.current:
             raise ValueError("versions before the compacted revision are not one a key")
         self.current[item.key] = item
@@ -225,7 +229,7 @@ class History:
 
 
 class Capture:
-    """The versions of one moment."""
+    """A point-in-time view of all versions."""
 
     def __init__(self, history: History) -> None:
         self._compacted = history.compacted
@@ -235,9 +239,10 @@ class Capture:
         self._settled = history._settled
 
     def versions(self) -> Iterator[bytes]:
-        """What `History.load` takes: for each key the version visible at the compacted revision, then changes.
+        """Yield the input of `History.load`: each key's version at the compacted revision, then the later changes.
 
-        The same each time. KeyValue messages, in order of their revisions."""
+        These are encoded KeyValue messages in revision order. Every call yields the same sequence.
+        """
         changes, compacted, visible = self._changes, self._compacted, self._base
         for item in changes.between(self._settled, changes.at(compacted + 1)):
             if item.version:

@@ -1,4 +1,4 @@
-"""One version of a key, with its KeyValue message encoded once: ranges and watches join those bytes."""
+"""One version of a key. Its KeyValue is encoded once, and range and watch responses concatenate those bytes."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ NOWHERE = -1
 
 
 class Item:
-    """Immutable once the store has it. A tombstone has version 0."""
+    """One version of a key, immutable once it is stored. A tombstone has version 0."""
 
     __slots__ = ("create_revision", "encoded", "key", "lease", "mod_revision", "number", "version")
 
@@ -30,9 +30,9 @@ class Item:
         self.version = version
         self.lease = lease
         self.encoded = encoded
-        """The KeyValue message."""
+        """The encoded KeyValue message."""
         self.number = number
-        """Its place among the changes, given when it gets there."""
+        """The item's sequence number among the changes, assigned when it is appended."""
 
     @property
     def value(self) -> bytes:
@@ -40,7 +40,7 @@ class Item:
 
     @staticmethod
     def make(key: bytes, value: bytes, create_revision: int, mod_revision: int, version: int, lease: int) -> Item:
-        """Every write makes one on every member: by a message object it would take twice as long."""
+        """Build an item. The KeyValue is encoded by hand, which is twice as fast, because every write does this."""
         varint = protobuf.varint
         encoded = b"\x0a%b%b\x10%b\x18%b\x20%b%b%b" % (
             varint(len(key)),
@@ -61,6 +61,6 @@ class Item:
 
     @staticmethod
     def decode(encoded: bytes, number: int = NOWHERE) -> Item:
-        """Raises google.protobuf.message.DecodeError."""
+        """Build an item from an encoded KeyValue. Raises google.protobuf.message.DecodeError if it is malformed."""
         kv = pb.KeyValue.FromString(encoded)
         return Item(kv.key, kv.create_revision, kv.mod_revision, kv.version, kv.lease, encoded, number)

@@ -1,8 +1,7 @@
-"""Leases: which exist and what hangs on them (replicated), and when they run out (the leader's own knowledge).
+"""Leases and their attached keys, which are replicated, and their deadlines, which only the leader tracks.
 
-As in etcd, the time is not replicated: whoever becomes leader gives every lease its full time to live again, and
-proposes the revocation of those that ran out. So keeping a lease alive costs no log entry, and applying a command
-needs no clock.
+As in etcd, time is not replicated: a new leader resets every lease to its full TTL, and proposes the revocation of
+leases that expire. So a keep-alive needs no log entry, and applying a command needs no clock.
 """
 
 from __future__ import annotations
@@ -14,7 +13,7 @@ from argosy.etcd import errors
 
 MAX_TTL_S = 9_000_000_000
 MIN_TTL_S = 2
-"""Below this a lease would not outlive an election; shorter requests are raised to it."""
+"""Shorter TTLs are raised to this, because such a lease would not survive an election."""
 
 
 class Lease:
@@ -27,7 +26,7 @@ class Lease:
 
 
 class Leases:
-    """The replicated part; every member holds the same."""
+    """The replicated lease state, which is the same on every member."""
 
     def __init__(self) -> None:
         self._leases: dict[int, Lease] = {}
@@ -39,14 +38,14 @@ class Leases:
         return self._leases.values()
 
     def require(self, lease_id: int) -> Lease:
-        """Raises StoreError when there is no such lease."""
+        """Return a lease. Raises StoreError if it does not exist."""
         lease = self._leases.get(lease_id)
         if lease is None:
             raise errors.lease_not_found()
         return lease
 
     def grant(self, lease_id: int, ttl_s: int) -> Lease:
-        """Raises StoreError: exists already, no id, or too long."""
+        """Create a lease. Raises StoreError if the ID is 0 or taken, or the TTL is too long."""
         if lease_id == 0:
             raise errors.lease_not_found()
         if ttl_s > MAX_TTL_S:
@@ -57,13 +56,13 @@ class Leases:
         return lease
 
     def remove(self, lease_id: int) -> Lease:
-        """Raises StoreError when there is no such lease."""
+        """Remove a lease and return it. Raises StoreError if it does not exist."""
         lease = self.require(lease_id)
         del self._leases[lease_id]
         return lease
 
     def move(self, key: bytes, old_id: int, new_id: int) -> None:
-        """A key's attachment changes; 0 is none."""
+        """Move a key from one lease to another. An ID of 0 means no lease."""
         if old_id == new_id:
             return
         old = self._leases.get(old_id)
@@ -73,7 +72,7 @@ class Leases:
             self._leases[new_id].keys[key] = None
 
     def restore(self, leases: Iterable[tuple[int, int]], attached: Iterable[tuple[bytes, int]]) -> None:
-        """From a snapshot: (id, ttl) pairs and (key, lease id) pairs."""
+        """Replace all leases with a snapshot's (ID, TTL) pairs, and attach its (key, lease ID) pairs."""
         self._leases = {lease_id: Lease(lease_id, ttl_s) for lease_id, ttl_s in leases}
         for key, lease_id in attached:
             lease = self._leases.get(lease_id)
@@ -82,7 +81,7 @@ class Leases:
 
 
 class LeaseClock:
-    """When each lease runs out, on the leader's monotonic clock."""
+    """The deadline of each lease, on the leader's monotonic clock."""
 
     def __init__(self, leases: Leases) -> None:
         self._leases = leases
@@ -90,26 +89,26 @@ class LeaseClock:
         self._queue: list[tuple[float, int]] = []
 
     def promote(self, now: float) -> None:
-        """This member begins to lead: everything gets its full time again."""
+        """Reset every lease to its full TTL, because this member has become the leader."""
         self._deadlines.clear()
         self._queue.clear()
         for lease in self._leases.all():
             self._set(lease, now)
 
     def touch(self, lease_id: int, now: float) -> None:
-        """A lease was granted or kept alive; unknown ones are left alone."""
+        """Restart a lease's TTL after a grant or a keep-alive. Unknown leases are ignored."""
         lease = self._leases.get(lease_id)
         if lease is not None:
             self._set(lease, now)
 
     def left_s(self, lease_id: int, now: float) -> float:
-        """Seconds left, negative when overdue; the full time for a lease not seen yet."""
+        """Return the seconds left, negative if overdue. A lease without a deadline yet has its full TTL."""
         lease = self._leases.get(lease_id)
         full = 0.0 if lease is None else float(lease.ttl_s)
         return self._deadlines.get(lease_id, now + full) - now
 
     def take_expired(self, now: float) -> list[int]:
-        """Leases to revoke now, each given once per grant, touch or retry."""
+        """Return the IDs of the leases to revoke now. Each is returned once per grant, touch or retry."""
         result = []
         while self._queue and self._queue[0][0] <= now:
             deadline, lease_id = heappop(self._queue)
@@ -120,13 +119,13 @@ class LeaseClock:
         return result
 
     def retry(self, lease_id: int, at: float) -> None:
-        """A revocation did not go through; `take_expired` gives the lease again from `at` on."""
+        """Make `take_expired` return the lease again from time `at` on, in case its revocation fails."""
         if self._leases.get(lease_id) is not None:
             self._deadlines[lease_id] = at
             heappush(self._queue, (at, lease_id))
 
     def next_s(self, now: float) -> float | None:
-        """Seconds to the next deadline; None without leases."""
+        """Return the seconds until the next deadline, or None if there is none."""
         return max(0.0, self._queue[0][0] - now) if self._queue else None
 
     def _set(self, lease: Lease, now: float) -> None:

@@ -1,9 +1,9 @@
-"""The replicated state machine: apply(command) gives an answer, and nothing else changes the store.
+"""The replicated state machine. Applying committed commands is the only way to change etcd's data.
 
-Pure and deterministic: no clock, no randomness, no I/O; every member that applies the same commands holds the same
-keys, leases, users and alarms. A member (argosy.etcd.member) and the single-process store (argosy.etcd.local) are its
-callers; reads are answered from it directly. Requests come as their protobuf bytes and answers leave as theirs, with
-this member's header spliced in front (its ids are not part of the replicated state).
+It is pure and deterministic, with no clock, randomness or I/O, so all members that apply the same commands hold the
+same keys, leases, users and alarms. Its callers are argosy.etcd.member and argosy.etcd.local, and reads are served
+from it directly. Requests and responses are protobuf bytes. Each response starts with this member's header, whose IDs
+are not part of the replicated state.
 """
 
 from __future__ import annotations
@@ -34,9 +34,9 @@ from argosy.pb import users_pb2
 
 
 class Kind(enum.IntEnum):
-    """What a command's bytes are. The numbers are in logs and snapshots on disk: never reuse one.
+    """The type of a command. The numbers are stored in logs and snapshots, so never reuse one.
 
-    Releases whose stored format is below 3 pass over those from 20 on: see `Machine.is_extended`.
+    Releases with a storage format below 3 skip kinds from 20 on: see `Machine.is_extended`.
     """
 
     PUT = 1
@@ -48,9 +48,9 @@ class Kind(enum.IntEnum):
     ALARM = 7
     MEMBER = 8
     ANY_TXN = 20
-    """A TxnRequest that older releases refuse: more operations, or what they take for duplicate keys."""
+    """A TxnRequest that older releases reject, for having too many operations or what they see as duplicate keys."""
     AS_USER = 21
-    """Another command, in the name of a user."""
+    """Another command, wrapped with the name of the user who sent it."""
     LOGIN = 22
     AUTH_ENABLE = 23
     AUTH_DISABLE = 24
@@ -66,18 +66,18 @@ class Kind(enum.IntEnum):
 
 
 LAST_WRITE = int(Kind.TXN)
-"""Of this kind and those before it a member has nothing to do but to answer."""
+"""Kinds up to this one are plain writes, after which a member only has to respond."""
 EXTENDED = int(Kind.ANY_TXN)
-"""The first kind that older releases pass over."""
+"""The first kind that older releases skip."""
 _WITHOUT_USER = (Kind.AS_USER, Kind.LOGIN, Kind.LEASE_REVOKE, Kind.ALARM, Kind.MEMBER)
-"""What says its user itself, or is asked for by a member."""
+"""The kinds that need no AS_USER wrapper, because they name their own user or members propose them."""
 
 
 A_contra = TypeVar("A_contra", contravariant=True)
 
 
 class Waiter(Protocol[A_contra]):
-    """Who is told how something ended: a future, or what does the same at less cost."""
+    """The receiver of an operation's result: a future, or a cheaper object with the same methods."""
 
     def done(self) -> bool: ...
     def set_result(self, answer: A_contra, /) -> None: ...
@@ -89,21 +89,21 @@ Handler = Callable[[bytes], bytes]
 
 
 class Machine:
-    """Keys, leases, users, alarms and the table of members, as one member has them."""
+    """One member's copy of the keys, leases, users, alarms and member table."""
 
     def __init__(self, cluster_id: int = 1, member_id: int = 1, recent_bytes: int = RECENT_BYTES) -> None:
-        """`recent_bytes` of the newest changes are kept ready, older ones packed."""
+        """The newest `recent_bytes` of changes are kept uncompressed."""
         self.history = History(recent_bytes)
         self.leases = Leases()
         self.users = Users()
         self.is_extended = False
-        """Whether a command was applied that older releases pass over: they must not open this store any more."""
+        """Whether a command that older releases skip was applied. If so, they must not open this data again."""
         self.alarms: dict[tuple[int, int], None] = {}
         """(member id, AlarmType) pairs, in the order they were raised."""
         self.client_urls: dict[int, tuple[str, ...]] = {}
-        """Where each member serves clients, as it told the others."""
+        """The client URLs that each member has published, by member ID."""
         self.members: Table | None = None
-        """None until they are changed for the first time: they are those of the flags."""
+        """The member table. It is None until the first membership change; until then the flags define the members."""
         self.raft_term = 0
         self.identify(cluster_id, member_id)
         self._apply: dict[int, Handler] = {
@@ -132,24 +132,24 @@ class Machine:
         }
 
     def identify(self, cluster_id: int, member_id: int) -> None:
-        """Whose state this is: what every answer begins with."""
+        """Set the cluster and member IDs that go into every response header."""
         self.cluster_id = cluster_id
         self.member_id = member_id
         self._identity = b"\x08" + protobuf.varint(cluster_id) + b"\x10" + protobuf.varint(member_id) + b"\x18"
 
     def header(self, revision: int | None = None) -> bytes:
-        """The `header` field, encoded, that every response begins with."""
+        """Return the encoded `header` field with which every response starts."""
         content = self._identity + protobuf.varint(self.history.revision if revision is None else revision)
         if self.raft_term:
             content += b"\x20" + protobuf.varint(self.raft_term)
-        return b"\x0a%c%b" % (len(content), content)  # four numbers are shorter than 128 bytes
+        return b"\x0a%c%b" % (len(content), content)  # four varints take under 128 bytes, so the length is one byte
 
     def apply(self, kind: int, request: bytes) -> bytes:
-        """Apply one command. Raises StoreError, and then nothing has changed."""
+        """Apply one command and return its encoded response. If it raises StoreError, no data has changed."""
         if kind >= EXTENDED:
             self.is_extended = True
         if self.users.enabled and kind not in _WITHOUT_USER:
-            raise errors.user_empty()  # users were switched on while it was on its way
+            raise errors.user_empty()  # authentication was enabled after the command was proposed
         try:
             return self._handler(kind)(request)
         except DecodeError:
@@ -162,7 +162,7 @@ class Machine:
         return handler
 
     def _changing(self, message: type[M], change: Callable[[M], None]) -> Handler:
-        """For what is asked of users and roles."""
+        """Build the handler of a command that changes users or roles."""
 
         def handler(data: bytes) -> bytes:
             change(message.FromString(data))
@@ -171,17 +171,17 @@ class Machine:
         return handler
 
     def range(self, request: pb.RangeRequest) -> bytes:
-        """Answer a read. Raises StoreError."""
+        """Return the encoded RangeResponse. Raises StoreError for a compacted or future revision."""
         revision = self.history.revision
         return self.header(revision) + ranges.body(self.history, request, revision)
 
     def read_txn(self, plan: TxnPlan) -> bytes:
-        """Answer a transaction that cannot write. Raises StoreError."""
+        """Run a read-only transaction and return its response. Raises StoreError for an unavailable revision."""
         answer = Writer(self.history, self.leases).txn(plan)
         return self.header() + answer
 
     def check(self, name: str, kind: int, request: bytes) -> None:
-        """Whether a user may have a command applied now. Raises StoreError and DecodeError."""
+        """Raise StoreError unless the user may run this command now. Raises DecodeError if it is malformed."""
         users, leases = self.users, self.leases
         if kind == Kind.PUT:
             require_put(users, leases, name, pb.PutRequest.FromString(request))
@@ -197,7 +197,7 @@ class Machine:
             users.require_root(name)
 
     def hash(self, revision: int) -> int:
-        """CRC of all versions visible at or after the compacted revision, up to `revision`. Raises StoreError."""
+        """Return the CRC of all uncompacted versions up to `revision`. Raises StoreError if it is unavailable."""
         ranges.check_revision(self.history, revision, self.history.revision)
         until = revision if revision > 0 else self.history.revision
         checksum = zlib.crc32(b"%d" % self.history.compacted)
@@ -213,7 +213,7 @@ class Machine:
         old = history.current.get(key)
         has_options = request.lease or request.prev_kv or request.ignore_value or request.ignore_lease
         if key and not has_options and (old is None or not old.lease):
-            # Nothing to check, and no lease to look after: in half the time of a `Writer`.
+            # Fast path: with nothing to validate and no lease involved, this takes half the time of a `Writer`.
             history.revision = revision = history.revision + 1
             created, version = (old.create_revision, old.version + 1) if old is not None else (revision, 1)
             history.put(Item.make(key, request.value, created, revision, version, 0))
@@ -298,7 +298,7 @@ class Machine:
         return self.header()
 
     def change_members(self, change: MemberChange) -> None:
-        """Raises StoreError, and then nothing has changed."""
+        """Apply a membership change. If it raises StoreError, nothing has changed."""
         table = self.members if self.members is not None else Table(change.founders)
         self.members = table.changed(change)
         self.is_extended = True
@@ -308,17 +308,17 @@ class Machine:
 
 
 def alarm_body(alarms: list[tuple[int, int]]) -> bytes:
-    """An AlarmResponse without its header."""
+    """Encode an AlarmResponse without its header."""
     return pb.AlarmResponse(alarms=[alarm_member(*alarm) for alarm in alarms]).SerializeToString()
 
 
 def alarm_member(member: int, kind: int) -> pb.AlarmMember:
-    """Also of a kind that has no name here."""
+    """Build an AlarmMember, even for an alarm type that this release does not know."""
     return pb.AlarmMember(memberID=member, alarm=cast("pb.AlarmType", kind))
 
 
 def unwrap(kind: int, request: bytes) -> tuple[int, bytes]:
-    """The command itself of one in the name of a user."""
+    """Return the kind and payload inside an AS_USER command. Other commands are returned unchanged."""
     if kind != Kind.AS_USER:
         return kind, request
     asked = users_pb2.AsUser.FromString(request)

@@ -1,9 +1,9 @@
-"""The table of a cluster's members, and how one change makes the next table. Pure.
+"""The replicated table of cluster members, and the pure logic that applies a membership change to it.
 
-A store that was never changed has no table in its replicated state: its members are those of its flags, and the first
-change brings them along as `founders`, so that every member begins with the same. What a change may ask for is
-checked here as etcd does (upstream server/etcdserver/api/membership/cluster.go); whether the cluster is well enough
-for it only the leader knows (argosy.etcd.consensus.reconfiguration).
+A cluster whose membership has never changed has no table in its replicated state: the flags define its members. The
+first change carries them as `founders`, so that all members start from the same table. Changes are validated here as
+in etcd (server/etcdserver/api/membership/cluster.go). Only the leader can check whether the cluster is healthy enough
+for one (argosy.etcd.consensus.reconfiguration).
 """
 
 from __future__ import annotations
@@ -19,32 +19,32 @@ ADD: Final = 1
 REMOVE: Final = 2
 UPDATE: Final = 3
 PROMOTE: Final = 4
-"""Kinds of changes. They are in logs on disk: never reuse one."""
+"""The kinds of membership change. The numbers are stored in the log, so never reuse one."""
 MAX_LEARNERS: Final = 1
-"""At a time: etcd's default."""
+"""The most learners at a time, which is etcd's default."""
 
 
 class Contact(msgspec.Struct, array_like=True, frozen=True):
-    """How a member is reached."""
+    """The details needed to connect to a member."""
 
     address: str
-    """`host:port` of its peer port."""
+    """The member's peer address, as `host:port`."""
     certificate: str
-    """The name that its certificate must carry; empty while nobody knows it."""
+    """The name that the member's certificate must have, or "" while it is unknown."""
 
 
 class Row(msgspec.Struct, array_like=True, frozen=True):
-    """One member."""
+    """One member in the table."""
 
     id: int
     key: str
-    """What the others call it: a founder's name, else its id in hexadecimal. Never used again."""
+    """The member's name in the peer protocol: a founder's name, or else its ID in hexadecimal. Never reused."""
     name: str
-    """Empty until an added member has started and told it."""
+    """The human-readable name. It is empty until an added member has started and published it."""
     peer_urls: tuple[str, ...]
     is_learner: bool = False
     certificate: str = ""
-    """The name that its certificate must carry; empty: that of whoever comes first."""
+    """The name that the member's certificate must have. If empty, the first member to join under it sets it."""
 
     @property
     def contact(self) -> Contact:
@@ -52,7 +52,7 @@ class Row(msgspec.Struct, array_like=True, frozen=True):
 
 
 class MemberChange(msgspec.Struct, array_like=True, frozen=True):
-    """What is asked for; in the log as msgpack."""
+    """A requested membership change, which is stored in the log as msgpack."""
 
     kind: int
     id: int
@@ -60,20 +60,20 @@ class MemberChange(msgspec.Struct, array_like=True, frozen=True):
     is_learner: bool = False
     certificate: str = ""
     founders: tuple[Row, ...] = ()
-    """Who was there before there was a table."""
+    """The initial members. Only the first change, which creates the table, needs them."""
 
 
 class Table(msgspec.Struct, array_like=True, frozen=True):
-    """All members, in the order they came, and the keys of those that are gone."""
+    """All members in the order in which they joined, and the members that were removed."""
 
     rows: tuple[Row, ...]
     removed: tuple[tuple[int, str], ...] = ()
-    """Id and key."""
+    """The ID and the key of each removed member."""
     version: int = 0
-    """How many changes made it."""
+    """The number of changes applied so far."""
 
     def get(self, member_id: int) -> Row:
-        """Raises StoreError."""
+        """Return the member with this ID. Raises StoreError if there is none."""
         for row in self.rows:
             if row.id == member_id:
                 return row
@@ -84,7 +84,7 @@ class Table(msgspec.Struct, array_like=True, frozen=True):
         return tuple(row for row in self.rows if not row.is_learner)
 
     def changed(self, change: MemberChange) -> Table:
-        """The next table. Raises StoreError when the change does not fit this one."""
+        """Return the table after a change. Raises StoreError if the change is invalid for this table."""
         rows, removed = self.rows, self.removed
         if change.kind == ADD:
             rows = (*rows, self._new(change))
@@ -105,7 +105,7 @@ class Table(msgspec.Struct, array_like=True, frozen=True):
         return Table(rows, removed, self.version + 1)
 
     def named(self, member_id: int, name: str) -> Table:
-        """The same, after a member told its name."""
+        """Return the table with a member's published name filled in."""
         for row in self.rows:
             if row.id == member_id and row.name != name:
                 return Table(
@@ -139,7 +139,7 @@ def _replaced(rows: tuple[Row, ...], old: Row, new: Row) -> tuple[Row, ...]:
 
 
 def check_urls(urls: tuple[str, ...]) -> tuple[str, ...]:
-    """Of a request, as etcd takes them: scheme, host and port, nothing else. Raises StoreError."""
+    """Return peer URLs sorted. Raises StoreError unless there are some and each is just scheme, host and port."""
     for url in urls:
         scheme, separator, address = url.partition("://")
         host, colon, port = address.rpartition(":")
@@ -159,5 +159,5 @@ def encode(change: MemberChange) -> bytes:
 
 
 def decode(data: bytes) -> MemberChange:
-    """Raises msgspec.DecodeError."""
+    """Decode a membership change. Raises msgspec.DecodeError if it is malformed."""
     return _decoder.decode(data)

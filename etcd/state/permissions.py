@@ -1,4 +1,4 @@
-"""What a request needs its user to be allowed to, as etcd decides it (upstream server/etcdserver/apply/auth.go)."""
+"""Checks the permissions that each request needs, as etcd does (upstream server/etcdserver/apply/auth.go)."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from argosy.pb import etcd_pb2 as pb
 
 
 def require_put(users: Users, leases: Leases, name: str, request: pb.PutRequest) -> None:
-    """Raises StoreError. Who puts a key under a lease must be able to revoke it, with all that hangs on it."""
+    """Raise StoreError unless the user may make this put. Attaching a lease needs write access to all its keys."""
     users.require_write(name, request.key)
     if request.lease:
         require_lease(users, leases, name, request.lease)
@@ -20,14 +20,14 @@ def require_put(users: Users, leases: Leases, name: str, request: pb.PutRequest)
 
 
 def require_delete(users: Users, name: str, request: pb.DeleteRangeRequest) -> None:
-    """Raises StoreError."""
+    """Raise StoreError unless the user may write the range, and also read it if `prev_kv` is set."""
     users.require_write(name, request.key, request.range_end)
     if request.prev_kv:
         users.require_read(name, request.key, request.range_end)
 
 
 def require_txn(users: Users, leases: Leases, name: str, plan: TxnPlan) -> None:
-    """For both branches, whichever will be taken. Raises StoreError."""
+    """Raise StoreError unless the user may run the comparisons and both branches of a transaction."""
     users.require_known(name)
     for condition in plan.conditions:
         users.require_read(name, condition.key, condition.range_end)
@@ -43,13 +43,13 @@ def require_txn(users: Users, leases: Leases, name: str, plan: TxnPlan) -> None:
 
 
 def require_lease(users: Users, leases: Leases, name: str, lease_id: int) -> None:
-    """To revoke it or keep it alive, one must be able to write all of its keys. Raises StoreError."""
+    """Raise StoreError unless the user may write all of a lease's keys, as needed to revoke or renew it."""
     lease = leases.get(lease_id)
     _require_keys([lease] if lease is not None else [], users, name, users.require_write)
 
 
 def require_shown(users: Users, name: str, leases: Iterable[Lease]) -> None:
-    """Raises StoreError."""
+    """Raise StoreError unless the user may read all keys attached to these leases."""
     _require_keys(leases, users, name, users.require_read)
 
 

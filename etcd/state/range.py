@@ -1,4 +1,4 @@
-"""Ranges: which keys a request names, and the encoded answer to a RangeRequest."""
+"""Evaluates a RangeRequest: selects the keys and encodes the response."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ _COUNT = b"\x20"
 
 
 def interval(key: bytes, range_end: bytes) -> tuple[bytes, bytes | None]:
-    """[start, end) of a request: no end is one key, a zero byte is everything from `key` on (end None)."""
+    """Convert a request's key range to [start, end).
+
+    An empty `range_end` means a single key. A zero byte means all keys from `key` on, and the end is then None.
+    """
     if not range_end:
         return key, key + b"\0"
     if range_end == b"\0":
@@ -26,7 +29,7 @@ def interval(key: bytes, range_end: bytes) -> tuple[bytes, bytes | None]:
 
 
 def check(request: pb.RangeRequest) -> None:
-    """What can be refused without looking at the store. Raises StoreError."""
+    """Raise StoreError if the request has no key or an invalid sort option."""
     if not request.key:
         raise errors.empty_key()
     if request.sort_order not in (0, 1, 2) or request.sort_target not in (0, 1, 2, 3, 4):
@@ -34,7 +37,7 @@ def check(request: pb.RangeRequest) -> None:
 
 
 def check_revision(history: History, revision: int, current: int) -> None:
-    """Raises StoreError for a revision that is compacted or above `current`."""
+    """Raise StoreError if `revision` is compacted or greater than `current`."""
     if revision > current:
         raise errors.future_revision()
     if 0 < revision < history.compacted:
@@ -42,7 +45,7 @@ def check_revision(history: History, revision: int, current: int) -> None:
 
 
 def body(history: History, request: pb.RangeRequest, current: int) -> bytes:
-    """The RangeResponse without its header. `current` is the revision that a request without one reads.
+    """Encode the RangeResponse without its header. A request without a revision reads at `current`.
 
     Raises StoreError for a compacted or future revision.
     """
@@ -70,7 +73,7 @@ def body(history: History, request: pb.RangeRequest, current: int) -> bytes:
 
 
 def _plain(request: pb.RangeRequest) -> bool:
-    """No sorting beyond key order and no filter: a limit can be applied while collecting."""
+    """Return whether the request has no filter and uses key order, so that its limit can be applied early."""
     return not (
         request.sort_target
         or request.sort_order == pb.RangeRequest.DESCEND

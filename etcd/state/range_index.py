@@ -1,8 +1,8 @@
-"""Which watched ranges contain a key: an index whose lookup does not grow with the number of watchers.
+"""Finds the watched ranges that contain a key, without scanning all watchers.
 
-Watchers of one range share one entry. Single keys sit in a dict; ranges cut the key space into segments, each with
-the ranges that cover it, so that a lookup is one bisection. Adding or removing a range touches only the segments
-it covers.
+Watchers of the same range share one entry. Single keys are kept in a dict. Ranges divide the key space into segments,
+each with the ranges that cover it, so a lookup is one binary search. Adding or removing a range touches only the
+segments that it covers.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ G = TypeVar("G")
 
 
 class RangeIndex(Generic[G]):
-    """Values by range [start, end); each value is added once per range."""
+    """Maps key ranges [start, end) to values. Add each value only once per range."""
 
     def __init__(self) -> None:
         self._exact: dict[bytes, G] = {}
@@ -22,7 +22,7 @@ class RangeIndex(Generic[G]):
         self._cover: list[dict[G, None]] = [{}]
 
     def add(self, start: bytes, end: bytes | None, value: G) -> None:
-        """`end` None is everything from `start` on. One value per distinct single key."""
+        """Add a value for a range, which is unbounded if `end` is None. A single key holds only one value."""
         if end == start + b"\0":
             self._exact[start] = value
             return
@@ -44,7 +44,7 @@ class RangeIndex(Generic[G]):
         self._join(first)
 
     def find(self, key: bytes) -> list[G]:
-        """The values of all ranges that contain `key`."""
+        """Return the values of all ranges that contain `key`."""
         found = list(self._cover[bisect_right(self._bounds, key) - 1])
         exact = self._exact.get(key)
         if exact is not None:
@@ -52,7 +52,7 @@ class RangeIndex(Generic[G]):
         return found
 
     def __len__(self) -> int:
-        """Segments and single keys held; for tests of what bounds it."""
+        """Return the number of segments and single keys, which tests use to check that the index stays bounded."""
         return len(self._bounds) + len(self._exact)
 
     def _split(self, bound: bytes) -> int:
@@ -63,7 +63,7 @@ class RangeIndex(Generic[G]):
         return at
 
     def _join(self, at: int) -> None:
-        """Drop a bound that no longer separates anything."""
+        """Merge the segments on both sides of a bound if the same ranges cover them."""
         if 0 < at < len(self._bounds) and self._cover[at].keys() == self._cover[at - 1].keys():
             del self._bounds[at]
             del self._cover[at]

@@ -1,4 +1,4 @@
-"""A set of keys as ranges that neither touch nor overlap: whether it has all of another range costs a bisection."""
+"""A set of keys stored as disjoint, merged ranges, so that testing for a whole range is one binary search."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Iterable
 
 
 class RangeSet:
-    """See the module. A range is [start, end), or everything from `start` on when `end` is None."""
+    """A set of key ranges. Each is [start, end), or everything from `start` on if `end` is None."""
 
     def __init__(self, ranges: Iterable[tuple[bytes, bytes | None]] = ()) -> None:
         self._starts: list[bytes] = []
@@ -30,7 +30,7 @@ class RangeSet:
         starts[first:last], ends[first:last] = [start], [end]
 
     def contain(self, start: bytes, end: bytes | None) -> bool:
-        """Whether every key of the range is in the set."""
+        """Return whether every key of the range is in the set."""
         at = bisect_right(self._starts, start) - 1
         if at < 0:
             return False

@@ -27,7 +27,7 @@ class SortedKeys:
         return self._size
 
     def add(self, key: bytes) -> None:
-        """Insert a key that is not there."""
+        """Insert a key, which must not be in the set."""
         self._size += 1
         if not self._chunks:
             self._chunks.append([key])
@@ -45,7 +45,7 @@ class SortedKeys:
             self._last.insert(at + 1, self._chunks[at + 1][-1])
 
     def remove(self, key: bytes) -> None:
-        """Remove a key that is there."""
+        """Remove a key, which must be in the set."""
         at = bisect_left(self._last, key)
         chunk = self._chunks[at]
         del chunk[bisect_left(chunk, key)]
@@ -57,7 +57,7 @@ class SortedKeys:
             del self._last[at]
 
     def between(self, start: bytes, end: bytes | None) -> Iterator[bytes]:
-        """Keys in [start, end), or from `start` on when `end` is None. The set must not change meanwhile."""
+        """Yield the keys in [start, end), or from `start` on if `end` is None. Do not modify the set meanwhile."""
         at = bisect_left(self._last, start)
         if at == len(self._chunks):
             return
@@ -72,7 +72,7 @@ class SortedKeys:
             at += 1
 
     def count(self, start: bytes, end: bytes | None) -> int:
-        """How many keys `between` would give."""
+        """Count the keys that `between` would yield."""
         if end is not None and end <= start:
             return 0
         low, high = self._position(start), (len(self._chunks), 0) if end is None else self._position(end)

@@ -1,7 +1,7 @@
-"""Which tokens members have given to users, and when each was last used here: every member's own knowledge.
+"""Tracks the auth tokens issued to users, and when each was last used on this member.
 
-As in etcd, a login stands in the log, so that each member knows the token, and each forgets it when it was not used
-there for five minutes. Clients then log in again. A token is kept as its digest only.
+As in etcd, logins go through the log, so every member knows every token. Each member expires a token after five
+minutes without use there, and the client then logs in again. Only a token's digest is stored.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from argosy.pb import users_pb2
 
 IDLE_S: Final = 300.0
 MAX_TOKENS: Final = 100_000
-"""Beyond that the one goes that was not used for longest."""
+"""Beyond this many tokens, the least recently used one is evicted."""
 
 
 def digest(token: str) -> bytes:
@@ -21,14 +21,14 @@ def digest(token: str) -> bytes:
 
 
 class Tokens:
-    """See the module. Times are those of a monotonic clock."""
+    """One member's known tokens. All times come from a monotonic clock."""
 
     def __init__(self) -> None:
         self._known: dict[bytes, tuple[str, int, float]] = {}
-        """User, revision of the login and time of the last use, the oldest use first."""
+        """The user, login revision and time of last use by token digest, least recently used first."""
 
     def add(self, login: users_pb2.Login, now: float) -> None:
-        """A login was applied."""
+        """Record the token of an applied login, and evict expired and excess tokens."""
         while self._known:
             oldest = next(iter(self._known))
             if len(self._known) < MAX_TOKENS and self._known[oldest][2] > now - IDLE_S:
@@ -40,7 +40,7 @@ class Tokens:
         return digest(token) in self._known
 
     def use(self, token: str, now: float) -> tuple[str, int] | None:
-        """Whose token it is, and the revision of the login; None for one that is unknown or was idle too long."""
+        """Mark a token as used and return its user and login revision, or None if it is unknown or expired."""
         key = digest(token)
         found = self._known.pop(key, None)
         if found is None or found[2] <= now - IDLE_S:

@@ -1,8 +1,7 @@
-"""Writes: put, delete and transactions, applied at one revision.
+"""Applies puts, deletes and transactions, each at a single revision.
 
-What needs no store was checked before (`argosy.etcd.state.write_requests`). A transaction's comparisons, nested ones
-too, are evaluated before anything is written, and everything that could refuse it is checked before its first write:
-it applies wholly or not at all.
+Checks that do not depend on the data have already run (`argosy.etcd.state.write_requests`). A transaction is atomic:
+its comparisons, including nested ones, and all checks that could reject it are evaluated before its first write.
 """
 
 from __future__ import annotations
@@ -30,7 +29,7 @@ _OP_TXN = b"\x22"
 
 
 def compares(history: History, conditions: Iterable[pb.Compare]) -> bool:
-    """Whether all comparisons hold now."""
+    """Return whether all comparisons hold at the current revision."""
     for condition in conditions:  # noqa: SIM110  # a generator for the usual one costs as much as comparing
         if not _compare(history, condition):
             return False
@@ -44,7 +43,7 @@ _VERSION, _CREATE, _MOD, _VALUE, _LEASE = (
 _EQUAL, _GREATER, _LESS, _NOT_EQUAL = (
     int(pb.Compare.CompareResult.Value(name)) for name in ("EQUAL", "GREATER", "LESS", "NOT_EQUAL")
 )
-"""To ask a message class for them costs more than the comparison."""
+"""Cached, because looking them up on the message class costs more than the comparison itself."""
 
 
 def _compare(history: History, condition: pb.Compare) -> bool:
@@ -91,7 +90,7 @@ def _holds(condition: pb.Compare, item: Item) -> bool:
 
 
 class Writer:
-    """One write operation: all its changes get the next revision."""
+    """One write operation. All of its changes get the next revision."""
 
     def __init__(self, history: History, leases: Leases) -> None:
         self._history = history
@@ -101,24 +100,24 @@ class Writer:
 
     @property
     def revision(self) -> int:
-        """What a read inside the operation sees, and at the end the store's revision."""
+        """The revision that a read inside the operation sees, which is the current one after `commit`."""
         return self._next if self._changed else self._history.revision
 
     def commit(self) -> int:
-        """The operation is complete. Gives the revision for the answer's header."""
+        """Finish the operation and return the revision for the response header."""
         if self._changed:
             self._history.revision = self._next
         return self._history.revision
 
     def check_put(self, request: pb.PutRequest) -> None:
-        """What depends on the store. Raises StoreError."""
+        """Raise StoreError if the put names a missing lease, or keeps the value or lease of a missing key."""
         if request.lease:
             self._leases.require(request.lease)
         if (request.ignore_value or request.ignore_lease) and self._history.get(request.key) is None:
             raise errors.key_not_found()
 
     def put(self, request: pb.PutRequest) -> bytes:
-        """After `check_put`. The PutResponse without its header."""
+        """Apply a put that has passed `check_put`, and return the PutResponse without its header."""
         key, value, lease = request.key, request.value, request.lease
         old = self._history.current.get(key)
         if old is None:
@@ -136,7 +135,7 @@ class Writer:
         return protobuf.message(_PREV_KV, old.encoded) if request.prev_kv and old is not None else b""
 
     def delete(self, request: pb.DeleteRangeRequest) -> bytes:
-        """The DeleteRangeResponse without its header."""
+        """Delete a key range and return the DeleteRangeResponse without its header."""
         if request.range_end:
             start, end = ranges.interval(request.key, request.range_end)
             keys = [item.key for item in self._history.items(start, end)]
@@ -158,7 +157,7 @@ class Writer:
         return old
 
     def txn(self, plan: TxnPlan) -> bytes:
-        """Compare, check and apply. The TxnResponse without its header. Raises StoreError before any write."""
+        """Run a transaction and return the TxnResponse without its header. Any StoreError precedes all writes."""
         path: list[bool] = []
         self._decide(plan, path)
         self._check(plan, iter(path))

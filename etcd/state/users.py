@@ -1,8 +1,8 @@
-"""Users, roles and the keys they may read and write: the state behind etcd's Auth service, pure.
+"""The users, roles and key permissions behind etcd's Auth service. This state is replicated and pure.
 
-`revision` counts the changes, as etcd's does: a login says at which one its password was checked. Passwords are
-digests before they get here (argosy.etcd.service.passwords), and tokens are no part of it (argosy.etcd.state.tokens).
-What a user may do is joined to ranges when somebody first asks, so that a request costs a bisection.
+`revision` counts the changes, like etcd's auth revision, and a login records the revision at which its password was
+checked. Passwords are hashed before they get here (argosy.etcd.service.passwords), and tokens are kept elsewhere
+(argosy.etcd.state.tokens). A user's permissions are merged into ranges on first use, so a check is one binary search.
 """
 
 from __future__ import annotations
@@ -18,9 +18,9 @@ from argosy.pb import etcd_pb2 as pb
 from argosy.pb import users_pb2
 
 ROOT: Final = "root"
-"""The user that must be there, and the role that may do everything."""
+"""The name of the user that must exist to enable authentication, and of the role that may do everything."""
 MAX_NAMES: Final = 10_000
-"""Users, and roles: the head of a snapshot has them all."""
+"""The most users, and the most roles. All of them must fit into a snapshot's header."""
 
 Permissions = dict[tuple[bytes, bytes], int]
 """`Permission.Type` by key and range end."""
@@ -29,26 +29,26 @@ Permissions = dict[tuple[bytes, bytes], int]
 @dataclass
 class User:
     digest: str
-    """Of the password; empty without one."""
+    """The password's digest, or "" if there is no password."""
     no_password: bool
     since: int
-    """The revision at which the password was set: tokens of before are void."""
+    """The revision at which the password was set. Tokens from earlier revisions are invalid."""
     roles: set[str] = field(default_factory=set)
 
 
 class Users:
-    """See the module. Changes raise StoreError, and then nothing has changed."""
+    """The users and roles. A method that changes them raises StoreError on failure, and then changes nothing."""
 
     def __init__(self) -> None:
         self.enabled = False
-        """Whether requests need a user."""
+        """Whether authentication is enabled."""
         self.revision = 1
         self._since = 0
-        """The revision at which they were last switched on."""
+        """The revision at which authentication was last enabled."""
         self._users: dict[str, User] = {}
         self._roles: dict[str, Permissions] = {}
         self._held: dict[str, tuple[RangeSet, RangeSet]] = {}
-        """What a user may read and write, once somebody asked."""
+        """The cache of each user's readable and writable key ranges."""
 
     # Reading
 
@@ -59,51 +59,51 @@ class Users:
         return sorted(self._roles)
 
     def roles_of(self, name: str) -> list[str]:
-        """Raises StoreError."""
+        """Return a user's roles. Raises StoreError if the user does not exist."""
         return sorted(self._user(name).roles)
 
     def permissions_of(self, role: str) -> list[pb.Permission]:
-        """Raises StoreError."""
+        """Return a role's permissions. Raises StoreError if the role does not exist."""
         found = self._role(role)
         if role == ROOT:
             return [pb.Permission(permType=pb.Permission.READWRITE, range_end=b"\0")]
         return _messages(found)
 
     def digest(self, name: str) -> str:
-        """Of a user's password; empty without one, or without the user."""
+        """Return a user's password digest, or "" if the user has no password or does not exist."""
         user = self._users.get(name)
         return user.digest if user is not None else ""
 
     def is_valid(self, name: str, revision: int) -> bool:
-        """Whether a login still counts whose password was checked at a revision."""
+        """Return whether a login whose password was checked at `revision` is still valid."""
         user = self._users.get(name)
         return user is not None and revision >= user.since and revision >= self._since
 
-    # Who may what
+    # Authorisation
 
     def is_root(self, name: str) -> bool:
         user = self._users.get(name)
         return user is not None and ROOT in user.roles
 
     def require_known(self, name: str) -> None:
-        """Raises StoreError for nobody, and for a user who was deleted."""
+        """Raise StoreError if the name is empty or the user does not exist."""
         if not name:
             raise errors.user_empty()
         if name not in self._users:
             raise errors.permission_denied()
 
     def require_root(self, name: str) -> None:
-        """Raises StoreError."""
+        """Raise StoreError unless the user exists and has the `root` role."""
         self.require_known(name)
         if not self.is_root(name):
             raise errors.permission_denied()
 
     def require_read(self, name: str, key: bytes, range_end: bytes = b"") -> None:
-        """Raises StoreError."""
+        """Raise StoreError unless the user may read the whole key range."""
         self._require(name, 0, key, range_end)
 
     def require_write(self, name: str, key: bytes, range_end: bytes = b"") -> None:
-        """Raises StoreError."""
+        """Raise StoreError unless the user may write the whole key range."""
         self._require(name, 1, key, range_end)
 
     def _require(self, name: str, which: int, key: bytes, range_end: bytes) -> None:
@@ -124,7 +124,7 @@ class Users:
 
         return ranges(pb.Permission.WRITE), ranges(pb.Permission.READ)
 
-    # Changes: each takes the request of etcd's API that asks for it
+    # Changes: each method takes the corresponding request of etcd's Auth API
 
     def enable(self, request: pb.AuthEnableRequest) -> None:
         if self.enabled:
@@ -217,7 +217,7 @@ class Users:
         self._changed()
 
     def check_login(self, login: users_pb2.Login) -> None:
-        """Whether what was checked at a revision still counts. Raises StoreError."""
+        """Raise StoreError if authentication is disabled or the login's password check is out of date."""
         if not self.enabled:
             raise errors.auth_not_enabled()
         if not self.is_valid(login.name, login.revision):
@@ -226,7 +226,7 @@ class Users:
     # Snapshots
 
     def save(self) -> bytes:
-        """For `load`; empty when there never was anything."""
+        """Serialise the state for `load`. The result is empty if nothing has ever changed."""
         if self.revision == 1:
             return b""
         users = [
@@ -246,7 +246,7 @@ class Users:
         return saved.SerializeToString()
 
     def load(self, saved: bytes) -> None:
-        """Take over what `save` gave. Raises google.protobuf.message.DecodeError."""
+        """Restore the output of `save`. Raises google.protobuf.message.DecodeError if it is malformed."""
         found = users_pb2.Users.FromString(saved)
         self.enabled = found.enabled
         self.revision = max(found.revision, 1)

@@ -1,10 +1,10 @@
-"""Watches: every change, in revision order, to everyone who watches its key.
+"""Delivers every change, in revision order, to all watchers of its key.
 
-After each batch of commands the owner calls `WatchHub.advance`, which finds the watched ranges of each changed key
-(argosy.etcd.state.range_index), encodes a range's events once, and queues those bytes on every stream that watches
-it. A watcher whose stream has too much queued, or that starts at an older revision, is "behind": it is taken out of
-the fan-out and reads the history in chunks, at the pace of its stream, until it is back at the head. A revision is
-never torn over two responses, except as marked fragments where the client asked for them.
+After each batch of commands the owner calls `WatchHub.advance`. It finds the watched ranges of each changed key
+(argosy.etcd.state.range_index), encodes each range's events once, and queues those bytes on every stream that watches
+the range. A watcher whose stream has too much queued, or that starts at an older revision, is "behind" (etcd's
+"unsynced"): it leaves the fan-out and reads the history in chunks, at its stream's pace, until it has caught up. A
+revision is never split across responses, except into marked fragments if the client asked for them.
 """
 
 from __future__ import annotations
@@ -69,10 +69,10 @@ class Watcher:
         self.next_revision = 0
         """The first revision that this watcher has not seen."""
         self.group: Group | None = None
-        """Set while it takes part in the fan-out. Otherwise it is behind, and its stream has it among `_behind`."""
+        """The watcher's group while it is in the fan-out. Otherwise it is behind and in its stream's `_behind`."""
 
     def messages(self, header: bytes, events: list[bytes]) -> list[bytes]:
-        """Responses for the events of whole revisions: one, or fragments."""
+        """Build the response for the events of whole revisions, split into fragments if requested and needed."""
         start = header + self._id_field
         if not self.fragment or sum(map(len, events)) <= CHUNK_BYTES:
             return [b"".join((start, *events))]
@@ -88,13 +88,13 @@ class Watcher:
 
 
 class Group:
-    """The watchers of one range that are at the head."""
+    """The watchers of one key range that are up to date."""
 
     def __init__(self, hub: WatchHub, key: tuple[bytes, bytes | None]) -> None:
         self.key = key
         self.watchers: dict[Watcher, None] = {}
         self.pending: list[Item] = []
-        """Changes that are to be fanned out: empty but while `WatchHub.advance` runs."""
+        """The changes to fan out. It is empty except while `WatchHub.advance` runs."""
         self._hub = hub
 
     def flush(self) -> None:
@@ -122,16 +122,16 @@ class WatchHub:
         """`header` encodes a response header for a revision."""
         self.history = history
         self.revision = history.revision
-        """Everything up to here has been fanned out."""
+        """The revision up to which all changes have been fanned out."""
         self.streams: dict[WatchStream, None] = {}
         self._encode_header = header
         self._groups: dict[tuple[bytes, bytes | None], Group] = {}
         self._index: RangeIndex[Group] = RangeIndex()
         self._position = history.changes.end
-        """The first change that is not fanned out, by number."""
+        """The number of the first change that has not been fanned out."""
 
     def stream(self) -> WatchStream:
-        """A new client stream; the caller must `close` it."""
+        """Create a client stream. The caller must `close` it."""
         stream = WatchStream(self)
         self.streams[stream] = None
         return stream
@@ -140,7 +140,7 @@ class WatchHub:
         return self._encode_header(self.revision)
 
     def advance(self) -> None:
-        """Fan out what was applied since the last call. Must follow every apply before anything else runs."""
+        """Fan out the changes applied since the last call. Call this after applying, before anything else runs."""
         history = self.history
         if history.revision == self.revision:
             return
@@ -158,7 +158,7 @@ class WatchHub:
             group.flush()
 
     def reset(self) -> None:
-        """The history was replaced by a snapshot: all watchers catch up from where they were."""
+        """Make all watchers catch up from their positions, after a snapshot has replaced the history."""
         head = self.revision + 1
         self.revision = self.history.revision
         self._position = self.history.changes.end
@@ -167,7 +167,7 @@ class WatchHub:
                 watcher.stream.fall_behind(watcher, max(watcher.next_revision, head))
 
     def progress_tick(self) -> None:
-        """Tell watchers that asked for it how far they are, if they had nothing to read since the last tick."""
+        """Send a progress notification to watchers that asked for them and had no events since the last tick."""
         for stream in list(self.streams):
             stream.progress_tick()
 
@@ -191,7 +191,7 @@ class WatchHub:
             self._index.remove(*group.key, group)
 
     def encode(self, items: Iterable[Item], variant: tuple[bool, bool, bool]) -> list[list[bytes]]:
-        """Encoded events in chunks that end with a revision and have about CHUNK_BYTES at most."""
+        """Encode events in chunks of about CHUNK_BYTES at most, never splitting a revision."""
         prev_kv, no_put, no_delete = variant
         chunks: list[list[bytes]] = []
         size = CHUNK_BYTES
@@ -216,7 +216,7 @@ class WatchHub:
         return chunks
 
     def catch_up(self, watcher: Watcher) -> list[bytes]:
-        """The next responses of a watcher that is behind; it may be at the head afterwards."""
+        """Return the next responses for a watcher that is behind. It rejoins the fan-out if it has caught up."""
         changes = self.history.changes
         start = changes.at(watcher.next_revision)
         end = min(start + CHUNK_CHANGES, changes.end)
@@ -245,30 +245,30 @@ class WatchHub:
 
 
 class WatchStream:
-    """One client's stream of watches: requests in by methods, responses out by `next`."""
+    """One client's watch stream. Requests arrive as method calls, and responses are taken with `next`."""
 
     def __init__(self, hub: WatchHub) -> None:
         self._hub = hub
         self._watchers: dict[int, Watcher] = {}
         self._behind: dict[Watcher, None] = {}
-        """They read the history in turns, and only once the client has taken all of `_out`."""
+        """The watchers that are behind. They take turns reading the history, and only while `_out` is empty."""
         self._out: deque[bytes] = deque()
-        """Responses, encoded. Nothing of a watcher that fell behind comes into it before what it missed."""
+        """The encoded responses to send. A watcher that fell behind gets what it missed before any newer event."""
         self._out_bytes = 0
         self._next_id = 0
         self._progress_wanted = False
-        """A client asked how far the stream is: true of all its watchers only when none is behind."""
+        """Whether the client has requested progress. The response must wait until no watcher is behind."""
         self._closed = False
         self._waiter: asyncio.Future[None] | None = None
-        """`next`, when there was nothing for it."""
+        """The future on which `next` waits while there is nothing to send."""
 
     @property
     def watchers(self) -> int:
-        """How many there are."""
+        """The number of watchers on this stream."""
         return len(self._watchers)
 
     def create(self, request: pb.WatchCreateRequest) -> None:
-        """Begin a watch; the answer, also a refusal, is queued."""
+        """Create a watch and queue the response, which may be a rejection."""
         if request.start_revision < 0:
             self.refuse(errors.compacted().message)
             return
@@ -301,19 +301,19 @@ class WatchStream:
             self._wake()
 
     def cancel(self, watch_id: int) -> None:
-        """End a watch; an unknown id is left alone, as etcd does."""
+        """Cancel a watch. As in etcd, an unknown ID is ignored."""
         watcher = self._watchers.get(watch_id)
         if watcher is not None:
             self._forget(watcher)
             self._respond(pb.WatchResponse(watch_id=watch_id, canceled=True))
 
     def request_progress(self) -> None:
-        """Queue the stream's revision, once all its watchers are at the head."""
+        """Request a progress notification, which is sent once all of the stream's watchers have caught up."""
         self._progress_wanted = True
         self._wake()
 
     def progress_tick(self) -> None:
-        is_idle = not self._out  # now: what one watcher is told must not count against the next
+        is_idle = not self._out  # read first, so that one watcher's notification does not suppress the next one's
         for watcher in self._watchers.values():
             if watcher.progress_notify:
                 if watcher.quiet and watcher.group is not None and is_idle and not self._is_ahead(watcher):
@@ -330,7 +330,7 @@ class WatchStream:
         self._wake()
 
     async def next(self) -> bytes | None:
-        """The next response; None once the stream is closed."""
+        """Wait for the next response. Return None once the stream is closed."""
         while not self._closed:
             if self._out:
                 message = self._out.popleft()
@@ -351,7 +351,7 @@ class WatchStream:
         return None
 
     def deliver(self, watcher: Watcher, header: bytes, chunks: list[list[bytes]], first_revision: int) -> None:
-        """Fan-out: events of a watcher at the head, from `first_revision` on."""
+        """Queue a watcher's events from `first_revision` on, or let it fall behind if the queue is full."""
         if self._out_bytes > MAX_QUEUED_BYTES:
             self.fall_behind(watcher, max(first_revision, watcher.next_revision))
             return
@@ -372,7 +372,7 @@ class WatchStream:
         self._hub.join(watcher)
 
     def _is_ahead(self, watcher: Watcher) -> bool:
-        """It begins in this member's future: told of the present, its client would resume before its beginning."""
+        """Return whether a watcher starts in the future. A progress notification would make it resume too early."""
         return watcher.next_revision > self._hub.revision + 1
 
     def _read_history(self) -> None:
@@ -395,7 +395,7 @@ class WatchStream:
         self._hub.leave(watcher)
 
     def refuse(self, reason: str) -> None:
-        """Answer a request to create a watch that is not created."""
+        """Queue the response that rejects a request to create a watch."""
         self._respond(pb.WatchResponse(watch_id=INVALID_ID, created=True, canceled=True, cancel_reason=reason))
 
     def _respond(self, response: pb.WatchResponse) -> None:

@@ -1,7 +1,7 @@
-"""What a write asks for, read and checked once: the part that needs no store.
+"""Parses write requests and runs the checks that do not depend on the stored data.
 
-A transaction is read where a request arrives, again when the log brings it back, and when a store that starts replays
-its log. That costs more than to apply it, so the last plans are kept: as many as may be under way.
+A transaction is parsed when it arrives, again when it is applied, and when a starting member replays its log. Parsing
+costs more than applying, so recent plans are cached: about as many as can be in flight.
 """
 
 from __future__ import annotations
@@ -20,15 +20,15 @@ from argosy.pb import etcd_pb2 as pb
 MAX_TXN_OPS = 128
 KEPT_PLANS = 512
 KEPT_BYTES = 4 << 10
-"""Larger requests are read each time."""
+"""Larger requests are not cached."""
 
 Operation = tuple[Literal["range", "put", "delete", "txn"], Any]
-"""With its RangeRequest, PutRequest, DeleteRangeRequest or `TxnPlan`."""
+"""An operation's kind, with its RangeRequest, PutRequest, DeleteRangeRequest or `TxnPlan`."""
 
 
 @dataclass(frozen=True, slots=True)
 class TxnPlan:
-    """A transaction that passed its checks. Shared by all who read the same bytes: nobody may change it."""
+    """A parsed and validated transaction. Plans are cached and shared, so they must not be modified."""
 
     conditions: Sequence[pb.Compare]
     success: tuple[Operation, ...]
@@ -45,17 +45,17 @@ class TxnPlan:
 
     @property
     def is_serializable(self) -> bool:
-        """Whether a read-only transaction asks for local reads only."""
+        """Whether all reads of a read-only transaction are serializable, so that it needs no read barrier."""
         return all(asked.is_serializable if kind == "txn" else asked.serializable for kind, asked in self.operations)
 
     @property
     def puts(self) -> bool:
-        """Whether a branch may need room."""
+        """Whether any branch contains a put, and so may need space."""
         return any(kind == "put" or (kind == "txn" and asked.puts) for kind, asked in self.operations)
 
 
 def check_put(request: pb.PutRequest) -> None:
-    """Raises StoreError."""
+    """Raise StoreError if a put has no key, or supplies a value or lease that it also says to ignore."""
     if not request.key:
         raise errors.empty_key()
     if request.ignore_value and request.value:
@@ -65,18 +65,18 @@ def check_put(request: pb.PutRequest) -> None:
 
 
 def check_delete(request: pb.DeleteRangeRequest) -> None:
-    """Raises StoreError."""
+    """Raise StoreError if a delete has no key."""
     if not request.key:
         raise errors.empty_key()
 
 
 def read_txn(data: bytes) -> TxnPlan:
-    """Of a TxnRequest's bytes. Raises StoreError and google.protobuf.message.DecodeError."""
+    """Parse an encoded TxnRequest. Raises StoreError if it is invalid, and DecodeError if it is malformed."""
     return _kept(data) if len(data) <= KEPT_BYTES else _read(data)
 
 
 def read_any_txn(data: bytes, most: int = sys.maxsize) -> TxnPlan:
-    """As `read_txn`, for up to `most` operations and what only older releases take for duplicate keys."""
+    """Parse a TxnRequest with up to `most` operations, without the stricter duplicate check of older releases."""
     return _read(data, most, is_strict=False)
 
 
@@ -93,7 +93,7 @@ _kept = lru_cache(KEPT_PLANS)(_read)
 
 
 def _plan(request: pb.TxnRequest, budget: int) -> TxnPlan:
-    # Slices: protobuf's own iteration ends with an exception that it formats.
+    # Slice first: iterating a repeated field ends with an exception whose message protobuf has to format.
     conditions, success, failure = request.compare[:], request.success[:], request.failure[:]
     size = max(len(conditions), len(success), len(failure))
     if size > budget:
@@ -124,9 +124,10 @@ def _operation(op: pb.RequestOp, budget: int) -> Operation:
 
 
 def _check_intervals(ops: Iterable[pb.RequestOp], is_strict: bool) -> tuple[set[bytes], Intervals]:
-    """A key may be put once and not deleted too; branches of one nested transaction exclude each other.
+    """Return the keys put and the ranges deleted. Raises StoreError if a key is put twice, or put and deleted.
 
-    As with etcd a deletion of all from a key on does not count, unless it `is_strict`.
+    The two branches of a nested transaction are mutually exclusive, so they may overlap. As in etcd, an open-ended
+    delete is not counted, unless `is_strict` is set.
     """
     deletes: Intervals = []
     puts: set[bytes] = set()

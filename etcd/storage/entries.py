@@ -1,7 +1,7 @@
-"""The entries of Raft's log, as its files hold them: the newest in memory, older ones by where they are on disk.
+"""The in-memory index of the Raft log: recent entries are held whole, older ones by their location on disk.
 
-A member that lags is sent what it lacks from here, and one that starts replays it. Both read forwards, so older
-entries come in pieces of at most `PIECE_BYTES`; nobody else asks for more than their terms.
+Old entries are read to catch up a lagging follower and to replay the log at startup. Both read forwards, so those
+entries are returned in chunks of about `PIECE_BYTES`. All other callers need only their terms.
 """
 
 from __future__ import annotations
@@ -13,49 +13,49 @@ RECENT_BYTES = 8 << 20
 PIECE_BYTES = 8 << 20
 
 Entry = tuple[bytes, int, int]
-"""Command, index, term: pysyncobj's shape."""
+"""A log entry in pysyncobj's format: command, index, term."""
 MEMBERS = 2
-"""The first byte of an entry that changes the members: pysyncobj's number."""
+"""The first byte of a membership change entry. The number is pysyncobj's."""
 _MEMBERS = bytes([MEMBERS])
 
 
 class Entries:
-    """Successive entries by position, from 0. `Wal` is one that can write and read them."""
+    """Consecutive log entries, addressed by position from 0. The subclass `Wal` adds the disk I/O."""
 
     def __init__(self, recent_bytes: int) -> None:
         self.first_index = 0
-        """Of the entry at position 0; 0 when there is none."""
+        """The index of the entry at position 0, or 0 if the log is empty."""
         self.last_index = 0
         self.last_term = 0
-        """Both are 0 when there is none."""
+        """The last entry's index and term. Both are 0 if the log is empty."""
         self._recent_bytes = recent_bytes
         self._terms = array("Q")
         self._sizes = array("Q")
         self._places = array("Q")
-        """0 for what is not on disk yet."""
+        """Each entry's location on disk, or 0 if it has not been written yet."""
         self._recent: list[Entry] = []
         self._recent_size = 0
         self._first: Entry | None = None
-        """The entry at position 0, once it was asked for: pysyncobj does all the time."""
+        """A cache of the entry at position 0, which pysyncobj reads constantly."""
         self.changes: list[int] = []
-        """The indexes of the entries that change the members."""
+        """The indexes of the membership change entries."""
 
     def _read(self, place: int, size_bytes: int) -> bytes:
-        """The command of an entry that is on disk. Places are above 0."""
+        """Read an entry's command from its location on disk, which is always greater than 0."""
         raise NotImplementedError
 
     @property
     def size_bytes(self) -> int:
-        """Of all commands."""
+        """The total size of all commands."""
         return sum(self._sizes)
 
     def term_at(self, index: int) -> int | None:
-        """None for an entry that is not here."""
+        """Return the term of the entry at a log index, or None if the log does not hold it."""
         at = index - self.first_index
         return self._terms[at] if 0 <= at < len(self._terms) else None
 
     def recent_from(self, index: int) -> list[Entry] | None:
-        """All entries from there on, which may be none; None unless they are in memory."""
+        """Return the entries from `index` on, possibly none. Return None if they are not all in memory."""
         at = len(self._recent) - (self.last_index + 1 - index)
         return self._recent[at:] if at >= 0 else None
 
@@ -67,7 +67,7 @@ class Entries:
     @overload
     def __getitem__(self, at: slice) -> list[Entry]: ...
     def __getitem__(self, at: int | slice) -> Entry | list[Entry]:
-        """A slice may end early, after `PIECE_BYTES`, but has two entries if there are two."""
+        """Return an entry or a slice. A slice may stop after `PIECE_BYTES`, but not before its second entry."""
         if at == -1 and self._recent:
             return self._recent[-1]
         if at == 0 and self._first is not None:
@@ -101,7 +101,7 @@ class Entries:
             self._leave_to_disk()
 
     def wrote(self, index: int, term: int, place: int) -> None:
-        """An entry is on disk. It may have been cut off since, and replaced by one of another term."""
+        """Record an entry's location on disk, unless it has since been truncated or replaced in another term."""
         if self.term_at(index) == term:
             self._places[index - self.first_index] = place
 
@@ -125,7 +125,7 @@ class Entries:
         self._changed()
 
     def fitting(self, end: int, size_bytes: int) -> int:
-        """The position from which on the entries before position `end` are no larger than that together."""
+        """Return the lowest position from which the entries before `end` total at most `size_bytes`."""
         while end > 0 and self._sizes[end - 1] <= size_bytes:
             end -= 1
             size_bytes -= self._sizes[end]
@@ -149,7 +149,7 @@ class Entries:
         return found
 
     def _leave_to_disk(self) -> None:
-        """Forget the oldest commands that are on disk: a quarter, for each time moves what is left."""
+        """Evict the oldest written commands from memory, a quarter at a time as each eviction shifts the rest."""
         first = len(self._terms) - len(self._recent)
         count = 0
         while (

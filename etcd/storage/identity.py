@@ -1,11 +1,11 @@
-"""Which folder a member's data is in, and in which ones it has met the others: the file `identity`.
+"""The `identity` file, which holds a data directory's own identity and those recorded for its peers.
 
-A member is its name and its folder. The folder gets a random identity before the member first speaks, and keeps the
-identity by which each other member was first met; argosy.etcd.consensus.admission says what that is good for. An
-election waits for a change to be written, so that is one sync (argosy.etcd.storage.slots).
+A member is defined by its name and its data directory. The directory gets a random identity before the member sends
+its first message, and records the identity under which it first met each peer; argosy.etcd.consensus.admission
+explains why. An election waits for such a write, so it takes only one fsync (argosy.etcd.storage.slots).
 
-Once a cluster's members were changed, its flags do not tell any more who a member is. Its `MemberIdentity` stands
-here, too, and a release that does not know of it refuses the file.
+After a membership change, the flags no longer identify a member, so its `MemberIdentity` is stored here too. Releases
+that do not know that field reject the file.
 """
 
 from __future__ import annotations
@@ -20,32 +20,33 @@ from argosy.etcd.storage.wal import Wal
 from argosy.host import Disk, Rng
 
 BEFORE = ""
-"""The identity of whoever was there before members had any: any folder with data of that time is theirs."""
+"""The identity recorded for a peer that predates identities. It matches any directory with data from that time."""
 
 
 class MemberIdentity(msgspec.Struct, forbid_unknown_fields=True, frozen=True, omit_defaults=True):
-    """Who a member is in which cluster."""
+    """The IDs and the name that identify a member and its cluster."""
 
     cluster_id: int
     owner_id: int
-    """Stands in every log segment."""
+    """The ID that is written into every WAL segment."""
     member_id: int
     key: str
-    """What the others call it."""
+    """The member's name in the peer protocol."""
     founders: tuple[Row, ...] = ()
-    """The members of the flags before the first change; none for one that was added."""
+    """The members according to the flags, before the first membership change. Empty for an added member."""
     contacts: dict[str, Contact] = {}
-    """Of one that was added: whom it was told of."""
+    """For an added member, the peers that it learned of when it joined."""
     contacts_version: int = 0
     changed_index: int = 0
     changed_term: int = 0
-    """Of the last change of members that was applied."""
+    """The log index and term of the last applied membership change."""
 
     def known_commit_index(self, wal: Wal) -> int:
-        """What a log has of committed entries for sure.
+        """Return an index up to which the log is certain to be committed.
 
-        Of its changes of members all but the last: a leader makes one only when it has applied those before. The
-        last, too, if it was applied here: whom it removed is gone, and the old majority may never meet again.
+        Every membership change but the last is committed, because a leader proposes one only after applying the
+        earlier ones. So is the last if it was applied here. That matters because the removed member is gone, and the
+        old majority may never form again.
         """
         known = wal.changes[-2] if len(wal.changes) > 1 else 1
         if self.changed_index and wal.term_at(self.changed_index) == self.changed_term:
@@ -54,21 +55,21 @@ class MemberIdentity(msgspec.Struct, forbid_unknown_fields=True, frozen=True, om
 
 
 class FolderIdentity(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
-    """What a slot holds, as JSON."""
+    """The content of one slot of the file, stored as JSON."""
 
     number: int
-    """The slot with the higher one counts."""
+    """A write counter. The slot with the higher number is current."""
     own: str
     inherited: bool
-    """The folder had data before it got an identity: a release without them made it."""
+    """Whether the directory had data before it got an identity, because an older release created it."""
     met: dict[str, str]
-    """The others' identities by name."""
+    """The peers' identities, by member name."""
     member: MemberIdentity | None = msgspec.field(default=None, name="place")
-    """None while the flags say it. On disk it has another name, for good."""
+    """None while the flags identify the member. It is stored as `place`, which must not change."""
 
 
 class IdentityFile:
-    """The identity of one data folder. What is noted is on disk before the call returns."""
+    """The identity file of one data directory. Every change is on disk before the call returns."""
 
     def __init__(
         self,
@@ -79,7 +80,10 @@ class IdentityFile:
         rng: Rng,
         member: MemberIdentity | None = None,
     ) -> None:
-        """Read it, or make it, with `member`; its name lasts once `folder` is synced. Raises WalCorrupt, OSError."""
+        """Load the file, or create it with `member`. A new file is durable once the caller syncs `folder`.
+
+        Raises WalCorrupt if it cannot be decoded, or OSError.
+        """
         path = f"{folder}/identity"
         self._file = disk.open(path, create=True)
         found = slots.read(self._file, path, FolderIdentity)
@@ -100,15 +104,15 @@ class IdentityFile:
 
     @property
     def known_peers(self) -> dict[str, str]:
-        """Not to be changed."""
+        """The recorded identities by member name. Do not modify the result."""
         return self._identity.met
 
     def meet(self, identities: dict[str, str]) -> None:
-        """Raises OSError."""
+        """Record peers' identities. Raises OSError if the write fails."""
         self._change(met={**self._identity.met, **identities})
 
     def settle(self, member: MemberIdentity, gone: Container[str]) -> None:
-        """Note who this member is, and forget the identities of who was removed. Raises OSError."""
+        """Record this member's identity and forget those of removed members. Raises OSError if the write fails."""
         met = {name: other for name, other in self._identity.met.items() if name not in gone}
         self._change(met=met, member=member)
 
@@ -122,7 +126,10 @@ class IdentityFile:
 
 
 def read_member(disk: Disk, folder: str) -> MemberIdentity | None:
-    """None in a folder whose member is that of the flags, or that is new. Raises WalCorrupt, OSError."""
+    """Return the stored member identity, or None if the directory is new or the flags identify the member.
+
+    Raises WalCorrupt if the file cannot be decoded, or OSError.
+    """
     path = f"{folder}/identity"
     if not disk.exists(path):
         return None

@@ -1,10 +1,10 @@
-"""By which an older copy of a member's folder is known from the folder itself: the file `marks`.
+"""The `marks` file, which lets peers detect that a member runs on an older copy of its data directory.
 
-A folder that was put back from a copy has the right identity, and has forgotten votes and acknowledgements. So a
-member that takes part makes a mark now and then, a random one with the next number, and the others note the last one
-that it showed them. Who cannot show it again is not whom they knew (argosy.etcd.consensus.admission).
+A directory restored from a copy has the right identity but has forgotten votes and acknowledgements. So an active
+member periodically creates a mark, a random value with a sequence number, and its peers record the last one that it
+showed them. A member that cannot show that mark again is rejected (argosy.etcd.consensus.admission).
 
-Marks are written by a thread: they come while the store is at work. Releases that do not know the file leave it.
+Marks are created while the member is serving, so a thread writes them. Older releases ignore the file.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from argosy.host import Disk, Rng
 log = logs.get("etcd.marks")
 
 RENEW_S: Final = 30.0
-"""A copy that is younger than the last mark looks like the folder itself."""
+"""The minimum time between marks. A copy that is newer than the last mark cannot be detected."""
 KEPT: Final = 20
 
 
@@ -32,25 +32,28 @@ class Mark(msgspec.Struct, array_like=True, frozen=True):
 
 
 class Notes(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True, frozen=True):
-    """What the file holds."""
+    """The content of the file."""
 
     number: int = 0
     own: tuple[Mark, ...] = ()
-    """The last ones, the newest at the end."""
+    """This directory's most recent marks, oldest first."""
     met: dict[str, Mark] = {}
-    """The last of each other folder, by its identity."""
+    """The last known mark of each peer's directory, by its identity."""
 
 
 def has_made(own: Sequence[Mark], shown: Mark) -> bool:
-    """Whether a folder with these marks may be the one that showed another. Of much older ones nobody can tell."""
+    """Return whether a directory with the marks `own` may have made `shown`. Marks older than all of them pass."""
     return bool(own) and (shown in own or shown.number < own[0].number)
 
 
 class Marks:
-    """Of one folder."""
+    """The marks of one data directory."""
 
     def __init__(self, disk: Disk, folder: str, rng: Rng, submit: Submit) -> None:
-        """Read them; a new file's name lasts once `folder` is synced. Raises WalCorrupt, OSError."""
+        """Load or create the file. A new file is durable once the caller syncs `folder`.
+
+        Raises WalCorrupt if it cannot be decoded, or OSError.
+        """
         path = f"{folder}/marks"
         self._rng = rng
         self._submit = submit
@@ -61,16 +64,16 @@ class Marks:
             slots.clear(self._file)
             slots.write(self._file, found)
         self._notes = found
-        """As they are to be on disk."""
+        """The latest content, which may not be on disk yet."""
         self.own = found.own
-        """Those that are, so that they may be shown."""
+        """This directory's marks that are on disk, and so may be shown to peers."""
 
     @property
     def met(self) -> Mapping[str, Mark]:
         return self._notes.met
 
     def renew(self, done: Callable[[], None]) -> None:
-        """Make another; `done` follows once it may be shown."""
+        """Create a new mark, and call `done` once it is on disk."""
         number = self._notes.own[-1].number + 1 if self._notes.own else 1
         own = (*self._notes.own[1 - KEPT :], Mark(number, self._rng.token(6).hex()))
 
@@ -81,7 +84,7 @@ class Marks:
         self._write(written, own=own)
 
     def meet(self, shown: Mapping[str, Mark], known: Container[str]) -> None:
-        """Remember the last marks of other folders, and forget those who are not `known` any more."""
+        """Record peers' latest marks, and forget those of identities that are no longer in `known`."""
         met = {identity: mark for identity, mark in {**self.met, **shown}.items() if identity in known}
         if met != self.met:
             self._write(lambda: None, met=met)

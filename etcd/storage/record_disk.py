@@ -1,8 +1,8 @@
-"""A Disk for crash tests: it keeps a second tree with only what a power cut would have left.
+"""A Disk for crash tests, which keeps a shadow tree with only the data that would survive a power failure.
 
-kill -9 leaves the page cache, so it proves nothing about a disk. Under `--record-disk DIR` every file has a shadow
-in DIR that receives its content only when `datasync` returns, and creations, renames and unlinks reach DIR only
-with `sync_dir`. A test kills the members, puts the shadow tree in the data directory's place, and starts them.
+kill -9 leaves the page cache intact, so it proves nothing about durability. With `--record-disk DIR`, every file has
+a shadow in DIR that receives its content only when `datasync` returns. Creations, renames and unlinks reach DIR only
+on `sync_dir`. A test kills the members, replaces each data directory with its shadow tree, and restarts them.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ _CHUNK_BYTES = 1 << 20
 
 
 class _Inode:
-    """One file's durable content, whatever its names."""
+    """The durable content of one file, independent of its names."""
 
     def __init__(self, path: str) -> None:
         self.path = path
@@ -63,7 +63,7 @@ class RecordingFile:
 
 
 class RecordingDisk:
-    """Wraps a Disk; `root` is the directory recorded, `shadow` gets the durable tree."""
+    """A Disk wrapper that mirrors the durable state of the directory `root` into `shadow`."""
 
     def __init__(self, disk: Disk, root: str, shadow: str) -> None:
         self._disk = disk
@@ -102,7 +102,7 @@ class RecordingDisk:
         return self._disk.exists(path)
 
     def sync_dir(self, path: str) -> None:
-        """Names become durable: the shadow directory gets exactly the names that are there now."""
+        """Sync a directory, and make its shadow contain exactly the names that it has now."""
         self._disk.sync_dir(path)
         target = self._target(path)
         names = {name: self._inodes.get(f"{path}/{name}") for name in self._disk.listdir(path)}
@@ -134,7 +134,7 @@ class RecordingDisk:
         return os.path.normpath(os.path.join(self._shadow, relative))
 
     def _adopt(self, root: str) -> None:
-        """What is on disk when recording begins counts as durable."""
+        """Copy the existing files into the shadow tree, treating them as durable."""
         for folder, _, names in os.walk(root):
             os.makedirs(self._target(folder), exist_ok=True)
             for name in names:

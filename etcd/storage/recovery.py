@@ -1,4 +1,4 @@
-"""At start the log must begin where the snapshot ends."""
+"""Reconciles the WAL with the snapshot at startup, so that the log begins where the snapshot ends."""
 
 from __future__ import annotations
 
@@ -10,7 +10,10 @@ log = logs.get("etcd.recovery")
 
 
 def fit(wal: Wal, head: Head | None) -> None:
-    """Cut the log to the snapshot, or begin it anew over one that came from a leader. Raises WalCorrupt for a gap."""
+    """Trim the log to the snapshot, or restart it from a snapshot that the leader sent.
+
+    Raises WalCorrupt if there is a gap between them.
+    """
     if head is None:
         if wal.first_index > 1:
             raise WalCorrupt(f"the log begins at entry {wal.first_index}, and there is no snapshot before it")

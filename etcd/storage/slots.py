@@ -1,6 +1,6 @@
-"""A small value in a file of its own, each time written whole: two checksummed slots take turns.
+"""Stores a small value in a file of its own, by writing it alternately to two checksummed slots.
 
-A power cut leaves the value before, so that one sync is enough, and none of the folder.
+A power failure leaves the previous value intact, so a write needs one fsync of the file and none of the directory.
 """
 
 from __future__ import annotations
@@ -16,27 +16,27 @@ from argosy.host import File
 
 SLOT_BYTES: Final = 4096
 _HEAD: Final = struct.Struct("<II")
-"""Length and checksum of what follows."""
+"""A slot's header: the length and the CRC-32 of its data."""
 
 
 class Numbered(Protocol):
-    """A msgspec.Struct, kept as JSON."""
+    """A msgspec.Struct with a write counter, which is stored as JSON."""
 
     @property
     def number(self) -> int:
-        """Of two slots the one with the higher number counts."""
+        """The write counter. The slot with the higher number is current."""
 
 
 N = TypeVar("N", bound=Numbered)
 
 
 def clear(file: File) -> None:
-    """Make room for both slots."""
+    """Allocate both slots and fill them with zeros."""
     file.pwrite(bytes(2 * SLOT_BYTES), 0)
 
 
 def write(file: File, value: Numbered) -> None:
-    """On disk when it returns. Raises OSError."""
+    """Write a value to its slot and sync it. Raises OSError if it is too large or the write fails."""
     data = msgspec.json.encode(value)
     if _HEAD.size + len(data) > SLOT_BYTES:
         raise OSError("the members' names are too long for what a member notes of them")
@@ -46,7 +46,7 @@ def write(file: File, value: Numbered) -> None:
 
 
 def read(file: File, path: str, kind: type[N]) -> N | None:
-    """None where no value was ever finished. Raises WalCorrupt."""
+    """Return the newest complete value, or None if there is none. Raises WalCorrupt if it cannot be decoded."""
     found: list[Any] = []
     for at in (0, 1):
         slot = file.pread(SLOT_BYTES, at * SLOT_BYTES)

@@ -1,9 +1,10 @@
-"""Snapshots of the state machine: written by a thread at a fixed revision, sent to members that lag, loaded at start.
+"""Raft snapshots of the state machine: written by a thread, sent to lagging followers and loaded at startup.
 
-A snapshot file is a row of checksummed frames: a head with the Raft position, revision, leases and alarms, then the
-key versions in revision order, then an end mark. It counts once it is synced, renamed and its directory synced; only
-then may log segments go. `Snapshots` is what argosy.etcd.consensus.syncobj gives to pysyncobj in place of its
-Serializer (the camelCase methods are that protocol), so nothing is forked or unpickled.
+A snapshot file is a sequence of checksummed frames: a header with the Raft position, revision, leases and alarms,
+then the key versions in revision order, then an end marker. It takes effect once it is synced and renamed and its
+directory is synced; only then may WAL segments be deleted. argosy.etcd.consensus.syncobj passes `Snapshots` to
+pysyncobj in place of its Serializer (hence the camelCase methods), so nothing is forked or unpickled. Sending one to
+a follower is Raft's InstallSnapshot.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ from argosy.host import Disk, File
 log = logs.get("etcd.snapshot")
 
 PLAIN, EXTENDED = 1, 2
-"""Formats. The second is for a store whose log had commands that older releases pass over: they refuse it."""
+"""The file formats. Older releases reject EXTENDED, which is used once a command that they skip was applied."""
 CHUNK_BYTES = 256 << 10
 _FRAME = struct.Struct("<II")
 _MAX_FRAME_BYTES = 64 << 20
@@ -36,11 +37,11 @@ _NOT_SERIALIZING, _SERIALIZING, _SUCCESS, _FAILED = 0, 1, 2, 3
 
 
 class SnapshotCorrupt(Exception):
-    """A snapshot file that cannot be trusted."""
+    """A snapshot file is damaged, has an unknown format or belongs to another cluster."""
 
 
 class Head(msgspec.Struct, array_like=True):
-    """The first frame. Releases that know format 1 only pass over what is behind `client_urls`."""
+    """The first frame of a snapshot. Releases that know only format 1 ignore the fields after `client_urls`."""
 
     format: int
     cluster_id: int
@@ -52,26 +53,26 @@ class Head(msgspec.Struct, array_like=True):
     alarms: list[tuple[int, int]]
     client_urls: list[tuple[int, tuple[str, ...]]]
     users: bytes = b""
-    """Users, roles and what they may do (argosy.etcd.state.users)."""
+    """The users, roles and permissions (argosy.etcd.state.users)."""
     members: Table | None = None
-    """None while they are those of the flags."""
+    """The member table, or None while the flags define the members."""
 
 
 class End(msgspec.Struct, array_like=True):
-    """The last frame."""
+    """The last frame of a snapshot, with the number of versions before it."""
 
     items: int
 
 
 class LoadedSnapshot:
-    """A snapshot read and checked."""
+    """A snapshot that has been read and validated."""
 
     def __init__(self, head: Head, history: History) -> None:
         self.head = head
         self._history = history
 
     def restore(self, machine: Machine) -> None:
-        """Replace the machine's state. Once only."""
+        """Replace the machine's state with this snapshot. Call this only once."""
         head = self.head
         machine.history.become(self._history)
         attached = [(item.key, item.lease) for item in machine.history.current.values() if item.lease]
@@ -84,7 +85,7 @@ class LoadedSnapshot:
 
 
 def read(disk: Disk, path: str, cluster_id: int, recent_bytes: int = RECENT_BYTES) -> LoadedSnapshot:
-    """Read a snapshot file. Raises SnapshotCorrupt, FileNotFoundError, OSError."""
+    """Read a snapshot file. Raises SnapshotCorrupt if it is invalid, and OSError if it is missing or unreadable."""
     file = disk.open(path)
     try:
         frames = _frames(path, file)
@@ -128,11 +129,11 @@ def _frames(path: str, file: File) -> Iterator[bytes]:
 
 class Versions(Protocol):
     def versions(self) -> Iterator[bytes]:
-        """As `Capture` gives them."""
+        """Yield the encoded versions in the order of `Capture.versions`."""
 
 
 def write(disk: Disk, path: str, head: Head, capture: Versions) -> int:
-    """Write and sync a snapshot file; gives its size. Raises OSError."""
+    """Write and sync a snapshot file, and return its size. Raises OSError if the write fails."""
     file = disk.open(path, create=True)
     try:
         file.truncate(0)
@@ -161,17 +162,17 @@ def _append(file: File, offset: int, data: bytes) -> int:
 
 
 class Snapshots:
-    """The snapshot on disk, the one being written, and those on their way to or from other members."""
+    """Manages the snapshot on disk, the one being written, and transfers to and from other members."""
 
     def __init__(self, disk: Disk, path: str, cluster_id: int, machine: Machine, submit: Submit) -> None:
-        """`path` is a directory of its own. `submit` runs work in a thread, or inline."""
+        """`path` is a directory used only for snapshots. `submit` runs disk work in a thread or inline."""
         self.congested: Callable[[object], bool] = lambda node: False
         self.applied: Callable[[], int] = lambda: 0
         self.on_restored: Callable[[], None] = lambda: None
         self.cluster: set[object] = set()
         self.size_bytes = 0
         self.is_extended = False
-        """Whether older releases refuse what is on disk."""
+        """Whether the snapshot on disk has the format that older releases reject."""
         self._disk = disk
         self._directory = path
         self._file = f"{path}/snapshot"
@@ -180,17 +181,20 @@ class Snapshots:
         self._submit = submit
         self._state = _NOT_SERIALIZING
         self._id = 0
-        """pysyncobj's, of the snapshot that is or was made last."""
+        """pysyncobj's ID of the snapshot being written, or of the last one."""
         self._generation = 0
-        """Rises with each snapshot that the leader sent: one that was begun before is older, and is not published."""
+        """Counts the snapshots received from the leader. A local one begun before that is stale and is discarded."""
         self._head: Head | None = None
         self._outgoing: dict[object, tuple[File, int]] = {}
-        """By member: the file as it was when its sending began, and how far that is. A new snapshot begins anew."""
+        """The open file and the offset of each outgoing transfer, by member. A new snapshot restarts them."""
         self._incoming: tuple[File, int] | None = None
         disk.makedirs(path)
 
     def load(self) -> Head | None:
-        """At start: restore the machine; None without a snapshot. Raises SnapshotCorrupt, OSError."""
+        """Restore the machine from the snapshot at startup, and return its header, or None if there is none.
+
+        Raises SnapshotCorrupt if the file is invalid, or OSError.
+        """
         for name in self._disk.listdir(self._directory):
             if name.endswith(".tmp"):
                 self._disk.unlink(f"{self._directory}/{name}")
@@ -205,7 +209,7 @@ class Snapshots:
 
     @property
     def is_idle(self) -> bool:
-        """None is being made, and none was made that `checkSerializing` has yet to tell of."""
+        """Whether no snapshot is being written and `checkSerializing` has no result left to report."""
         return self._state == _NOT_SERIALIZING
 
     def checkSerializing(self) -> tuple[int, int]:
@@ -215,7 +219,7 @@ class Snapshots:
         return state, self._id
 
     def serialize(self, data: tuple[object, Entry, Entry, object], snapshot_id: int) -> None:
-        """Called inside a tick, when exactly the entries up to data[1] are applied."""
+        """Start writing a snapshot. pysyncobj calls this when exactly the entries up to `data[1]` are applied."""
         if self._state == _SERIALIZING:
             return
         machine = self._machine
@@ -259,13 +263,13 @@ class Snapshots:
         self._submit(work, done)
 
     def deserialize(self) -> tuple[None, Entry, Entry, set[object]]:
-        """pysyncobj wants the snapshot that `load` or `setTransmissionData` has just checked."""
+        """Return the Raft position of the snapshot that `load` or `setTransmissionData` has just restored."""
         head, self._head = self._head, None
         assert head is not None
         return None, head.last, head.prev, self.cluster
 
     def getTransmissionData(self, node: object) -> tuple[bytes, bool, bool] | None:
-        """The next piece for a member that lags; None while it cannot take more."""
+        """Return the next snapshot chunk for a lagging follower, or None if none can be sent now."""
         if self._state == _SERIALIZING or self.congested(node) or not self._disk.exists(self._file):
             return None
         found = self._outgoing.get(node)
@@ -282,7 +286,7 @@ class Snapshots:
             found[0].close()
 
     def setTransmissionData(self, data: tuple[bytes, bool, bool] | None) -> bool:
-        """A piece arrived; True when it was the last, and the snapshot is sound, durable and newer than our state."""
+        """Store a chunk from the leader. Return True once a valid snapshot newer than our state is installed."""
         if data is None:
             return False
         piece, first, last = data
@@ -344,5 +348,5 @@ class Snapshots:
 
 
 def position(head: Head) -> list[Entry]:
-    """The two log entries that a log over this snapshot begins with."""
+    """Return the two entries with which the log begins after this snapshot."""
     return [cast(Entry, tuple(head.prev)), cast(Entry, tuple(head.last))]

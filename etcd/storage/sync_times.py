@@ -1,4 +1,4 @@
-"""How long the log takes to reach the disk: the figures that tell of a disk too slow for a store."""
+"""Measures how long WAL writes take to reach the disk, which shows when a disk is too slow for etcd."""
 
 from __future__ import annotations
 
@@ -9,21 +9,21 @@ from argosy.host import Clock
 from argosy.wire.histogram import Histogram
 
 BOUNDS_S: Final = tuple(0.001 * 2**power for power in range(14))
-"""etcd's."""
+"""etcd's histogram buckets."""
 
 
 class SyncTimes:
-    """See the module."""
+    """Histograms of the WAL's write latency."""
 
     def __init__(self, clock: Clock) -> None:
         self.syncs = Histogram(BOUNDS_S)
-        """Of the disk's work alone."""
+        """The time of the write and the fsync alone."""
         self.commits = Histogram(BOUNDS_S)
-        """From when writes are ready to be written until they are on disk."""
+        """The time from submitting a write until it is on disk, including any wait for the writer."""
         self._clock = clock
 
     def timed(self, submit: Submit) -> Submit:
-        """The same, for the log's writer, with its work measured."""
+        """Wrap the WAL writer's `submit` so that its work is timed."""
 
         def measured(work: Work, done: Done) -> None:
             begun_s = self._clock.monotonic()

@@ -1,21 +1,21 @@
-"""The write-ahead log: Raft's entries on disk, and what makes an answer mean "durable".
+"""The write-ahead log (WAL), which stores Raft's entries on disk and tracks which of them are durable.
 
-pysyncobj calls it in its steps, as its Journal (argosy.etcd.consensus.syncobj): the methods in camelCase, `add` and
-`clear`. These change the log in memory (argosy.etcd.storage.entries) and only buffer what the disk is to get. After
-each step `Raft.tick` calls `flush`: one group, one pwrite, one fdatasync, by a writer (argosy.etcd.storage.writers).
-Meanwhile the next group gathers, so a slow disk gets larger groups, not more of them. When one is on disk, `durable`
-rises and `on_durable` lets go what waits for that (argosy.etcd.consensus.raft_guard): memory is ahead of the disk,
-and nobody may be told of an index above `durable`.
+pysyncobj uses it as its Journal (argosy.etcd.consensus.syncobj), through `add`, `clear` and the camelCase methods.
+These change the log in memory (argosy.etcd.storage.entries) and buffer the records. After each step, `Raft.tick`
+calls `flush`, which has a writer (argosy.etcd.storage.writers) write one group with one pwrite and one fdatasync. The
+next group builds up meanwhile, so a slow disk gets larger groups, not more. When a group is on disk, `durable` rises
+and `on_durable` releases the waiting acknowledgements (argosy.etcd.consensus.raft_guard). Memory is ahead of the
+disk, and no index above `durable` may be acknowledged.
 
-On disk there are only appends. What Raft cuts off stays, and a record says that it does not count. So after a crash
-only the last group can be torn, and what is left of it is erased. A bad record that a later group follows was durable
-once: that is corruption, and the member refuses to serve (`WalCorrupt`) rather than forget what it acknowledged.
+The files are append-only: truncated entries stay, and a later record cancels them. So a crash can tear only the last
+group, whose remains are erased. A bad record followed by a later group was once durable. That is corruption, and the
+member refuses to start (`WalCorrupt`) rather than forget what it acknowledged.
 
-A record is `magic | length | crc | type, last-of-group, group, index, term | data`. Segments are filled with zeros
-beforehand, so that an append changes no metadata; space that is only reserved would change it at its first write.
+A record is `magic | length | crc | type, last-of-group, group, index, term | data`. Segments are zero-filled in
+advance so that an append changes no file metadata; space that is only reserved would change it on the first write.
 
-Term and vote have a file of their own, of two checksummed slots, synced before `setCurrentTerm` returns: the answer
-to a vote follows at once. As records of the log they would wait for the group that is under way.
+The term and the vote have their own file with two checksummed slots, synced before `setCurrentTerm` returns, because
+the vote is sent right after. As log records they would have to wait for the group being written.
 """
 
 from __future__ import annotations
@@ -51,11 +51,11 @@ class WalCorrupt(Exception):
 
 
 class OtherOwner(WalCorrupt):
-    """The log of another member or cluster, or of this one with other flags."""
+    """The log belongs to another member or cluster, or was created with different flags."""
 
 
 class WalFailed(Exception):
-    """The disk refused a write; the member must stop."""
+    """The log can no longer be written or read, so the member must stop."""
 
 
 @dataclass
@@ -68,23 +68,23 @@ class Segment:
     """No entry of an earlier segment has a higher index."""
 
     def place(self, offset: int) -> int:
-        """What `Entries` knows a record by."""
+        """Return the location by which `Entries` refers to the record at `offset`."""
         return self.number << 32 | offset
 
 
 @dataclass
 class _SyncGroup:
-    """What is written and synced together."""
+    """A batch of records that is written and synced together."""
 
     data: bytes
     epoch: int
-    """The log's when the group was made."""
+    """The log's epoch when the group was created."""
     last: int
-    """The log's last index then."""
+    """The log's last index when the group was created."""
     entries: list[tuple[int, int, int]]
     """Index, term and offset in `data` of each entry's record."""
     place: int = 0
-    """Where it was written."""
+    """The location at which the group was written."""
 
 
 @dataclass
@@ -99,7 +99,7 @@ class _Record:
 
 
 class Wal(Entries):
-    """See the module. Methods in camelCase are pysyncobj's Journal protocol. Use from one thread."""
+    """The write-ahead log. The camelCase methods are pysyncobj's Journal protocol. Use it from one thread only."""
 
     def __init__(
         self,
@@ -112,24 +112,23 @@ class Wal(Entries):
         retain_bytes: int = 0,
         recent_bytes: int = RECENT_BYTES,
     ) -> None:
-        """Open or create the log in the directory `path`. Raises WalCorrupt and OSError.
+        """Open or create the log in the directory `path`. Raises WalCorrupt if it is damaged, or OSError.
 
-        `retain_bytes` of entries are kept in front of a snapshot, for members that are a little behind, and
-        `recent_bytes` of the newest in memory.
-
-        `submit(work, done)` runs disk work in order and calls `done` on the loop with what it raised, if anything.
+        `retain_bytes` of entries before a snapshot are kept for slightly lagging followers, and the newest
+        `recent_bytes` stay in memory. `submit(work, done)` must run disk work in order, then call `done` on the event
+        loop with the exception raised, if any.
         """
         super().__init__(recent_bytes)
         self.durable = 0
-        """The disk has every entry up to there, as the log has them now. A cut lowers it."""
+        """The index up to which the current log is on disk. Truncation lowers it."""
         self.on_durable: Callable[[], None] = lambda: None
         self.on_failure: Callable[[BaseException], None] = lambda error: None
         self.committed: Callable[[], int] = lambda: 0
-        """The commit index: what must never be cut off."""
+        """Returns the commit index. Entries up to it must never be truncated."""
         self.known_commit_index = 1
-        """What is committed for sure, as far as that can be told after a restart."""
+        """The index that is known to be committed after a restart."""
         self.failed: BaseException | None = None
-        """For good: nobody knows what a failed sync has left on disk, so it is not tried again."""
+        """The error that failed the log. There is no retry, as a failed fsync leaves the disk state unknown."""
         self.since_snapshot_bytes = 0
         self.syncs = 0
         self._disk = disk
@@ -139,20 +138,21 @@ class Wal(Entries):
         self._segment_bytes = segment_bytes
         self._retain_bytes = retain_bytes
         self._segments: list[Segment] = []
-        """Never empty once loaded. The writer fills the last and adds others behind it, the loop drops the first."""
+        """Never empty once loaded. The writer fills the last and appends new ones; the event loop drops the first."""
         self._offset = 0
-        """Where the last segment's next group goes. The writer's, as `_written_last`."""
+        """The offset of the next group in the last segment. Like `_written_last`, it belongs to the writer."""
         self._group = 0
-        """Of the group that was made last. Successive numbers tell a torn tail from a hole."""
+        """The number of the last group created. Consecutive numbers distinguish a torn tail from a hole."""
         self._epoch = 0
-        """Rises with each cut: a group from before it may have had entries that others replace, so it does not raise
-        `durable`. The group with the cut's own record does."""
+        """Incremented on each truncation. A group from an earlier epoch may hold replaced entries, so it does not
+        raise `durable`; the group with the truncation record does.
+        """
         self._buffer: list[tuple[int, int, int, bytes]] = []
         self._buffered_bytes = 0
         self._busy = False
-        """One group at most is with the writer."""
+        """Whether the writer has a group. It has at most one at a time."""
         self._written_last = 0
-        """The highest index ever written, cut off or not: it says when a segment may go."""
+        """The highest index ever written, even if truncated since. It determines when a segment can be deleted."""
         disk.makedirs(path)
         self._term, self._vote, self._slot = 0, "", 0
         self._vote_file = self._open_vote()
@@ -163,12 +163,12 @@ class Wal(Entries):
 
     @property
     def idle(self) -> bool:
-        """Nothing buffered and nothing being written."""
+        """Whether nothing is buffered and nothing is being written."""
         return not self._buffer and not self._busy
 
     @property
     def buffered(self) -> bool:
-        """Something waits for `flush`, and the writer is free to take it."""
+        """Whether records are waiting for `flush` and the writer is free to take them."""
         return bool(self._buffer) and not self._busy
 
     def disk_bytes(self) -> int:
@@ -200,25 +200,25 @@ class Wal(Entries):
             self._record(_TRUNCATE, index, 0, b"")
 
     def deleteEntriesTo(self, at: int) -> None:
-        """A durable snapshot covers everything before position `at`."""
+        """Drop the entries before position `at`, which a durable snapshot covers, except the last `retain_bytes`."""
         self.drop(self.fitting(at, self._retain_bytes))
         self._drop_segments()
 
     def reset(self, entries: list[Entry]) -> None:
-        """A snapshot replaces the whole log; durable on return. Raises OSError."""
+        """Replace the whole log with a snapshot's entries and sync it. Raises OSError if the write fails."""
         self.clear()
         for entry in entries:
             self.add(*entry)
         self.sync()
 
     def trim(self, index: int) -> None:
-        """At start: the in-memory log begins at `index`, where the snapshot wants it."""
+        """Drop the in-memory entries before `index`, so that the log matches the snapshot at startup."""
         at = index - self.first_index
         if at > 0:
             self.drop(at)
 
     def setCurrentTerm(self, term: int, vote: str | None) -> None:
-        """Durable on return: an answer to the vote is sent next. Raises WalFailed."""
+        """Store and sync the term and the vote, before the vote is sent. Raises WalFailed if the write fails."""
         self._term, self._vote, self._slot = term, vote or "", self._slot + 1
         name = self._vote.encode()
         content = struct.pack("<QQH", self._slot, term, len(name)) + name
@@ -237,19 +237,19 @@ class Wal(Entries):
         return self._vote or None
 
     def setRaftCommitIndex(self, index: int) -> None:
-        """Not stored: after a restart the leader tells."""
+        """Do nothing: the commit index is not stored, because the leader reports it after a restart."""
 
     def getRaftCommitIndex(self) -> int:
         return self.known_commit_index
 
     def onOneSecondTimer(self) -> None:
-        """Nothing is done by time."""
+        """Do nothing: the log has no periodic work."""
 
     def _destroy(self) -> None:
-        """Nothing: `close` is called by the owner."""
+        """Do nothing: the owner calls `close`."""
 
     def flush(self) -> None:
-        """Hand what is buffered to the writer as one group; while it is busy, what comes joins the next group."""
+        """Pass the buffered records to the writer as one group. If it is busy, they join the next group."""
         if not self._buffer or self._busy or self.failed is not None:
             return
         group = self._take()
@@ -266,14 +266,14 @@ class Wal(Entries):
         self._submit(lambda: self._write(group), done)
 
     def sync(self) -> None:
-        """Write what is buffered, here and now. Only while the writer is idle. Raises OSError."""
+        """Write the buffer synchronously. Call this only while the writer is idle. Raises OSError on failure."""
         if self._buffer:
             group = self._take()
             self._write(group)
             self._synced(group)
 
     def persist(self) -> None:
-        """As `sync`, for who cannot go on without it. Raises WalFailed."""
+        """Write the buffer synchronously, treating an error as fatal. Raises WalFailed on failure."""
         try:
             self.sync()
         except OSError as error:
@@ -281,13 +281,13 @@ class Wal(Entries):
             raise WalFailed(f"the log cannot be written: {error}") from error
 
     def close(self) -> None:
-        """After the writer has stopped."""
+        """Close the files. Call this after the writer has stopped."""
         for segment in self._segments:
             segment.file.close()
         self._vote_file.close()
 
     def _synced(self, group: _SyncGroup) -> None:
-        """A group is on disk; if the log was cut since, what was cut does not count."""
+        """Record that a group is on disk. It raises `durable` only if the log has not been truncated since."""
         self.syncs += 1
         for index, term, offset in group.entries:
             self.wrote(index, term, group.place + offset)
@@ -323,7 +323,7 @@ class Wal(Entries):
         return _SyncGroup(b"".join(parts), self._epoch, self.last_index, entries)
 
     def _read(self, place: int, size_bytes: int) -> bytes:
-        """The command of an entry on disk. Raises WalFailed."""
+        """Read an entry's command from disk. Raises WalFailed if the record is unreadable or damaged."""
         segment = self._segments[(place >> 32) - self._segments[0].number]
         offset = place & 0xFFFFFFFF
         try:
@@ -354,7 +354,7 @@ class Wal(Entries):
         self._written_last = max(self._written_last, group.last)
 
     def _begin_segment(self, number: int, need_bytes: int) -> Segment:
-        """Zero-filled and durable before its name counts. Raises OSError (ENOSPC)."""
+        """Create a zero-filled segment, synced before it gets its name. Raises OSError, such as ENOSPC."""
         capacity = max(self._segment_bytes, _SEGMENT.size + need_bytes)
         path = f"{self._path}/{number:016d}.wal"
         temporary = f"{self._path}/next.tmp"
@@ -378,7 +378,7 @@ class Wal(Entries):
         return segment
 
     def _drop_segments(self) -> None:
-        """Unlink segments whose entries all lie before the log's first; the last one stays."""
+        """Delete the segments whose entries all precede the log's first index. The last segment always stays."""
         while len(self._segments) > 1 and self._segments[1].before < self.first_index:
             segment = self._segments.pop(0)
             segment.file.close()
@@ -462,18 +462,18 @@ class Wal(Entries):
 
 
 class _Loader:
-    """Replays segments into a log's entries, telling a torn tail from corruption."""
+    """Replays segments into a log's entries, and distinguishes a torn tail from corruption."""
 
     def __init__(self, entries: Entries, first_segment: int) -> None:
         self._entries = entries
         self.group: int | None = 0 if first_segment == 1 else None
-        """The last complete group; unknown before the first record of a log whose beginning was dropped."""
+        """The number of the last complete group. It starts as None if the log's first segments were deleted."""
         self.high = 0
-        """The highest index seen, also of entries cut off since."""
+        """The highest index seen, including entries that were truncated later."""
         self.torn = False
 
     def read(self, segment: Segment, data: bytes, offset: int) -> int:
-        """Replay one segment's complete groups; gives the offset behind the last. Raises WalCorrupt."""
+        """Replay a segment's complete groups and return the offset after the last. Raises WalCorrupt on damage."""
         path = segment.path
         complete = offset
         pending: list[tuple[int, _Record]] = []
@@ -493,7 +493,7 @@ class _Loader:
         return complete
 
     def _look_behind(self, path: str, data: bytes, offset: int) -> None:
-        """What stands behind the last complete group must be zeros or the remains of one torn group."""
+        """Raise WalCorrupt unless the last complete group is followed only by zeros or by one torn group."""
         remains: int | None = None
         at = data.find(_MAGIC, offset)
         while at >= 0:

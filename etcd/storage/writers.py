@@ -1,4 +1,4 @@
-"""Who runs a member's disk work: one thread, or the event loop itself where the simulator allows no threads."""
+"""The workers that run a member's disk I/O: a thread, or the event loop in the simulator, which has no threads."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from queue import SimpleQueue
 Work = Callable[[], None]
 Done = Callable[["BaseException | None"], None]
 Submit = Callable[[Work, Done], None]
-"""Run work in order; then call `done` on the event loop with what it raised, if anything."""
+"""Runs work in submission order, then calls `done` on the event loop with the exception raised, if any."""
 
 
 class ThreadWriter:
-    """Runs a Wal's disk work in one thread; groups that queue up meanwhile follow one another."""
+    """Runs disk work in one thread, in submission order."""
 
     def __init__(self, call_soon_threadsafe: Callable[..., object]) -> None:
         self._call_soon = call_soon_threadsafe
@@ -45,7 +45,7 @@ class ThreadWriter:
 
 
 class LoopWriter:
-    """The simulator's writer: on the event loop, a little later, so that a crash can come in between."""
+    """The simulator's writer. It runs work on the event loop after a delay, so that a crash can come first."""
 
     def __init__(self, delay_s: Callable[[], float]) -> None:
         self._delay_s = delay_s
@@ -57,7 +57,7 @@ class LoopWriter:
         self._arm()
 
     def stop(self) -> None:
-        """Forget what is queued, as a crash does."""
+        """Discard the queued work, as a crash would."""
         self._queue.clear()
         if self._timer is not None:
             self._timer.cancel()

@@ -1,1 +1,1 @@
-"""What a member answers on its clients' port beside gRPC: the JSON gateway, health and metrics."""
+"""The HTTP endpoints that share the client port with gRPC: the JSON gateway, health checks and metrics."""

@@ -1,8 +1,8 @@
-"""etcd's API as JSON over HTTP, below `/v3/` on the clients' port: a POST is the gRPC call of the same name.
+"""etcd's JSON gateway: a POST under `/v3/` on the client port makes the corresponding gRPC call.
 
-Fields are named as in the protocol, bytes are base64, 64-bit numbers are text. A stream's answers come as lines
-`{"result": …}`. Who has a token shows it as `Authorization`; a client's certificate names no user here, as with etcd.
-Loaded by the first who asks, because it takes aiohttp (argosy.etcd.service.http.port_mux).
+Fields have their protobuf names, bytes are base64, and 64-bit integers are strings. Streamed responses are lines of
+`{"result": …}`. A token goes in the `Authorization` header; as in etcd, a client certificate does not identify a user
+here. The module needs aiohttp, so it is imported on first use (argosy.etcd.service.http.port_mux).
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ log = logs.get("etcd.gateway")
 
 STOP_S: Final = 0.2
 MAX_STREAMED_BYTES: Final = 64 << 10
-"""Of one request on a stream: those are short, and each time more of one comes it is read anew."""
+"""The size limit of one request on a stream. These are short, and each new chunk parses one from its start."""
 _BASE64: Final = re.compile(r"(?:[\w+/-]{4})*(?:[\w+/-]{2}==|[\w+/-]{3}=)?", re.ASCII)
 _TEXT: Final = "text/plain; charset=utf-8"
 _STATUS: Final = {
@@ -46,14 +46,14 @@ _STATUS: Final = {
     Code.UNAVAILABLE: 503,
     Code.UNAUTHENTICATED: 401,
 }
-"""Of HTTP; 500 for the others."""
+"""The HTTP status for each gRPC code. Other codes map to 500."""
 
 
 class Gateway:
-    """Makes the protocol for connections that speak HTTP/1.1."""
+    """Serves the JSON gateway on HTTP/1.1 connections."""
 
     def __init__(self, methods: Methods, other: Callable[[str], Awaitable[HttpAnswer]]) -> None:
-        """`other` answers a GET of what is not the API: a path with its query."""
+        """`other` handles GET requests outside the API. It is called with the path and the query string."""
         self._methods = methods
         self._other = other
         self._server = web.Server(self._handle, access_log=None, handler_cancellation=True)
@@ -75,9 +75,8 @@ class Gateway:
             return _plain(404, "Not Found\n")
         if request.method != "POST":
             return _plain(405, "Method Not Allowed\n")
-        if (
-            "Origin" in request.headers
-        ):  # which browsers send: any site could write to a store that its visitor reaches
+        # Browsers send Origin. Without this check, any website could write to an etcd that its visitor can reach.
+        if "Origin" in request.headers:
             return _plain(403, "Web pages are not answered\n")
         method = POOL.FindMethodByName(path.lstrip("/").replace("/", "."))
         asked, answered = GetMessageClass(method.input_type), GetMessageClass(method.output_type)
@@ -98,7 +97,7 @@ class Gateway:
     async def _stream(
         self, request: web.BaseRequest, requests: AsyncIterator[bytes], call: Call, answered: type[Message]
     ) -> web.StreamResponse:
-        """Raises RpcError before the first answer; later ones are the last line."""
+        """Serve a streaming call. An RpcError is raised before the first message, and sent as the last line after."""
         response: web.StreamResponse | None = None
         try:
             async for message in self._methods.stream[call.method](requests, call):
@@ -118,7 +117,7 @@ class Gateway:
 
 
 async def _whole(request: web.BaseRequest, most_bytes: int) -> bytes:
-    """A body. Raises RpcError when it is longer than that."""
+    """Read the whole request body. Raises RpcError if it is longer than `most_bytes`."""
     content = bytearray()
     async for chunk in request.content.iter_any():
         content += chunk
@@ -128,7 +127,7 @@ async def _whole(request: web.BaseRequest, most_bytes: int) -> bytes:
 
 
 async def _messages(request: web.BaseRequest, asked: type[Message]) -> AsyncIterator[bytes]:
-    """The JSON objects of a stream's body, one after the other, as they come. Raises RpcError."""
+    """Yield each JSON object of the body as protobuf as it arrives. Raises RpcError if one is invalid or too long."""
     rest = b""
     async for chunk in request.content.iter_any():
         rest += chunk
@@ -142,8 +141,8 @@ async def _messages(request: web.BaseRequest, asked: type[Message]) -> AsyncIter
 
 
 def _first(content: bytes) -> int:
-    """Where the first object ends; 0 when there is no whole one."""
-    text = content.decode("latin-1")  # of which a character is a byte
+    """Return the offset at which the first JSON object ends, or 0 if there is no complete one."""
+    text = content.decode("latin-1")  # one character per byte, so offsets match
     start = len(text) - len(text.lstrip())
     try:
         return json.JSONDecoder().raw_decode(text, start)[1] if start < len(text) else 0
@@ -152,7 +151,7 @@ def _first(content: bytes) -> int:
 
 
 def _read(content: bytes, asked: type[Message]) -> bytes:
-    """A request as gRPC has it; nothing is one without fields. Raises RpcError."""
+    """Convert a JSON request to protobuf. An empty body is an empty message. Raises RpcError if it is invalid."""
     try:
         found = json.loads(content) if content.strip() else {}
         if not isinstance(found, dict):
@@ -167,7 +166,7 @@ def _read(content: bytes, asked: type[Message]) -> bytes:
 
 
 def _check_bytes(found: dict[str, Any], asked: Any) -> None:
-    """Text that is not base64 is an error: the library would make other bytes of it. Raises ParseError.
+    """Raise ParseError if a bytes field is not valid base64, which protobuf would silently decode to other bytes.
 
     `asked` is the message's descriptor.
     """

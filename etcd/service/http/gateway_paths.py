@@ -1,4 +1,4 @@
-"""Under which paths the JSON gateway has which calls: upstream's choice (api/etcdserverpb/rpc.proto and others)."""
+"""Maps the JSON gateway's URL paths to gRPC methods, as upstream does (api/etcdserverpb/rpc.proto and others)."""
 
 from __future__ import annotations
 
@@ -72,4 +72,4 @@ _CALLS: Final = {
 PATHS: Final[Mapping[str, str]] = {
     f"/v3/{path}": service + name for service, calls in _CALLS.items() for path, name in calls.items()
 }
-"""A gRPC method's full name by the path."""
+"""The full gRPC method name for each path."""

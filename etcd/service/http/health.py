@@ -1,7 +1,7 @@
-"""Whether a member is well, as etcd tells probes: `/health`, `/livez` and `/readyz`.
+"""etcd's health endpoints: `/health`, `/livez` and `/readyz` (upstream server/etcdserver/api/etcdhttp/health.go).
 
-`/livez` asks this member alone. A probe by which it is started again must not fail for what a start cannot mend: lost
-peers, or a full disk. `/readyz` asks whether clients are served (upstream server/etcdserver/api/etcdhttp/health.go).
+`/livez` checks only this member, because a liveness probe must not fail for problems that a restart cannot fix, such
+as lost peers or a full disk. `/readyz` checks whether the member can serve clients.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from argosy.pb import etcd_pb2 as pb
 _TEXT: Final = "text/plain; charset=utf-8"
 
 Check = Callable[[Store], Awaitable[None]]
-"""Raises StoreError when it fails."""
+"""A health check, which raises StoreError if it fails."""
 
 
 async def _read_here(store: Store) -> None:
@@ -55,7 +55,7 @@ _CHECKS: Final[Mapping[str, Mapping[str, Check]]] = {
 
 
 async def answer(store: Store, target: str) -> HttpAnswer | None:
-    """To a GET of `target`, a path with its query; None for what tells no health."""
+    """Respond to a GET of `target` (path and query), or return None if it is not a health endpoint."""
     path, _, query = target.partition("?")
     asked = parse_qs(query, keep_blank_values=True)
     if path == "/health":
@@ -72,7 +72,7 @@ async def answer(store: Store, target: str) -> HttpAnswer | None:
 
 
 async def _checked(store: Store, checks: Mapping[str, Check], verbose: bool) -> HttpAnswer:
-    """What fails is always told."""
+    """Run the checks and build the response. It lists the results if `verbose` is set or any check fails."""
     lines, status = [], 200
     for name, check in checks.items():
         try:
@@ -86,7 +86,7 @@ async def _checked(store: Store, checks: Mapping[str, Check], verbose: bool) -> 
 
 
 async def _health(store: Store, asked: Mapping[str, list[str]]) -> HttpAnswer:
-    """With `serializable=true` of this member only; alarms named by `exclude` do not count."""
+    """Serve `/health`. `serializable=true` checks only this member, and `exclude` names alarms to ignore."""
     reason = ""
     for _, kind in store.machine.alarms:
         if alarm_name(kind) not in asked.get("exclude", []):

@@ -1,7 +1,7 @@
-"""A member's figures as Prometheus reads them, by the names that etcd's dashboards know; loaded when first asked for.
+"""Renders a member's Prometheus metrics under the names that etcd's dashboards use. It is imported on first use.
 
-Only what is known truly is there: a dashboard shows a gap rather than a figure that is made up. Where something of
-another kind stands in etcd's place, its HELP says what.
+Only metrics that are really measured are exported: a gap in a dashboard is better than an invented value. Where a
+metric measures something different from etcd's, its HELP text says so.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ CODES: Final = {
     code: "Canceled" if code is Code.CANCELLED else "OK" if code is Code.OK else code.name.title().replace("_", "")
     for code in Code
 }
-"""As Go's gRPC calls them."""
+"""The names that Go's gRPC uses for the status codes."""
 WRITES: Final = tuple(
     f"/etcdserverpb.{name}"
     for name in ("KV/Put", "KV/DeleteRange", "KV/Txn", "KV/Compact", "Lease/LeaseGrant", "Lease/LeaseRevoke")
 )
-"""What is proposed to the cluster; the rest of that is seldom."""
+"""The methods that are counted as proposals. Other proposals are rare."""
 UNPROPOSED: Final = (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.CANCELLED)
-"""How writes end that did not get through, or not in time."""
+"""The status codes of writes that failed to commit or timed out."""
 HANDLED: Final = "grpc_server_handled_total"
 METHOD: Final = ("grpc_type", "grpc_service", "grpc_method")
 _TYPES: Final = {
@@ -36,11 +36,11 @@ _TYPES: Final = {
     (False, True): "server_stream",
     (True, True): "bidi_stream",
 }
-"""By whether the client and the server stream."""
+"""The `grpc_type` label, by whether the client and the server stream."""
 
 
 def metrics(store: Store) -> bytes:
-    """Everything, as text."""
+    """Render all metrics in the Prometheus text format."""
     return text([*_server(store), *_disk(store), *_peers(store), *_calls(store), *usage()])
 
 
@@ -104,7 +104,7 @@ def _peers(store: Store) -> Iterator[Lines]:
 
 
 def _calls(store: Store) -> Iterator[Lines]:
-    """Methods that nobody called have their zeros, as with etcd, but no times."""
+    """Yield the gRPC metrics. As in etcd, methods that were never called have zero counters but no histogram."""
     unary = [(_labels(name), method) for name, method in store.calls.unary.items()]
     stream = [(_labels(name), method) for name, method in store.calls.stream.items()]
     both = [*unary, *stream]
@@ -126,7 +126,7 @@ def _calls(store: Store) -> Iterator[Lines]:
 
 
 def _handled(methods: list[tuple[tuple[str, ...], ServedMethod]]) -> Lines:
-    """Most of the samples, nearly all zero. The store's clients wait meanwhile, so their labels are made once."""
+    """Render `grpc_server_handled_total`, the largest metric. Labels are cached, as rendering blocks clients."""
     lines = head(HANDLED, "counter", "Calls that ended, by how")
     for labels, method in methods:
         lines += [f"{each} {method.handled(code)}" for code, each in _endings(labels)]
@@ -139,7 +139,7 @@ def _endings(labels: tuple[str, ...]) -> list[tuple[Code, str]]:
 
 
 class _Times:
-    """A histogram of those that were called."""
+    """The latency histogram of the methods that have been called."""
 
     bounds: Sequence[float] = BOUNDS_S
     labels: Sequence[str] = METHOD
@@ -156,7 +156,7 @@ class _Times:
 
 @cache
 def _labels(method: str) -> tuple[str, ...]:
-    """Type, service and name of `/package.Service/Method`."""
+    """Return the type, service and method labels for `/package.Service/Method`."""
     _, service, name = method.split("/")
     described = POOL.FindServiceByName(service.replace("v1alpha", "v1")).methods_by_name[name]
     return _TYPES[described.client_streaming, described.server_streaming], service, name

@@ -1,6 +1,6 @@
-"""What etcd answers to a GET on its clients' port: `/health`, `/livez`, `/readyz`, `/version` and `/metrics`.
+"""etcd's GET endpoints on the client port: `/health`, `/livez`, `/readyz`, `/version` and `/metrics`.
 
-Probes and test frameworks ask these (upstream: `server/etcdserver/api/etcdhttp`).
+Probes and test frameworks use them (upstream: `server/etcdserver/api/etcdhttp`).
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from argosy.wire.rpc import Methods, Server, Tls
 
 
 class EtcdNetwork(Http2Network):
-    """A member's network. `store` is whose health is told; it is set before anything is served."""
+    """A network that serves HTTP next to gRPC. Set `store`, whose health it reports, before serving."""
 
     store: Store
 
@@ -30,7 +30,7 @@ class EtcdNetwork(Http2Network):
 
 
 async def answer(store: Store, target: str) -> HttpAnswer:
-    """To a GET of `target`, a path with its query."""
+    """Respond to a GET of `target`, which is a path with its query string."""
     path = target.partition("?")[0]
     if path == "/version":
         told = {"etcdserver": VERSION, "etcdcluster": f"{VERSION.rpartition('.')[0]}.0"}

@@ -1,7 +1,7 @@
-"""The first bytes of a connection to the clients' port tell what it speaks: gRPC, or plain HTTP.
+"""Serves gRPC and plain HTTP on the client port, distinguishing them by the first bytes of each connection.
 
-Probes that ask for a member's health, which many do every second, are answered here. Other HTTP is the gateway's
-(argosy.etcd.service.http.gateway), which is loaded when it is first wanted.
+Health probes, which often come every second, are handled directly. Requests under `/v3/` go to the gateway
+(argosy.etcd.service.http.gateway), which is imported on first use.
 """
 
 from __future__ import annotations
@@ -19,21 +19,21 @@ if TYPE_CHECKING:
 
 PREFACE: Final = b"PRI * HTTP/2.0"
 SILENT_S: Final = 10.0
-"""A client must have said by then what it wants."""
+"""How long a client has to send the start of its first request."""
 MAX_HEAD_BYTES: Final = 16 << 10
 _REASONS: Final = {200: "OK", 404: "Not Found", 405: "Method Not Allowed", 503: "Service Unavailable"}
 
 HttpAnswer = tuple[int, str, str]
-"""Status, content type and body."""
+"""An HTTP response: status, content type and body."""
 Answerer = Callable[[str], Awaitable[HttpAnswer]]
-"""Of a path with its query."""
+"""A handler of GET requests, which is called with the path and the query string."""
 
 
 class MuxServer(Http2Server):
-    """gRPC and HTTP on one port. `answerer` answers to a GET of what is not the API."""
+    """Serves gRPC and HTTP on one port. `answerer` handles GET requests outside the API."""
 
     protocols = ("http/1.1", "h2")
-    """Clients of gRPC speak the second only, and who speaks both wants plain HTTP."""
+    """The ALPN preference. gRPC clients offer only h2, so a client that offers both wants plain HTTP."""
 
     def __init__(self, methods: Methods, answerer: Answerer) -> None:
         super().__init__(methods)
@@ -50,7 +50,7 @@ class MuxServer(Http2Server):
 
     async def _http(self) -> asyncio.Protocol:
         if self._gateway is None:
-            await asyncio.to_thread(_load)  # a third of a second, in which elections would begin
+            await asyncio.to_thread(_load)  # blocking for a third of a second could trigger elections
             from argosy.etcd.service.http.gateway import Gateway
 
             self._gateway = self._gateway or Gateway(self.methods, self._answerer)
@@ -62,7 +62,7 @@ def _load() -> None:
 
 
 class PortMux(asyncio.Protocol):
-    """A connection that has not said yet what it speaks."""
+    """A connection whose protocol is not known yet."""
 
     def __init__(
         self, grpc: asyncio.Protocol, answerer: Answerer, http: Callable[[], Awaitable[asyncio.Protocol]]
@@ -112,7 +112,7 @@ class PortMux(asyncio.Protocol):
         method, _, rest = self._data.partition(b"\r\n")[0].decode("latin-1").partition(" ")
         target = rest.partition(" ")[0]
         if target.startswith("/v3/"):
-            self._stop_timer()  # the time that the gateway takes to load is not the client's
+            self._stop_timer()  # the time to import the gateway does not count against the client
             protocol = await self._http()
             self._answering = None
             transport.resume_reading()
