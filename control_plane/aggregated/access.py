@@ -1,6 +1,7 @@
-"""What somebody may do in an aggregated API: the cluster's own rules, asked by SubjectAccessReview, kept briefly.
+"""Delegated authorisation for aggregated APIs: the API server decides each request by SubjectAccessReview.
 
-Rules and times: k8s.io/apiserver `pkg/server/options/authorization.go` (DelegatingAuthorizationOptions).
+Decisions are cached briefly. The rules and cache times follow k8s.io/apiserver `pkg/server/options/authorization.go`
+(DelegatingAuthorizationOptions).
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ ALWAYS: Final = ("/healthz", "/livez", "/readyz")
 
 
 class Access:
-    """Its methods raise ApiError 403, and others when the API server gives no answer."""
+    """Authorises requests. Its methods raise ApiError: 403 for a denial, other codes if the review fails."""
 
     def __init__(self, client: Client, clock: Clock) -> None:
         self._reviews = AccessReviews(client, clock)
@@ -41,7 +42,7 @@ class Access:
         raise errors.forbidden(place.group, place.resource, place.name, detail + (f": {reason}" if reason else ""))
 
     async def check_path(self, user: User, verb: str, path: str) -> None:
-        """The same for what is no resource."""
+        """Authorise a request for a non-resource path. The health endpoints are always allowed."""
         if path.rstrip("/") in ALWAYS:
             return
         allowed, reason = await self._reviews.path(user, verb, path)

@@ -1,6 +1,6 @@
-"""What an aggregated server serves and what it is asked. Pure.
+"""Pure types that describe an aggregated server's resources and the requests that it receives.
 
-Paths are taken apart as Kubernetes does (k8s.io/apiserver `endpoints/request/requestinfo.go`).
+Paths are parsed as in k8s.io/apiserver `endpoints/request/requestinfo.go`.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ _BY_METHOD: Final = {"POST": "create", "PUT": "update", "PATCH": "patch"}
 @dataclass(frozen=True)
 class ApiResource:
     name: str
-    """The plural, or `PLURAL/SUBRESOURCE`."""
+    """The plural name, or `PLURAL/SUBRESOURCE`."""
     kind: str
     namespaced: bool = True
     verbs: tuple[str, ...] = ("get", "list")
     singular: str = ""
     short_names: tuple[str, ...] = ()
     columns: tuple[Column, ...] = (NAME_COLUMN, AGE_COLUMN)
-    """What `kubectl get` shows."""
+    """The columns that `kubectl get` shows."""
 
 
 @dataclass(frozen=True)
@@ -36,7 +36,7 @@ class GroupVersion:
     version: str
     resources: Sequence[ApiResource]
     any_resource: bool = False
-    """Also resources that are not listed are the handler's (custom metrics)."""
+    """Whether requests for unlisted resources also go to the handler, as custom metrics need."""
 
     @property
     def api_version(self) -> str:
@@ -48,7 +48,7 @@ class GroupVersion:
 
 @dataclass(frozen=True)
 class Call:
-    """One request for a resource, by somebody who may make it."""
+    """An authenticated and authorised resource request."""
 
     user: User
     verb: str
@@ -63,13 +63,13 @@ class Call:
     content_type: str = ""
 
     def option(self, name: str) -> str:
-        """A query parameter; empty when it is not given."""
+        """Return a query parameter's first value, or "" if it is absent."""
         return next(iter(self.query.get(name, ())), "")
 
 
 @dataclass(frozen=True)
 class Place:
-    """What a path names."""
+    """The resource or object that a request path refers to."""
 
     group: str
     version: str
@@ -80,7 +80,7 @@ class Place:
 
 
 def parse(path: str) -> Place | None:
-    """`/apis/GROUP/VERSION/[namespaces/NS/]RESOURCE[/NAME[/SUBRESOURCE]]`; None for everything else."""
+    """Parse `/apis/GROUP/VERSION/[namespaces/NS/]RESOURCE[/NAME[/SUBRESOURCE]]`. Return None for other paths."""
     parts = [unquote(part) for part in path.strip("/").split("/")]
     if len(parts) < 4 or parts[0] != "apis" or not all(parts):
         return None
@@ -93,7 +93,7 @@ def parse(path: str) -> Place | None:
 
 
 def verb_of(method: str, place: Place, query: Mapping[str, Sequence[str]]) -> str:
-    """Empty for a method that has none."""
+    """Return the Kubernetes verb of a request, or "" if its HTTP method has none."""
     if method in ("GET", "HEAD"):
         if place.name or place.subresource:
             return "get"

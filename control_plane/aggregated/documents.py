@@ -1,4 +1,4 @@
-"""Discovery of an aggregated server, and its objects as tables. Pure."""
+"""Pure functions that build an aggregated server's discovery documents and Table responses."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ def by_group(groups: Sequence[GroupVersion]) -> dict[str, list[GroupVersion]]:
 
 
 def group_list(groups: Sequence[GroupVersion]) -> JsonObject:
-    """GET /apis."""
+    """Build the APIGroupList for GET /apis."""
     listed = [_group(name, found) for name, found in by_group(groups).items()]
     return {"kind": "APIGroupList", "apiVersion": "v1", "groups": listed}
 
 
 def group(name: str, found: Sequence[GroupVersion]) -> JsonObject:
-    """GET /apis/GROUP."""
+    """Build the APIGroup for GET /apis/GROUP."""
     return {"kind": "APIGroup", "apiVersion": "v1", **_group(name, found)}
 
 
@@ -32,7 +32,7 @@ def _group(name: str, found: Sequence[GroupVersion]) -> JsonObject:
 
 
 def resource_list(item: GroupVersion) -> JsonObject:
-    """GET /apis/GROUP/VERSION."""
+    """Build the APIResourceList for GET /apis/GROUP/VERSION."""
     return {
         "kind": "APIResourceList",
         "apiVersion": "v1",
@@ -55,7 +55,7 @@ def _resource(resource: ApiResource) -> JsonObject:
 
 
 def aggregated(groups: Sequence[GroupVersion], version: str) -> JsonObject:
-    """GET /apis as apidiscovery.k8s.io `version`."""
+    """Build the aggregated discovery document for GET /apis, in the given apidiscovery.k8s.io version."""
     items = [
         {"metadata": {"name": name, "creationTimestamp": None}, "versions": [_version(item) for item in found]}
         for name, found in by_group(groups).items()
@@ -95,7 +95,7 @@ def _version(item: GroupVersion) -> JsonObject:
 
 
 def table(resource: ApiResource, obj: JsonObject, now_s: float) -> JsonObject:
-    """An object or a list as a meta.k8s.io/v1 Table."""
+    """Convert an object or a list to a meta.k8s.io/v1 Table."""
     items = obj["items"] if isinstance(obj.get("items"), list) else [obj]
     metadata: Mapping[str, object] = obj.get("metadata") or {}
     kept = ("resourceVersion", "continue", "remainingItemCount")

@@ -1,7 +1,8 @@
-"""Who asks an aggregated server: the user that the API server names, proved by its front-proxy certificate.
+"""Delegated authentication for aggregated APIs.
 
-What proves it is published in kube-system/extension-apiserver-authentication. Those who come by themselves show a
-client certificate of the cluster, or a token, which the API server is asked about. Rules: k8s.io/apiserver
+The API server names the user in request headers and proves itself with its front-proxy certificate. The CAs and the
+header names are published in kube-system/extension-apiserver-authentication. Direct callers present a cluster client
+certificate, or a token that is checked by TokenReview. The rules follow k8s.io/apiserver
 `pkg/authentication/request/headerrequest` and `pkg/server/options/authentication.go`.
 """
 
@@ -33,12 +34,12 @@ log = logs.get("aggregated.identity")
 
 @dataclass(frozen=True)
 class Published:
-    """What the ConfigMap says."""
+    """The settings in the extension-apiserver-authentication ConfigMap."""
 
     proxy_ca: str = ""
     client_ca: str = ""
     allowed_names: tuple[str, ...] = ()
-    """Empty: every certificate of the proxy's authority."""
+    """The common names that a front proxy may have. If empty, any certificate from the proxy CA is accepted."""
     user_headers: tuple[str, ...] = ("x-remote-user",)
     uid_headers: tuple[str, ...] = ("x-remote-uid",)
     group_headers: tuple[str, ...] = ("x-remote-group",)
@@ -50,7 +51,7 @@ class Published:
 
 
 def published(data: Mapping[str, str]) -> Published:
-    """From the ConfigMap's data. Raises ValueError for lists that are none."""
+    """Parse the ConfigMap's data. Raises ValueError if a list is not a JSON list of strings."""
 
     def names(key: str, *, lower: bool = True) -> tuple[str, ...]:
         found = orjson.loads(data.get(f"requestheader-{key}") or "[]")
@@ -70,7 +71,7 @@ def published(data: Mapping[str, str]) -> Published:
 
 
 class Trust:
-    """`load` before the first request; it is kept up to date by `user`."""
+    """Authenticates requests. Call `load` before the first one; after that, `user` keeps the settings fresh."""
 
     def __init__(self, client: Client, clock: Clock) -> None:
         self._maps = client.configmaps
@@ -81,14 +82,14 @@ class Trust:
         self._signed: OrderedDict[tuple[bytes, str], bool] = OrderedDict()
 
     async def load(self) -> Published:
-        """Raises ApiError, and ValueError for what makes no sense."""
+        """Read the settings from the ConfigMap. Raises ApiError on failure, and ValueError if they are malformed."""
         found = await self._maps.get(NAME, namespace=NAMESPACE)
         self.published = published(found.get("data") or {})
         self._loaded_at = self._clock.monotonic()
         return self.published
 
     async def refresh(self) -> Published:
-        """What is known, at most a minute old where the API server can be reached."""
+        """Return the settings, reloaded if they are over a minute old. If reloading fails, the old ones are kept."""
         if self._clock.monotonic() - self._loaded_at >= REFRESH_S:
             self._loaded_at = self._clock.monotonic()
             try:
@@ -98,7 +99,10 @@ class Trust:
         return self.published
 
     async def user(self, certificate: bytes, subject: object, headers: Sequence[tuple[str, str]]) -> User:
-        """`certificate` is DER, verified by one of the authorities, or empty. Raises ApiError 401."""
+        """Return the user who made a request. Raises ApiError 401 if the bearer token is invalid.
+
+        `certificate` is the DER client certificate that the TLS handshake verified, or empty if there was none.
+        """
         trusted = await self.refresh()
         lower = [(name.lower(), value) for name, value in headers]
         if certificate:
@@ -119,7 +123,7 @@ class Trust:
         return found
 
     def _is_signed(self, certificate: bytes, authority: str) -> bool:
-        """Whether this authority, of those that the handshake accepts, vouches for a certificate."""
+        """Return whether this particular CA issued a certificate. The handshake accepts any of the CAs."""
         if not authority:
             return False
         key = (hashlib.sha256(certificate).digest(), authority)
@@ -131,7 +135,7 @@ class Trust:
 
 
 def _proxied_user(trusted: Published, headers: Sequence[tuple[str, str]]) -> User | None:
-    """The user whom the front proxy names."""
+    """Return the user named in the front proxy's headers, or None if there is none."""
 
     def values(names: Iterable[str]) -> list[str]:
         return [value for name in names for key, value in headers if key == name]

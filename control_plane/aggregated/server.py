@@ -1,4 +1,4 @@
-"""The HTTPS server of an aggregated API: every request is authenticated, allowed, and ends in an answer."""
+"""The HTTPS server of an aggregated API. It authenticates and authorises each request before handling it."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from argosy.wire.server_tls import ServerContext
 
 MAX_BODY_BYTES: Final = 3 << 20
 BODY_TIMEOUT_S: Final = 34.0
-"""As long as the API server itself waits for one."""
+"""The same time that the API server waits for a request body."""
 SHUTDOWN_S: Final = 2.0
 RETRY_S: Final = 0.5
 JSON: Final = "application/json"
@@ -33,11 +33,11 @@ log = logs.get("aggregated.server")
 
 Result = JsonObject | AsyncIterator[JsonObject]
 Handler = Callable[[Call], Awaitable[Result]]
-"""Gives an object, a list, or a watch's events (`{"type": "ADDED", "object": …}`). Raises ApiError."""
+"""Returns an object, a list, or watch events (`{"type": "ADDED", "object": …}`). Raises ApiError on failure."""
 
 
 class AggregatedServer:
-    """`openapi` holds documents by path (`/openapi/v2`, `/openapi/v3`, …), where there are any."""
+    """Serves an aggregated API. `openapi` optionally maps paths such as `/openapi/v2` to documents."""
 
     def __init__(
         self,
@@ -59,9 +59,9 @@ class AggregatedServer:
         self._accepted: set[str] = set()
 
     async def listen(self, addresses: Sequence[str], certificate: str, key: str) -> list[tuple[str, int]]:
-        """Serve on `host:port` addresses, once it is known whom to trust; gives them with their ports.
+        """Wait for the authentication settings, then serve on `host:port` addresses. Return the bound addresses.
 
-        `certificate` and `key` are PEM files. Raises OSError.
+        `certificate` and `key` are PEM files. Raises OSError if they cannot be loaded or an address cannot be bound.
         """
         context = ServerContext(certificate, key)
         context.verify_mode = ssl.CERT_OPTIONAL
@@ -94,7 +94,7 @@ class AggregatedServer:
                 await asyncio.wait_for(self._runner.cleanup(), SHUTDOWN_S)
 
     def _accept(self) -> None:
-        """Handshakes take certificates of these authorities; which one it was is looked at afterwards."""
+        """Make TLS handshakes accept every published CA. `Trust` checks afterwards which one issued a certificate."""
         for authority in self._trust.published.authorities:
             if authority not in self._accepted and self._tls is not None:
                 try:
@@ -151,7 +151,10 @@ class AggregatedServer:
         return user
 
     def _resource(self, place: Place, verb: str) -> ApiResource | None:
-        """Raises ApiError 404, 405."""
+        """Return the requested resource, or None if it is unlisted and the group has `any_resource`.
+
+        Raises ApiError 404 for an unknown resource or a wrong scope, and 405 for an unsupported verb.
+        """
         missing = errors.status_error(404, "NotFound", "the server could not find the requested resource")
         found = next((g for g in self._groups if (g.group, g.version) == (place.group, place.version)), None)
         if found is None:
@@ -171,7 +174,7 @@ class AggregatedServer:
         return resource
 
     def _document(self, http: web.BaseRequest) -> web.Response:
-        """Discovery, health and OpenAPI. Raises ApiError 404, 405."""
+        """Serve discovery, health and OpenAPI. Raises ApiError 404 for other paths and 405 for other methods."""
         path = http.path.rstrip("/")
         parts = path.split("/")[1:]
         groups = documents.by_group(self._groups)
@@ -198,7 +201,7 @@ class AggregatedServer:
 
 
 async def _body(http: web.BaseRequest) -> bytes:
-    """Raises ApiError 413, and 504 when it takes too long."""
+    """Read the request body. Raises ApiError 413 if it is too large, and 504 if it takes too long."""
     parts = bytearray()
     try:
         async with asyncio.timeout(BODY_TIMEOUT_S):

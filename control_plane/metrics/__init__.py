@@ -1,1 +1,1 @@
-"""The metrics server: metrics.k8s.io from the nodes, custom and external metrics from Prometheus; aggregated APIs."""
+"""The metrics server. It serves metrics.k8s.io from the kubelets, and custom and external metrics from Prometheus."""

@@ -1,4 +1,4 @@
-"""The metrics server's process: `python -m control_plane.metrics --api-servers …`."""
+"""Run the metrics server: `python -m control_plane.metrics --api-servers …`."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ async def _run(options: Config, host: Host) -> None:
 
 async def _serve(options: Config, host: Host, client: Client) -> None:
     to_nodes = node_tls.context(options.ca, options.certificate, options.key) if options.ca else None
-    # A connection to each node is kept, as far as there are descriptors: a handshake costs more than a scrape.
+    # Keep a connection to every node, within the file descriptor limit: a handshake costs more than a scrape.
     http = PooledHttp(idle_max=resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 2)
     runtime = MetricsServer(options, host, client, http, to_nodes)
     trust, access = Trust(client, host.clock), Access(client, host.clock)

@@ -1,6 +1,6 @@
-"""What the metrics APIs answer, path by path: metrics.k8s.io, custom.metrics.k8s.io and external.metrics.k8s.io.
+"""Routes and serves the requests of metrics.k8s.io, custom.metrics.k8s.io and external.metrics.k8s.io.
 
-Only reading; who may is settled before, by `control_plane.aggregated`.
+The APIs are read-only. `control_plane.aggregated` has already authorised each request.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ from argosy.objects.types import JsonObject
 
 RESOURCE: Final = "metrics.k8s.io"
 Objects = Callable[[str], Iterable[JsonObject]]
-"""The objects of a namespace; of all with an empty one."""
+"""Lists the objects of a namespace, or of all namespaces if it is empty."""
 
 
 class MetricResources(Sequence[ApiResource]):
-    """A group's resources as they are at the moment: which metrics there are changes while it runs."""
+    """A live view of an API group's resources, since the available metrics change at run time."""
 
     def __init__(self, now: Callable[[], Sequence[ApiResource]]) -> None:
         self._now = now
@@ -40,7 +40,7 @@ class MetricResources(Sequence[ApiResource]):
 
 
 class MetricsApi:
-    """`get_pod` and `get_node` look one up by key."""
+    """The handler of the three metrics APIs. `get_pod` and `get_node` look up an object by its cache key."""
 
     def __init__(
         self,
@@ -59,7 +59,7 @@ class MetricsApi:
         self._adapter = adapter
 
     def groups(self) -> list[GroupVersion]:
-        """What is served, for discovery; preferred versions first."""
+        """Return the served group versions for discovery, with each group's preferred version first."""
         adapter = self._adapter
         return [
             GroupVersion(
@@ -78,7 +78,7 @@ class MetricsApi:
         ]
 
     async def answer(self, call: Call) -> JsonObject:
-        """Raises ApiError."""
+        """Handle a get or list request. Raises ApiError for other verbs, bad selectors and missing metrics."""
         if call.verb not in ("get", "list"):
             message = "the server does not allow this method on the requested resource"
             raise errors.status_error(405, "MethodNotAllowed", message)
@@ -150,7 +150,7 @@ def _missing() -> errors.ApiError:
 
 
 def _usage_column(resource: str) -> Callable[[JsonObject, float], object]:
-    """The usage of a NodeMetrics, or of all containers of a PodMetrics."""
+    """Build a table column's function, which returns a node's usage or the sum over a pod's containers."""
 
     def value(obj: JsonObject, _now: float) -> str:
         parts = obj.get("containers") or [obj]

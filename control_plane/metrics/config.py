@@ -1,4 +1,4 @@
-"""The metrics server's flags. Those that metrics-server and prometheus-adapter have carry their names."""
+"""The metrics server's flags. Those that exist in metrics-server or prometheus-adapter have the same names."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ class Config:
     )
 
     def validate(self) -> None:
-        """Raises ValueError naming the flag."""
+        """Raise a ValueError that names the flag if any value is invalid."""
         for name in ("metric_resolution", "metrics_relist_interval", "kubelet_request_timeout"):
             if getattr(self, name) <= 0:
                 raise ValueError(f"--{name.replace('_', '-')} must be positive")

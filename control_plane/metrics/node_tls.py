@@ -1,7 +1,7 @@
-"""TLS towards nodes, whose certificates name their address or say which node they are.
+"""TLS for connections to kubelets, whose certificates must have either the node's address or a node's name.
 
-Where a machine's address is proof of nothing, as it is also the API server's, say, its node's certificate names none
-(`argosy.control_plane.controllers.access.certificates`). The cluster's authority lets only nodes be called so.
+A node's certificate has no address if the address would prove nothing, for example because the API server shares it
+(`argosy.control_plane.controllers.access.certificates`). The cluster's CA issues node names only to nodes.
 """
 
 from __future__ import annotations
@@ -26,7 +26,10 @@ class _Session(ssl.SSLObject):
 
 
 def context(ca: str, certificate: str, key: str) -> ssl.SSLContext:
-    """By PEM files; without a certificate we show none. Raises OSError, ssl.SSLError among them."""
+    """Build the client context from PEM files. The client certificate is optional.
+
+    Raises OSError, which includes ssl.SSLError, if a file cannot be loaded.
+    """
     made = RenewedContext(ssl.PROTOCOL_TLS_CLIENT)
     made.check_hostname = False
     made.sslobject_class = _Session

@@ -1,4 +1,4 @@
-"""NodeMetrics and PodMetrics of metrics.k8s.io/v1beta1. Pure."""
+"""Pure functions that build the NodeMetrics and PodMetrics objects of metrics.k8s.io/v1beta1."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def node_metrics(node: JsonObject, usage: Usage) -> JsonObject:
 
 
 def pod_metrics(pod: JsonObject, containers: dict[str, Usage]) -> JsonObject:
-    """`containers` is not empty. The pod's time is that of its oldest container measurement."""
+    """Build a PodMetrics, timed by its oldest container measurement. `containers` must not be empty."""
     oldest = min(containers.values(), key=lambda usage: usage.at_s)
     metadata = {"name": meta.name(pod), "namespace": meta.namespace(pod), **_common(pod, oldest)}
     return {
@@ -35,7 +35,7 @@ def pod_metrics(pod: JsonObject, containers: dict[str, Usage]) -> JsonObject:
 
 
 def quantities(usage: Usage) -> JsonObject:
-    """CPU in billionths of a core and memory in KiB, as metrics-server writes them."""
+    """Format usage with CPU in nanocores and memory in KiB, as metrics-server does."""
     return {"cpu": f"{round(usage.cpu_cores * 1e9)}n", "memory": f"{usage.memory_bytes >> 10}Ki"}
 
 

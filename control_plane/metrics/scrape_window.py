@@ -1,7 +1,7 @@
-"""From what nodes count to what is used now: the last two scrapes of each node, and the rates between them. Pure.
+"""Computes current usage from the last two scrapes of each node's counters. This module is pure.
 
-A rate needs two points of the same container: one that restarted meanwhile counts from nothing again, and is left out
-until its next scrape. Source: sigs.k8s.io/metrics-server `pkg/storage`.
+A rate needs two points from the same container. A container that restarted in between counts from zero again, and is
+left out until the next scrape. Upstream: sigs.k8s.io/metrics-server `pkg/storage`.
 """
 
 from __future__ import annotations
@@ -14,16 +14,16 @@ CPU: Final = "cpu_usage_seconds_total"
 MEMORY: Final = "memory_working_set_bytes"
 
 PodKey = tuple[str, str]
-"""(namespace, name)"""
+"""A pod's (namespace, name)."""
 
 
 @dataclass(frozen=True, slots=True)
 class Point:
-    """One scrape of one container or node."""
+    """One measurement of a container or a node."""
 
     at_s: float
     cpu_s: float
-    """Core-seconds since its start."""
+    """The cumulative CPU time in core-seconds."""
     memory_bytes: int
 
 
@@ -33,12 +33,12 @@ class Scrape:
 
     node: Point | None
     containers: dict[tuple[str, str, str], Point]
-    """By (namespace, pod, container)."""
+    """The measurements by (namespace, pod, container)."""
 
 
 @dataclass(frozen=True)
 class Usage:
-    """What something uses, between `at_s - window_s` and `at_s`."""
+    """The usage of a container or a node between `at_s - window_s` and `at_s`."""
 
     at_s: float
     window_s: float
@@ -48,7 +48,7 @@ class Usage:
 
 @dataclass(frozen=True)
 class Sample:
-    """One line of Prometheus' text form."""
+    """One sample in the Prometheus text format."""
 
     name: str
     labels: dict[str, str]
@@ -69,7 +69,7 @@ class _Half:
 
 
 def scrape(samples: Iterable[Sample]) -> Scrape:
-    """Values that make no sense are left out."""
+    """Collect a node's samples into a Scrape, skipping negative, non-finite and incomplete values."""
     node = _Half()
     containers: dict[tuple[str, str, str], _Half] = {}
     for sample in samples:
@@ -103,7 +103,7 @@ def between(old: Point | None, new: Point | None) -> Usage | None:
 
 @dataclass
 class Window:
-    """The last two scrapes of every node, and what pods and nodes use by them."""
+    """The last two scrapes of every node, and the node and pod usage computed from them."""
 
     _scrapes: dict[str, tuple[Scrape, Scrape]] = field(default_factory=dict)
     nodes: dict[str, Usage] = field(default_factory=dict)
@@ -111,7 +111,7 @@ class Window:
     _where: dict[PodKey, str] = field(default_factory=dict)
 
     def add(self, node: str, new: Scrape) -> None:
-        """A node was scraped."""
+        """Record a node's new scrape, and recompute the usage of the node and its pods."""
         _, old = self._scrapes.get(node, (new, new))
         self._scrapes[node] = (old, new)
         usage = between(old.node, new.node)
@@ -125,19 +125,19 @@ class Window:
                 incomplete.add((namespace, pod))
             else:
                 pods.setdefault((namespace, pod), {})[container] = found
-        # A pod of which one container is new would look as if it used less than it does.
+        # Leave out pods with a new container, because their usage would be under-reported.
         for key in incomplete:
             pods.pop(key, None)
         self._put(node, pods)
 
     def remove(self, node: str) -> None:
-        """The node is gone, or does not answer: its last numbers are not its present ones."""
+        """Forget a node that was deleted or is unreachable, so that stale usage is not served."""
         self._scrapes.pop(node, None)
         self.nodes.pop(node, None)
         self._put(node, {})
 
     def pod(self, namespace: str, name: str) -> dict[str, Usage] | None:
-        """By container."""
+        """Return a pod's usage by container name, or None if it is not known."""
         node = self._where.get((namespace, name))
         return None if node is None else self._pods[node].get((namespace, name))
 

@@ -1,4 +1,4 @@
-"""Reads every node's `/metrics/resource`, period by period; one that fails twice in a row has no numbers."""
+"""Scrapes every kubelet's `/metrics/resource`. A node that fails twice in a row loses its metrics."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ log = logs.get("metrics.scraper")
 AT_ONCE = 32
 MAX_TEXT_BYTES = 8 << 20
 UNREAD = ("#", "pod_", "container_swap_", "container_start_")
-"""Most lines of a node's answer begin so; to parse them is most of a scrape."""
+"""The prefixes of unused lines. They are most of a response, and parsing them would be most of a scrape's cost."""
 
 
 def samples(text: str) -> Iterator[Sample]:
-    """Prometheus' text form, but for what nobody reads. Raises ValueError for anything else."""
+    """Parse the Prometheus text format, skipping unused lines. Raises ValueError if the text is malformed."""
     from prometheus_client.parser import text_string_to_metric_families
 
     wanted = "\n".join(line for line in text.split("\n") if not line.startswith(UNREAD))
@@ -32,7 +32,7 @@ def samples(text: str) -> Iterator[Sample]:
 
 
 def address(node: JsonObject) -> str:
-    """`IP:PORT` of the node's agent; empty when it has not said."""
+    """Return the `IP:PORT` of a node's kubelet, or "" if the node has not reported it."""
     status = meta.status(node)
     port = ((status.get("daemonEndpoints") or {}).get("kubeletEndpoint") or {}).get("Port")
     ip = next((item["address"] for item in status.get("addresses") or () if item.get("type") == "InternalIP"), "")
@@ -54,7 +54,7 @@ class Scraper:
         self._known: set[str] = set()
 
     async def round(self, nodes: Iterable[JsonObject]) -> None:
-        """Scrape each node once. Never raises."""
+        """Scrape each node once. Failures are logged, not raised."""
         limit = asyncio.Semaphore(AT_ONCE)
         places = {meta.name(node): address(node) for node in nodes}
         for gone in sorted(self._known - places.keys()):

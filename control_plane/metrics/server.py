@@ -1,4 +1,4 @@
-"""The metrics server at work: caches of nodes and pods, scrapes, and the adapter's catalogue of series."""
+"""Runs the metrics server: its informers, the kubelet scrapes, and the refresh of the adapter's catalogue."""
 
 from __future__ import annotations
 
@@ -30,11 +30,14 @@ log = logs.get("metrics.server")
 RULES_KEY: Final = "config.yaml"
 URL_KEY: Final = "prometheus-url"
 LOOKBACK_S: Final = 300.0
-"""Series that ended longer ago are no metrics any more."""
+"""Series with no samples in this period are no longer offered as metrics."""
 
 
 class MetricsServer:
-    """`tls` is shown to nodes; `api` answers. Raises ValueError, OSError, ssl.SSLError for files of Prometheus'."""
+    """The running metrics server. `tls` is used to connect to kubelets, and `api` handles requests.
+
+    The constructor raises ValueError, OSError or ssl.SSLError if the Prometheus credentials are invalid.
+    """
 
     def __init__(
         self, config: Config, host: Host, client: Client, http: HttpClient, tls: ssl.SSLContext | None
@@ -69,10 +72,10 @@ class MetricsServer:
             window, self._pods.list, self._nodes.list, self._pods.get, self._nodes.get, self.adapter
         )
         self.ready = False
-        """The nodes were scraped once."""
+        """Whether the first round of scrapes has finished."""
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Scrape the nodes and refresh the catalogue until cancelled."""
         self._informers.start()
         tasks = [
             background.spawn(each, "metrics server") for each in (self._scrape(), self._relist(), self._events.run())
@@ -96,7 +99,7 @@ class MetricsServer:
             await asyncio.sleep(max(0.0, begun_s + period_s - self._host.clock.monotonic()))
 
     async def _relist(self) -> None:
-        """Learn which series there are, each interval and whenever the rules change."""
+        """List Prometheus' series at every interval, and whenever the rules change."""
         await self._settings.wait_synced()
         await self._services.wait_synced()
         failing = False
@@ -118,7 +121,7 @@ class MetricsServer:
                 continue
 
     def _tell(self, error: PrometheusError) -> None:
-        """Whoever asks for a metric only hears that there is none."""
+        """Report a Prometheus failure as an Event, since clients only see that a metric is missing."""
         settings = self._settings.get(self._config.adapter_config)
         if settings is not None:
             self._events.event(settings, "Warning", "PrometheusAway", f"the metrics known before stay: {error}")
@@ -155,13 +158,13 @@ class MetricsServer:
                 f"no Prometheus is set: {URL_KEY} in the ConfigMap {self._config.adapter_config}, or --prometheus-url"
             )
         parts = urlsplit(self._url)
-        # Who writes the ConfigMap may name any server, and that one is not to be sent the token of the flags.
+        # Whoever can edit the ConfigMap can name any server, so send the flags' token only to the flags' URL.
         is_of_flags = self._url == self._config.prometheus_url
         spoken = self._access if is_of_flags else HttpCredentials(tls=self._access.tls)
         return Prometheus(self._http, self._endpoint(parts), spoken, parts.hostname or "")
 
     def _endpoint(self, parts: SplitResult) -> str:
-        """The URL with a ready endpoint in the place of a Service's name. Raises PrometheusError."""
+        """Replace a Service's name in the URL with a ready endpoint. Raises PrometheusError if it has none."""
         try:
             port = parts.port or (443 if parts.scheme == "https" else 80)
             host, port = self._services.resolve(parts.hostname or "", port)

@@ -1,1 +1,1 @@
-"""Custom and external metrics out of Prometheus, by the rules that prometheus-adapter has."""
+"""Serves custom and external metrics from Prometheus, configured with prometheus-adapter's rules."""

@@ -1,4 +1,4 @@
-"""Which metrics there are: series by metric and resource, from the rules and what Prometheus lists. Pure."""
+"""Builds the catalogue of available metrics from the adapter's rules and the series that Prometheus lists."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from argosy.wire.prometheus import Shape
 RESOURCES: Final = tuple(
     f"{kind.plural}.{kind.group}" if kind.group else kind.plural for kind in KINDS.all if "list" in kind.verbs
 )
-"""What a rule with a template is tried for. Of two with one label, such as events, the first counts."""
+"""The resources to which a rule's template is applied. If two get the same label, as events do, the first wins."""
 
 
 @dataclass(frozen=True)
 class Source:
-    """How one metric is had: a rule and a series' name."""
+    """The rule and the series name from which one metric is computed."""
 
     rule: Rule
     series: str
@@ -27,14 +27,16 @@ class Source:
 @dataclass(frozen=True)
 class Catalog:
     custom: Mapping[tuple[str, str], Source] = field(default_factory=dict)
-    """By (resource, metric)."""
+    """The sources of custom metrics, by (resource, metric)."""
     external: Mapping[str, Source] = field(default_factory=dict)
-    """By metric."""
+    """The sources of external metrics, by metric name."""
 
 
 def build(rules: Rules, listed: Mapping[Rule, Iterable[Shape]]) -> Catalog:
-    """`listed` are each rule's series. Where two rules give a metric the last counts, so that rules of one's own
-    overrule the usual ones before them."""
+    """Build the catalogue from the series that `listed` holds for each rule.
+
+    If two rules produce the same metric, the last wins, so a user's rules override the default rules before them.
+    """
     custom: dict[tuple[str, str], Source] = {}
     external: dict[str, Source] = {}
     for rule in rules.custom:

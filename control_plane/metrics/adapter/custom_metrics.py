@@ -1,6 +1,6 @@
-"""Answers custom.metrics.k8s.io and external.metrics.k8s.io out of Prometheus.
+"""Serves custom.metrics.k8s.io and external.metrics.k8s.io by querying Prometheus.
 
-Sources: sigs.k8s.io/custom-metrics-apiserver, prometheus-adapter `pkg/custom-provider` and `pkg/external-provider`.
+Upstream: sigs.k8s.io/custom-metrics-apiserver, prometheus-adapter `pkg/custom-provider` and `pkg/external-provider`.
 """
 
 from __future__ import annotations
@@ -34,18 +34,18 @@ Matcher = tuple[str, str, str]
 
 
 class CustomTarget(NamedTuple):
-    """Whose metric is asked for."""
+    """The object or objects whose custom metric is requested."""
 
     namespace: str
     """Empty for cluster-scoped objects."""
     resource: str
-    """`pods`, `deployments.apps`, …"""
+    """The resource with its group, such as `pods` or `deployments.apps`."""
     name: str
-    """Or `*`: all that the selector takes."""
+    """The object's name, or `*` for all objects that match the selector."""
 
 
 class Adapter:
-    """`prometheus` gives the server to ask at the moment. Every answer raises ApiError."""
+    """Serves metrics from the server that `prometheus` currently returns. A failed request raises ApiError."""
 
     def __init__(
         self, client: Client, clock: Clock, prometheus: Callable[[], Prometheus], rules: Rules, lookback_s: float
@@ -58,15 +58,15 @@ class Adapter:
         self.catalog = Catalog()
 
     def use(self, rules: Rules) -> None:
-        """Go by other rules; metrics that the old ones made are not served any more."""
+        """Switch to new rules, and stop serving the metrics of the old ones."""
         self.rules = rules
         self.catalog = Catalog()
 
     async def refresh(self) -> None:
-        """Learn anew which series there are. Raises PrometheusError; the old catalogue stays then."""
+        """Rebuild the catalogue from Prometheus' series. Raises PrometheusError on failure, keeping the old one."""
         prometheus, now = self._prometheus(), self._clock.now()
         rules, asked = (*self.rules.custom, *self.rules.external), dict[str, list[Shape]]()
-        # Once each: the usual rules differ in what they make of the same series.
+        # Run each distinct query once, since the default rules derive different metrics from the same series.
         for query in dict.fromkeys(rule.series_query for rule in rules):
             asked[query] = await prometheus.series([query], now - self._lookback_s, now)
         self.catalog = build(self.rules, {rule: asked[rule.series_query] for rule in rules})
@@ -74,7 +74,7 @@ class Adapter:
     async def custom(
         self, version: str, target: CustomTarget, metric: str, objects: Selector, labels: Selector
     ) -> JsonObject:
-        """A MetricValueList. `objects` selects objects (with `*`), `labels` series."""
+        """Return a MetricValueList. `objects` selects the objects if the name is `*`, and `labels` the series."""
         source = self.catalog.custom.get((target.resource, metric))
         if source is None:
             raise _not_found(f"the server could not find the metric {metric} for {target.resource}")
@@ -86,7 +86,7 @@ class Adapter:
             if target.namespace:
                 matchers.insert(0, (source.rule.label("namespaces") or "namespace", "=", target.namespace))
             found = await self._ask(source, matchers, label)
-            # 0 / 0 is what an idle pod's averages give; an infinite value says nothing of any object.
+            # Drop infinite values, which are meaningless. Keep NaN: an idle pod's averages are 0 / 0.
             known = [value for value in found if not math.isinf(value.value)]
             values = {value.labels.get(label, ""): value for value in known}
         if target.name != ALL_OBJECTS and target.name not in values:
@@ -95,7 +95,7 @@ class Adapter:
         return {"kind": "MetricValueList", "apiVersion": f"{CUSTOM}/{version}", "metadata": {}, "items": items}
 
     async def external(self, namespace: str, metric: str, labels: Selector) -> JsonObject:
-        """An ExternalMetricValueList."""
+        """Return an ExternalMetricValueList with the series that `labels` selects."""
         source = self.catalog.external.get(metric)
         if source is None:
             raise _not_found(f"the server could not find the metric {metric}")
@@ -161,14 +161,14 @@ class Adapter:
         return {**item, "timestamp": rfc3339(value.at_s), "value": text_of(value.value)}
 
     def resources(self) -> list[ApiResource]:
-        """What custom.metrics.k8s.io has: one per resource and metric."""
+        """Return the discovery entries of custom.metrics.k8s.io, one per resource and metric."""
         return [
             ApiResource(f"{resource}/{metric}", "MetricValueList", _is_namespaced(resource), ("get",))
             for resource, metric in sorted(self.catalog.custom)
         ]
 
     def external_resources(self) -> list[ApiResource]:
-        """What external.metrics.k8s.io has."""
+        """Return the discovery entries of external.metrics.k8s.io, one per metric."""
         return [
             ApiResource(metric, "ExternalMetricValueList", verbs=("get", "list"))
             for metric in sorted(self.catalog.external)
@@ -176,14 +176,14 @@ class Adapter:
 
 
 def _is_namespaced(resource: str) -> bool:
-    """As custom resources, of which nothing is known here, mostly are."""
+    """Return whether a resource is namespaced. Unknown ones are assumed to be, as most custom resources are."""
     plural, _, group = resource.partition(".")
     kind = KINDS.resource(group, plural)
     return kind is None or kind.namespaced
 
 
 def matchers_of(selector: Selector) -> list[Matcher]:
-    """A label selector as PromQL matchers. Raises ApiError for what PromQL cannot say."""
+    """Convert a label selector to PromQL matchers. Raises ApiError for an operator that PromQL lacks."""
     result: list[Matcher] = []
     for item in selector.requirements:
         values = sorted(item.values)
@@ -208,7 +208,7 @@ def matchers_of(selector: Selector) -> list[Matcher]:
 
 
 def text_of(value: float) -> str:
-    """A measured number as a quantity, in thousandths; of none, 0, as prometheus-adapter has it."""
+    """Format a value as a quantity rounded to thousandths. NaN becomes 0, as in prometheus-adapter."""
     return quantity.of_milli(0 if math.isnan(value) else round(value * 1000))
 
 

@@ -1,6 +1,6 @@
-"""How Prometheus is spoken to where it asks for more than a URL: authorities, a certificate, a token, headers.
+"""Builds the credentials for Prometheus: a CA, a client certificate, a bearer token and extra headers.
 
-The flags are prometheus-adapter's.
+The flags are the same as prometheus-adapter's.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from argosy.wire.prometheus import HttpCredentials
 
 
 def access(ca_file: str, certificate: str, key: str, token_file: str, headers: Sequence[str]) -> HttpCredentials:
-    """Raises ValueError naming the flag, OSError, ssl.SSLError."""
+    """Load the credentials. Raises ValueError for a malformed header, and OSError or ssl.SSLError for a bad file."""
     authorities = ""
     if ca_file:
         with open(ca_file, encoding="ascii") as file:

@@ -1,7 +1,7 @@
-"""The adapter's configuration: which series become which metrics, and by what query. Pure.
+"""Parses the adapter's rules, which define the metrics made from each series and the queries that compute them.
 
-The file is prometheus-adapter's (`rules` and `externalRules`; docs/config.md there), so that an existing one works;
-what of its templates is not supported is refused by name.
+The format is prometheus-adapter's (`rules` and `externalRules`; see its docs/config.md), so existing files work.
+Unsupported template expressions are rejected with an error that names them.
 
     rules:
     - seriesQuery: 'http_requests_total{namespace!="",pod!=""}'
@@ -34,17 +34,17 @@ class RuleError(ValueError):
 @dataclass(frozen=True, eq=False)
 class Rule:
     series_query: str
-    """A Prometheus selector: which series this is about."""
+    """The Prometheus selector for the series that this rule applies to."""
     keep: tuple[re.Pattern[str], ...]
     drop: tuple[re.Pattern[str], ...]
-    """seriesFilters `is` and `isNot`."""
+    """The patterns of `seriesFilters`: `keep` holds those under `is`, and `drop` those under `isNot`."""
     labels: Mapping[str, str]
-    """The label that names an object, by resource (`pods`, `services`, `deployments.apps`)."""
+    """The label that holds an object's name, by resource (`pods`, `services`, `deployments.apps`)."""
     template: str
-    """For resources that `labels` lacks, with <<.Resource>> and <<.Group>>; empty: none."""
+    """The label template, with <<.Resource>> and <<.Group>>, for resources not in `labels`. May be empty."""
     matches: re.Pattern[str]
     becomes: str
-    """The metric's name, with \\g<1> for groups of `matches`."""
+    """The metric's name, as a regular expression replacement that may refer to the groups of `matches`."""
     query: str
     namespaced: bool = True
 
@@ -54,12 +54,12 @@ class Rule:
         )
 
     def metric(self, series: str) -> str:
-        """The metric's name; empty when the series' name does not match."""
+        """Return the metric name for a series, or "" if the series name does not match."""
         found = self.matches.search(series)
         return found.expand(self.becomes) if found else ""
 
     def label(self, resource: str) -> str:
-        """The label that carries the names of a resource's objects; empty: none does."""
+        """Return the label that holds the names of a resource's objects, or "" if there is none."""
         if resource in self.labels:
             return self.labels[resource]
         if not self.template:
@@ -69,7 +69,7 @@ class Rule:
         return _HOLE.sub(lambda hole: fill.get(hole[1], ""), self.template)
 
     def promql(self, series: str, matchers: Sequence[tuple[str, str, str]], group_by: str) -> str:
-        """The query; `matchers` are (label, operator, value)."""
+        """Fill in the rule's query template. Each matcher is (label, operator, value)."""
         fill = {
             ".Series": series,
             ".LabelMatchers": ",".join(f"{label}{operator}{quote(value)}" for label, operator, value in matchers),
@@ -92,11 +92,11 @@ class Rules:
     custom: tuple[Rule, ...] = ()
     external: tuple[Rule, ...] = ()
     unused: str = ""
-    """What has no effect, and why."""
+    """A message about settings that have no effect, or "" if there are none."""
 
 
 def parse(config: JsonObject) -> Rules:
-    """Raises RuleError."""
+    """Parse the adapter's configuration. Raises RuleError if it is invalid."""
     unknown = sorted(config.keys() - {"rules", "externalRules", "resourceRules"})
     if unknown:
         raise RuleError(f"unknown field {unknown[0]}")
@@ -157,7 +157,7 @@ def _pattern(where: str, text: str) -> re.Pattern[str]:
 
 
 def _qualify(resource: str, group: str) -> str:
-    """`pod` and `pods` are both `pods`, as the adapter takes either."""
+    """Normalise a resource to `PLURAL[.GROUP]`. Like prometheus-adapter, accept both `pod` and `pods`."""
     plural = resource if resource.endswith("s") and not resource.endswith("ss") else f"{_plural(resource)}"
     return f"{plural}.{group}" if group else plural
 
@@ -177,5 +177,5 @@ def _singular(word: str) -> str:
 
 
 def quote(value: str) -> str:
-    """A PromQL string."""
+    """Quote a value as a PromQL string literal."""
     return '"' + value.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n") + '"'
