@@ -1,4 +1,4 @@
-"""`python -m control_plane.scheduler`: flags, log, and the scheduler until SIGTERM."""
+"""Run the scheduler until SIGTERM: `python -m control_plane.scheduler`."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""What a pod without spread constraints is spread by: the services that select it, and its controller's selector.
+"""Builds the selector for a pod's default topology spread, from its Services and its controller.
 
-Rules: pkg/scheduler/framework/plugins/helper, DefaultSelector.
+Upstream: DefaultSelector in pkg/scheduler/framework/plugins/helper.
 """
 
 from __future__ import annotations
@@ -12,14 +12,14 @@ from argosy.objects.types import JsonObject
 
 
 class DefaultSelector:
-    """Looks up services and controllers in informers. Call it with a pod."""
+    """A callable that returns a pod's default spread selector, using informers for Services and controllers."""
 
     def __init__(self, services: Informer, controllers: dict[str, Informer]) -> None:
-        """`controllers`: informers by the kind that owner references name."""
+        """`controllers` maps the kind in an owner reference to its informer."""
         self._services = services
         self._controllers = controllers
         self._last: tuple[JsonObject, tuple[Requirement, ...]] = ({}, ())
-        """The controller that was last asked about, and what it requires: its pods come in a row."""
+        """The last controller looked up and its requirements, cached because its pods tend to arrive together."""
 
     def __call__(self, pod: JsonObject) -> Selector:
         space, labels = meta.namespace(pod), meta.labels(pod)
@@ -41,7 +41,7 @@ class DefaultSelector:
         if self._last[0] is not controller:
             written = meta.spec(controller).get("selector")
             try:
-                # A ReplicationController's is a plain map of labels.
+                # A ReplicationController's selector is a plain map of labels.
                 plain = owner.get("kind") == "ReplicationController"
                 own = selectors.from_labels(written) if plain else selectors.from_object(written)
             except SelectorError:

@@ -1,7 +1,7 @@
-"""What the scheduler writes for devices: allocations and reservations before a binding, and their undoing.
+"""Writes ResourceClaim allocations and reservations before a pod is bound, and undoes them when needed.
 
-A binding that fails leaves what it wrote. The pod's next attempt uses it or, where the pod then fits nowhere, gives
-it back; so does that of another scheduler after a crash. Upstream: PreBind and PostFilter of dynamicresources.
+A failed binding leaves these writes in place. The pod's next attempt, even by another scheduler after a crash, reuses
+them, or releases them if the pod no longer fits anywhere. Upstream: PreBind and PostFilter of dynamicresources.
 """
 
 from __future__ import annotations
@@ -28,11 +28,11 @@ log = logs.get("scheduler.device_writer")
 ATTEMPTS: Final = 5
 PARALLEL_WRITES: Final = 16
 UNSURE_S: Final = 10.0
-"""A write without an answer may have arrived: for so long its devices stay taken, unless the informer shows them."""
+"""How long devices stay reserved after a write with an unknown outcome, for the informer to show it."""
 
 
 def _key(info: PodInfo, claim: JsonObject) -> str:
-    """The claim for extended resources goes by its pod until it has a name."""
+    """Return a claim's key. A claim for extended resources is keyed by its pod's UID until it has a name."""
     return meta.key(claim) if meta.name(claim) else info.uid
 
 
@@ -43,13 +43,13 @@ class DeviceWriter:
         self._inventory = inventory
         self._slots = asyncio.Semaphore(PARALLEL_WRITES)
         self._locks: weakref.WeakValueDictionary[str, asyncio.Lock] = weakref.WeakValueDictionary()
-        """Pods that share a claim take turns, instead of failing each other's writes."""
+        """One lock per claim, so that pods which share it take turns instead of causing write conflicts."""
         self._promised: dict[str, list[str]] = {}
-        """By pod: claims that hold devices without the API knowing."""
+        """The keys of the claims whose allocations are not yet written to the API, by pod UID."""
         self._releases: dict[asyncio.Task[None], None] = {}
 
     def promise(self, info: PodInfo, plan: Plan) -> None:
-        """The next pod finds the devices taken. `carry_out` must follow, or `forget`."""
+        """Reserve a plan's devices in memory, so that later pods see them as taken. Then `carry_out` or `forget`."""
         self._promised[info.uid] = [_key(info, claim) for claim, _ in plan.allocations]
         for claim, allocated in plan.allocations:
             self._inventory.promise(_key(info, claim), claims.results(allocated))
@@ -59,7 +59,10 @@ class DeviceWriter:
             self._inventory.withdraw(key)
 
     async def carry_out(self, info: PodInfo, plan: Plan, timeout_s: float, waits: Callable[[], None]) -> None:
-        """Returns when the devices are the pod's; `waits` is told when drivers must act first. Raises ApiError."""
+        """Write a plan to the API and wait until the pod can use its devices. Raises ApiError on failure.
+
+        `waits` is called before waiting for drivers to fulfil binding conditions.
+        """
         written = []
         async with self._slots:
             for claim in plan.allocated:
@@ -93,7 +96,7 @@ class DeviceWriter:
         asyncio.get_running_loop().call_later(UNSURE_S, self._inventory.withdraw, key)
 
     async def _reserve(self, info: PodInfo, decided: JsonObject, allocated: JsonObject | None) -> JsonObject:
-        """`decided` is the claim as the node was chosen by."""
+        """Reserve a claim for the pod, writing `allocated` if given. `decided` is the claim as scheduling saw it."""
         key = meta.key(decided)
 
         async def write(claim: JsonObject) -> JsonObject:
@@ -128,7 +131,7 @@ class DeviceWriter:
         return claim
 
     async def _until_attached(self, pending: Sequence[JsonObject], timeout_s: float) -> None:
-        """Raises ApiError."""
+        """Wait until the claims' binding conditions are met. Raises ApiError on a failure or a timeout."""
         since = min(allocation.allocated_at(claim) or self._clock.now() for claim in pending)
         try:
             async with asyncio.timeout(since + timeout_s - self._clock.now()):
@@ -145,10 +148,10 @@ class DeviceWriter:
             raise internal(failure)
         return not allocation.awaited_conditions(claim)
 
-    # Giving back
+    # Releasing claims
 
     def release(self, info: PodInfo, claim: JsonObject, ended: Callable[[], None], *, delete: bool) -> None:
-        """In the background. The claim keeps its devices if others use it."""
+        """Remove the pod's reservation in the background. The claim is deallocated unless other consumers use it."""
         task = background.spawn(self._release(info, claim, delete), f"release {info.key}")
         self._releases[task] = None
 
@@ -161,7 +164,7 @@ class DeviceWriter:
     async def _release(self, info: PodInfo, claim: JsonObject, delete: bool) -> None:
         try:
             async with self._slots:
-                # A binding that was given up may have arrived after all.
+                # A binding that seemed to fail may have succeeded after all.
                 if meta.spec(await self._pods.get(meta.name(info.pod), namespace=info.namespace)).get("nodeName"):
                     return
                 others = [item for item in claims.consumers(claim) if item.get("uid") != info.uid]

@@ -1,5 +1,4 @@
-"""Dynamic resource allocation in the scheduler's life of a pod: before its turn, before its binding, and after a turn
-without a node."""
+"""Connects dynamic resource allocation (DRA) to scheduling: before a pod's cycle, before binding, and on failure."""
 
 from __future__ import annotations
 
@@ -34,7 +33,7 @@ class Devices:
         queue: SchedulingQueue,
         requeue: Callable[[JsonObject], None],
     ) -> None:
-        """`requeue` takes a pod without a node as if it were new."""
+        """`requeue` handles an unscheduled pod as if it had just been added."""
         self._pods, self._snapshot, self._queue, self._requeue = pods, snapshot, queue, requeue
         self.inventory = DeviceInventory(
             factory,
@@ -48,7 +47,7 @@ class Devices:
         self.writer = DeviceWriter(client, host.clock, self.inventory)
 
     async def run(self) -> None:
-        """Ends once devices are known, which they are only when a pod needs them."""
+        """Wait until the device inventory has synced, then requeue its pods. It starts only when a pod needs it."""
         await self.inventory.run()
         for pod in self._pods.list():
             if not meta.spec(pod).get("nodeName") and may_need_devices(PodInfo.of(pod)):
@@ -59,7 +58,7 @@ class Devices:
             self._requeue(pod)
 
     def holds_back(self, info: PodInfo) -> bool:
-        """A pod has no turn before its claims are there."""
+        """Return whether a pod must stay out of the queue because its ResourceClaims are not available yet."""
         if not may_need_devices(info):
             return False
         if not self.inventory.is_ready:
@@ -71,7 +70,10 @@ class Devices:
     def reserve(
         self, info: PodInfo, rule: DynamicResources, placement: Placement, waits: Callable[[], None]
     ) -> Callable[[], Awaitable[None]] | None:
-        """Take the devices, and give what must be done before the binding, if anything. Raises AllocationError."""
+        """Reserve the pod's devices, and return the step to run before binding, if there is one.
+
+        Raises AllocationError if the devices cannot be allocated.
+        """
         plan = rule.plan(info, self._snapshot, placement.node_name, placement.fitting)
         if plan is None:
             return None
@@ -79,8 +81,10 @@ class Devices:
         return lambda: self.writer.carry_out(info, plan, rule.binding_timeout_s, waits)
 
     def give_back(self, queued: QueuedPod, rule: DynamicResources, misfit: Misfit) -> str:
-        """Free a claim that ties the pod to nodes where it does not fit, and only then let the pod come again. Says
-        so, or nothing."""
+        """Release a claim that ties the pod to nodes where it does not fit, and requeue the pod afterwards.
+
+        Return a status message, or "" if there was nothing to release.
+        """
         info = queued.info
         found = devices_of(info, self.inventory)
         own = [rejection for rejection in misfit.rejections if rejection.plugin == rule.name]

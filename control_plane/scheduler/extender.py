@@ -1,6 +1,6 @@
-"""One extender, on the wire: JSON by POST, with the messages of k8s.io/kube-scheduler/extender/v1.
+"""The HTTP client of one scheduler extender, which POSTs the JSON messages of k8s.io/kube-scheduler/extender/v1.
 
-Go writes their fields with a capital and reads them in any case; so does this.
+Like Go, it writes field names capitalised and reads them case-insensitively.
 """
 
 from __future__ import annotations
@@ -21,20 +21,20 @@ from argosy.wire.http import HttpClient, HttpError, Request, parse_url
 
 T = TypeVar("T")
 Resolve = Callable[[str, int], tuple[str, int]]
-"""From a URL's host and port to those that are dialled. Raises NoEndpoint."""
+"""Maps a URL's host and port to the address to dial. Raises NoEndpoint if a Service has none."""
 
 MAX_PRIORITY: Final = 10
 MAX_ANSWER_BYTES: Final = 128 << 20
-"""An extender without a cache of its own sends whole nodes back."""
+"""The response size limit. It is large because an extender without a node cache returns whole Nodes."""
 MAX_REASON_CHARS: Final = 512
 
 
 class ExtenderError(Exception):
-    """It gave no answer, one that cannot be read, or an error of its own."""
+    """An extender was unreachable, sent an unreadable response, or reported an error."""
 
 
 class Extender:
-    """Every question raises ExtenderError."""
+    """The client of one extender. Every request raises ExtenderError on failure."""
 
     def __init__(self, settings: ExtenderSettings, http: HttpClient, resolve: Resolve) -> None:
         self.settings = settings
@@ -51,7 +51,7 @@ class Extender:
         )
 
     async def filter(self, info: PodInfo, nodes: Mapping[str, JsonObject]) -> tuple[list[str], dict[str, Reason]]:
-        """The nodes that it accepts, and its reasons against others."""
+        """Return the nodes that the extender accepts, and its reasons for rejecting others."""
 
         def read(answer: Any) -> tuple[list[str], dict[str, Reason]]:
             fields = _result(answer)
@@ -72,7 +72,7 @@ class Extender:
         return await self._ask(self.settings.filter_verb, self._about(info, nodes), read)
 
     async def prioritize(self, info: PodInfo, nodes: Mapping[str, JsonObject]) -> dict[str, int]:
-        """By node its points, weighted and on the plug-ins' scale."""
+        """Return the extender's scores by node, weighted and converted to the plugins' scale."""
         factor = self.settings.weight * MAX_SCORE // MAX_PRIORITY
 
         def read(answer: Any) -> dict[str, int]:
@@ -82,7 +82,7 @@ class Extender:
         return await self._ask(self.settings.prioritize_verb, self._about(info, nodes), read)
 
     async def preempt(self, info: PodInfo, found: Sequence[Candidate]) -> dict[str, tuple[list[str], int]]:
-        """By node the uids of the victims that it wants, and how many of them break a budget."""
+        """Return, by node, the UIDs of the victims that the extender chose and their number of PDB violations."""
         by_uid = self.settings.knows_nodes
         victims = {
             item.node_name: {
@@ -145,7 +145,7 @@ class Extender:
 
 
 def _of(kind: type[T], value: object) -> T:
-    """Null is the empty value, as in Go. Raises TypeError."""
+    """Return `value` as a `kind`, with null as the zero value, as in Go. Raises TypeError for another type."""
     if value is None:
         return kind()
     if not isinstance(value, kind):
@@ -165,5 +165,5 @@ def _result(answer: object) -> JsonObject:
 
 
 def _bounded(score: int) -> int:
-    """Scores beyond MAX_PRIORITY count, as upstream; sums of them must stay within 64 bits."""
+    """Clamp a score so that sums fit into 64 bits. As upstream, scores above MAX_PRIORITY still count."""
     return max(-(1 << 31), min(score, 1 << 31))

@@ -1,6 +1,6 @@
-"""All extenders of a scheduler: which of them a pod concerns, and what their answers come to together.
+"""Calls the extenders that are interested in a pod, and combines their results.
 
-Rules: findNodesThatPassExtenders and prioritizeNodes in pkg/scheduler, callExtenders in its preemption.
+Upstream: findNodesThatPassExtenders and prioritizeNodes in pkg/scheduler, and callExtenders in its preemption.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ class Extenders:
         self._binds = asyncio.Semaphore(PARALLEL_BINDS)
 
     def lane(self, info: PodInfo) -> tuple[int, ...]:
-        """Those that are asked before the pod has a node, by their places."""
+        """Return the pod's queue lane: the indexes of the extenders that are called before it gets a node."""
         return tuple(
             at
             for at, extender in enumerate(self._all)
@@ -45,7 +45,10 @@ class Extenders:
         )
 
     async def opinion(self, info: PodInfo, nodes: Mapping[str, JsonObject]) -> Opinion:
-        """Each filter sees what those before it have left. Raises ExtenderError."""
+        """Run the extenders' filters in sequence, then collect their scores for the remaining nodes.
+
+        Raises ExtenderError if the filter of an extender that is not ignorable fails.
+        """
         asked = [extender for extender in self._all if extender.is_interested(info)]
         opinion = Opinion([])
         for extender in asked:
@@ -67,7 +70,7 @@ class Extenders:
     async def review(
         self, info: PodInfo, found: Sequence[preemption.Candidate], snapshot: Snapshot
     ) -> Sequence[preemption.Candidate]:
-        """The nodes to make room on, and the victims, as extenders want them. Raises ExtenderError."""
+        """Let the extenders revise the preemption candidates. Raises ExtenderError if a required one fails."""
         for extender in self._all:
             if found and extender.settings.preempt_verb and extender.is_interested(info):
                 try:
@@ -85,7 +88,11 @@ class Extenders:
         return self._binder is not None and self._binder.is_interested(info)
 
     async def bind(self, info: PodInfo, node_name: str) -> None:
-        """Raises ApiError, also for an ignorable one: what it keeps for the pod would be missing."""
+        """Bind a pod through the binding extender.
+
+        Raises ApiError on failure even if the extender is ignorable, because its own state for the pod would be
+        missing.
+        """
         assert self._binder is not None
         try:
             async with self._binds:
@@ -95,7 +102,7 @@ class Extenders:
 
 
 def _pass_over(extender: Extender, info: PodInfo, error: ExtenderError) -> None:
-    """Raises it again, unless the extender is ignorable."""
+    """Log an ignorable extender's error, and re-raise any other extender's."""
     if not extender.settings.ignorable:
         raise error
     log.warning("an ignorable extender is passed over", pod=info.key, error=error)

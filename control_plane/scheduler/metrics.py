@@ -1,4 +1,4 @@
-"""What the scheduler counts. Names, labels and buckets are upstream's (pkg/scheduler/metrics)."""
+"""The scheduler's Prometheus metrics. Names, labels and buckets are upstream's (pkg/scheduler/metrics)."""
 
 from __future__ import annotations
 
@@ -12,16 +12,16 @@ from argosy.wire.histogram import Histogram
 ATTEMPT_BOUNDS: Final = tuple(0.001 * 2.0**step for step in range(15))
 WAIT_BOUNDS: Final = tuple(0.01 * 2.0**step for step in range(20))
 MANY_ATTEMPTS: Final = 15
-"""More are told as one number."""
+"""This many attempts or more share one label value."""
 
 
 class Metrics:
     def __init__(self, queue: SchedulingQueue) -> None:
         self._queue = queue
         self.decided = Histogram(ATTEMPT_BOUNDS)
-        """Seconds that finding a node took."""
+        """The seconds spent choosing a node."""
         self.attempted = Histogram(ATTEMPT_BOUNDS, ("profile", "result"))
-        """Seconds until an attempt ended: with its binding, where a node was found."""
+        """The seconds that an attempt took, including the binding if a node was found."""
         self._scheduled = Histogram(WAIT_BOUNDS, ("attempts",))
 
     def scheduled(self, waited_s: float, attempts: int) -> None:

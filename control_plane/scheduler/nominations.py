@@ -1,4 +1,7 @@
-"""Pods that wait for others to leave a node: the room is theirs already, against all that are no more important."""
+"""Tracks nominated pods, which wait for preempted pods to leave a node.
+
+A nominated pod's room is reserved against all pods of equal or lower priority.
+"""
 
 from __future__ import annotations
 
@@ -11,13 +14,13 @@ from argosy.objects import meta
 
 
 def written(info: PodInfo) -> str:
-    """The node that the pod's status names."""
+    """Return the pod's `status.nominatedNodeName`, or ""."""
     return str(meta.status(info.pod).get("nominatedNodeName") or "")
 
 
 class Nominations:
     def __init__(self, snapshot: Snapshot, freed: Callable[[], None]) -> None:
-        """`freed` is called when room that was kept is kept no longer."""
+        """`freed` is called when reserved room is released."""
         self._snapshot = snapshot
         self._freed = freed
         self._held: dict[str, tuple[PodInfo, str]] = {}
@@ -33,25 +36,25 @@ class Nominations:
         self._held[info.uid] = (info, node_name)
 
     def drop(self, uid: str, goes_to: str = "") -> None:
-        """Room that the pod takes after all is free for nobody."""
+        """Remove a pod's nomination. Its room counts as freed unless the pod `goes_to` that same node."""
         held = self._held.pop(uid, None)
         if held is not None and held[1] != goes_to:
             self._freed()
 
     def displace(self, info: PodInfo, node_name: str) -> list[PodInfo]:
-        """Less important pods lose their room on that node, and look elsewhere."""
+        """Remove the nominations of lower-priority pods on a node, and return those pods."""
         lost = [other for other, name in self._held.values() if name == node_name and other.priority < info.priority]
         for other in lost:
             self.drop(other.uid)
         return lost
 
     def node_changed(self, node_name: str) -> None:
-        """Who waits for room there may wait in vain now, and must look again."""
+        """Trigger a retry if pods are nominated to a changed node, since they may no longer fit there."""
         if any(name == node_name for _, name in self._held.values()):
             self._freed()
 
     def node_of(self, info: PodInfo) -> str:
-        """Where room was or is being made for the pod."""
+        """Return the pod's nominated node, from memory or else from its status, or ""."""
         held = self._held.get(info.uid)
         return held[1] if held else written(info)
 
@@ -64,7 +67,7 @@ class Nominations:
 
     @contextmanager
     def counted(self, info: PodInfo) -> Iterator[None]:
-        """The snapshot as if those ahead of the pod were on their nodes."""
+        """Temporarily add the nominated pods of equal or higher priority to the snapshot."""
         placed = self.ahead_of(info)
         for other, node_name in placed:
             self._snapshot.put_pod(other, node_name)

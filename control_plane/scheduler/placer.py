@@ -1,4 +1,4 @@
-"""One profile's answer for a pod: a node, or why there is none and where room could be made. It writes nothing."""
+"""Runs one profile for a pod, and returns a node or the preemption candidates. It writes nothing to the API."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class NoRoom:
     misfit: cycle.Misfit
     candidates: Sequence[preemption.Candidate] = ()
     why_none: str = ""
-    """Without candidates; empty where the profile does not preempt."""
+    """Why there are no preemption candidates. Empty if there are some, or if the profile does not preempt."""
 
 
 class Placer:
@@ -50,7 +50,7 @@ class Placer:
         self._rng = rng
 
     def decide(self, info: PodInfo, opinion: Opinion | None = None) -> cycle.Placement | NoRoom:
-        """`opinion`: what extenders said of the nodes; it has no part in the search for victims."""
+        """Choose a node, or else look for victims. The extenders' `opinion` is not used in the search for victims."""
         rules = self.rules
         if opinion is not None:
             rules = replace(rules, filters=(*rules.filters, opinion), scores=(*rules.scores, opinion))
@@ -58,7 +58,7 @@ class Placer:
         return decision if isinstance(decision, cycle.Placement) else self._find_room(info, decision)
 
     def _find_node(self, info: PodInfo, rules: Profile) -> cycle.Placement | cycle.Misfit:
-        """A node must do with the pods that room is kept for, and without them: they may never come."""
+        """Find a node that fits both with and without the nominated pods, since those may never arrive."""
         snapshot, nominated = self._snapshot, self._nominations.node_of(info)
         if not self._nominations.ahead_of(info):
             return cycle.decide(info, snapshot, rules, self._rng, nominated=nominated)
@@ -67,7 +67,7 @@ class Placer:
             decision = cycle.decide(info, snapshot, rules, self._rng, within=fitting, nominated=nominated)
         if isinstance(decision, cycle.Placement) or decision.outside is None or not len(decision.outside):
             return decision
-        # They would do beside the nominated pods, and not without them: the first look says why.
+        # These nodes fit only with the nominated pods present, so take the reasons from the first pass.
         missed = [(place, np.intersect1d(rows, decision.outside)) for place, rows in ruled_out]
         more = cycle.rejections(info, snapshot, rules, [(place, rows) for place, rows in missed if len(rows)])
         return cycle.Misfit(decision.nodes, decision.rejections + more)
@@ -78,7 +78,7 @@ class Placer:
         snapshot = self._snapshot
         nominated = self._nominations.node_of(info)
         if nominated and not preemption.could_help(nominated, misfit, snapshot):
-            nominated = ""  # gone, or closed to the pod: nothing there is worth waiting for
+            nominated = ""  # the node is gone or preemption cannot help there, so do not wait for it
         if reason := preemption.not_eligible(info, nominated, snapshot):
             return NoRoom(misfit, why_none=reason)
         with self._nominations.counted(info):

@@ -1,7 +1,7 @@
-"""Making room: which pods of lower priority must go from which node, so that a pod that fits nowhere fits there.
+"""Preemption: chooses a node and the lower-priority pods to evict from it, so that an unschedulable pod fits.
 
-Rules: pkg/scheduler/framework/preemption. Pure, but for the snapshot: pods are taken out of it and put back while
-nodes are tried.
+Upstream: pkg/scheduler/framework/preemption. The code is pure, except that it temporarily removes pods from the
+snapshot while it tries a node.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from argosy.objects.selectors import SelectorError
 from argosy.objects.types import JsonObject
 
 NO_START = "~"
-"""Later than any time: a pod that has not started is the youngest."""
+"""Sorts after every timestamp, so that a pod which has not started counts as the youngest."""
 PREEMPTED = "PreemptionByScheduler"
 """The reason of a victim's DisruptionTarget condition."""
 TERMINATING = "not eligible due to a terminating pod on the nominated node."
@@ -33,19 +33,19 @@ NO_VICTIMS = "No preemption victims found for incoming pod"
 NOT_HELPFUL = "Preemption is not helpful for scheduling"
 
 Budgets = Callable[[str], Sequence[JsonObject]]
-"""The PodDisruptionBudgets of a namespace."""
+"""Returns the PodDisruptionBudgets of a namespace."""
 
 
 @dataclass(frozen=True)
 class Search:
-    """How many candidates are enough: so many percent of the nodes, but no fewer than `least`."""
+    """How many candidate nodes to look for: `percent` of the nodes, but at least `least`."""
 
     percent: int = 10
     least: int = 100
 
     @staticmethod
     def of(arguments: JsonObject) -> Search:
-        """From DefaultPreemption's."""
+        """Build the limits from the DefaultPreemption plugin's arguments."""
         return Search(
             arguments.get("minCandidateNodesPercentage", Search.percent),
             arguments.get("minCandidateNodesAbsolute", Search.least),
@@ -56,18 +56,18 @@ class Search:
 class Candidate:
     node_name: str
     victims: tuple[PodInfo, ...]
-    """Highest priority first."""
+    """The pods to evict, highest priority first."""
     violations: int
-    """Victims whose disruption budget is used up."""
+    """The number of victims whose eviction violates a PDB."""
 
     def rank(self) -> tuple[object, ...]:
-        """The least is taken: budgets first, then the importance and number of victims, then the youngest."""
+        """Return a sort key, lowest best: PDB violations, then the victims' priority and number, then their age."""
         highest = self.victims[0].priority
         earliest = min(_start_time(victim) for victim in self.victims if victim.priority == highest)
         return (
             self.violations,
             highest,
-            # Shifted above zero: a few important victims are no better than many negative ones.
+            # Shift priorities above zero, or many victims with negative priority would look better than a few.
             sum(victim.priority + (1 << 31) for victim in self.victims),
             len(self.victims),
             _Reversed(earliest),
@@ -76,7 +76,7 @@ class Candidate:
 
 @dataclass(frozen=True, order=False)
 class _Reversed:
-    """Orders texts the other way round."""
+    """A string that sorts in reverse order."""
 
     text: str
 
@@ -89,12 +89,12 @@ def _start_time(info: PodInfo) -> str:
 
 
 def importance(info: PodInfo) -> tuple[int, str, str]:
-    """Sorts the most important first."""
+    """Return a sort key that puts the most important pod first: highest priority, then earliest start."""
     return -info.priority, _start_time(info), info.key
 
 
 def not_eligible(info: PodInfo, nominated: str, snapshot: Snapshot) -> str:
-    """Why the pod may not push others out now; empty when it may."""
+    """Return why the pod may not preempt others now, or "" if it may."""
     if info.spec.get("preemptionPolicy") == "Never":
         return NEVER
     for other in snapshot.pods_on(nominated) if nominated else ():
@@ -104,13 +104,13 @@ def not_eligible(info: PodInfo, nominated: str, snapshot: Snapshot) -> str:
 
 
 def _was_preempted(info: PodInfo) -> bool:
-    """Pods that end for another reason make no room that was meant for somebody."""
+    """Return whether the scheduler preempted a pod, as opposed to it terminating for another reason."""
     target = conditions.get(info.pod, "DisruptionTarget")
     return target is not None and target.get("status") == "True" and target.get("reason") == PREEMPTED
 
 
 def _helpful(misfit: Misfit, snapshot: Snapshot) -> Mask:
-    """Rows where the removal of pods could help."""
+    """Return the rows where evicting pods could help."""
     mask = snapshot.alive.copy()
     for rejection in misfit.rejections:
         for reason, rows in rejection.reasons:
@@ -136,7 +136,7 @@ def _without(snapshot: Snapshot, pods: Sequence[PodInfo], node_name: str) -> Ite
 
 
 def _budget_left(pods: Sequence[PodInfo], budgets: Budgets) -> dict[str, bool]:
-    """By uid whether the pod may go without breaking a disruption budget, one after the other."""
+    """Return, by UID, whether each pod can be evicted without violating a PDB if all are evicted in order."""
     left: dict[str, int] = {}
     result: dict[str, bool] = {}
     for info in pods:
@@ -159,7 +159,7 @@ def _budget_left(pods: Sequence[PodInfo], budgets: Budgets) -> dict[str, bool]:
 
 
 def candidate(info: PodInfo, row: int, snapshot: Snapshot, profile: Profile, budgets: Budgets) -> Candidate | None:
-    """The fewest, least important victims on one node; None when even without all lower pods it does not fit."""
+    """Select the fewest and least important victims on a node, or return None if preemption does not help."""
     name = snapshot.names[row]
     lower = [other for other in snapshot.pods_on(name) if other.priority < info.priority]
     if not lower:
@@ -175,7 +175,7 @@ def candidate(info: PodInfo, row: int, snapshot: Snapshot, profile: Profile, bud
     with _without(snapshot, lower, name):
         if not fits():
             return None
-        # Those whose budget would break are spared first, then the important ones.
+        # Try to spare the pods whose eviction would violate a PDB first, then the others by importance.
         for other in sorted(lower, key=lambda pod: within[pod.uid]):
             snapshot.put_pod(other, name)
             if not fits():
@@ -188,7 +188,7 @@ def candidate(info: PodInfo, row: int, snapshot: Snapshot, profile: Profile, bud
 def candidates(
     info: PodInfo, misfit: Misfit, snapshot: Snapshot, profile: Profile, budgets: Budgets, search: Search
 ) -> tuple[list[Candidate], str]:
-    """Nodes to make room on, or none and what to say about it."""
+    """Return the candidate nodes for preemption, with a message that explains why if there are none."""
     helpful = _helpful(misfit, snapshot)
     rows = np.flatnonzero(helpful)
     most = max(search.least, len(rows) * search.percent // 100, 1)

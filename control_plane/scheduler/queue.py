@@ -1,11 +1,12 @@
-"""Pods that wait for a node: ready ones by priority, failed ones until their pause is over or something changed.
+"""The scheduling queue: ready pods are ordered by priority, and failed ones wait for a backoff or an event.
 
-Three places, as upstream (pkg/scheduler/internal/queue): `active` (a heap), `backoff` (a heap by the end of the
-pause) and `unschedulable` (until an event concerns a rule that ruled nodes out). The caller moves time by asking.
+As upstream (pkg/scheduler/internal/queue), it has three parts: `active` (a heap), `backoff` (a heap by expiry time)
+and `unschedulable` (until an event concerns a plugin that rejected the pod). Backoffs and events take effect when the
+caller pops.
 
-A pod whose attempt takes a while, as when extenders are asked or its victims are sent away, is `under way`: it is in
-none of the three, and what happens meanwhile is remembered for it. Ready pods stand in lanes, by the extenders that
-they concern; while a lane is closed, the others go on.
+A pod whose attempt takes a while, because extenders are called or victims are evicted, is "under way" (in flight): it
+is in none of the three, and the events that occur meanwhile are recorded for it. Ready pods are divided into lanes by
+the extenders that they need. While one lane is closed, the others continue.
 """
 
 from __future__ import annotations
@@ -26,14 +27,15 @@ from argosy.objects import meta
 
 
 class Change(Enum):
-    """What happened in the cluster, and which rules it may satisfy (None: any).
+    """A cluster event. Its value lists the plugins whose verdict it may change, or is None for all of them.
 
-    Not an empty tuple: Python 3.11.2, Debian 12's, makes `object()` of it."""
+    None is used rather than an empty tuple, which Python 3.11.2 (Debian 12) turns into `object()`.
+    """
 
     NODE_ADDED = None
     NODE_GONE = ("PodTopologySpread",)
     NODE_NOTES = (EXTENDER,)
-    """Its annotations or conditions."""
+    """A node's annotations or conditions changed."""
     NODE_ALLOCATABLE = ("NodeResourcesFit", "DynamicResources")
     DEVICES = ("DynamicResources", "NodeResourcesFit")
     NODE_LABELS = (
@@ -63,26 +65,26 @@ class Change(Enum):
 class QueuedPod:
     info: PodInfo
     since_s: float
-    """When it came, or came back from its last attempt: among equals the one that waits longest is first."""
+    """When the pod was added or last failed. Among pods of equal priority, the earliest goes first."""
     attempts: int = 0
     ready_at_s: float = 0.0
-    """The end of its pause."""
+    """The monotonic time at which the pod's backoff expires."""
     rejected_by: tuple[str, ...] = ()
     parked_at_s: float = 0.0
     lane: Hashable = ()
     missed: set[Change] = field(default_factory=set)
-    """What happened while it was under way."""
+    """The events that occurred while the pod was in flight."""
     was_edited: bool = False
-    """While it was under way."""
+    """Whether the pod was updated while it was in flight."""
     came_s: float = field(init=False)
-    """When it came first."""
+    """When the pod first entered the queue."""
 
     def __post_init__(self) -> None:
         self.came_s = self.since_s
 
 
 class SchedulingQueue:
-    """Not thread-safe: one event loop. Each pod is in one place only; stale entries of heaps are dropped when met."""
+    """The queue, for use on one event loop. Each pod is in one part only; stale heap entries are skipped on pop."""
 
     def __init__(
         self,
@@ -103,7 +105,7 @@ class SchedulingQueue:
         self._in_active: dict[str, QueuedPod] = {}
         self._in_backoff: dict[str, QueuedPod] = {}
         self._unschedulable: dict[str, QueuedPod] = {}
-        """The longest parked first."""
+        """The unschedulable pods, longest waiting first."""
         self._under_way: dict[str, QueuedPod] = {}
         self._gated: dict[str, PodInfo] = {}
         self._changes: dict[Change, None] = {}
@@ -114,7 +116,7 @@ class SchedulingQueue:
 
     @property
     def waiting(self) -> dict[str, int]:
-        """How many pods are in each place."""
+        """The number of pods in each part of the queue."""
         return {
             "active": len(self._in_active),
             "backoff": len(self._in_backoff),
@@ -123,7 +125,7 @@ class SchedulingQueue:
         }
 
     def held_back(self) -> Counter[tuple[str, ...]]:
-        """How many pods wait, by the rule that they wait for and their scheduler's name."""
+        """Count the gated and unschedulable pods by (blocking plugin, scheduler name)."""
         found: Counter[tuple[str, ...]] = Counter(
             ("SchedulingGates" if info.spec.get("schedulingGates") else "DynamicResources", info.scheduler_name)
             for info in self._gated.values()
@@ -133,12 +135,12 @@ class SchedulingQueue:
         return found
 
     def gate(self, info: PodInfo) -> None:
-        """It is only counted, until it is `put`."""
+        """Mark a pod as gated. It is counted in the metrics, but not scheduled until it is `put`."""
         self.remove(info.key)
         self._gated[info.key] = info
 
     def put(self, info: PodInfo) -> None:
-        """A pod is new or changed. A change of the pod itself is worth another attempt."""
+        """Add or update a pod. An update makes an unschedulable pod eligible for another attempt."""
         held = self._under_way.get(info.key)
         if held is not None and held.info.uid == info.uid:
             held.info, held.was_edited = info, True
@@ -158,7 +160,7 @@ class SchedulingQueue:
         self._activate(info.key, QueuedPod(info, self._clock.now()))
 
     def update(self, info: PodInfo) -> None:
-        """As `put`, for changes that do not make another attempt worth while (status, annotations)."""
+        """Update a pod whose status or annotations changed. Only a pod that an extender rejected may be retried."""
         held = self._unschedulable.get(info.key) or self._under_way.get(info.key)
         if held is None or held.info.uid != info.uid:
             self.put(info)
@@ -172,11 +174,11 @@ class SchedulingQueue:
             place.pop(key, None)
 
     def begin(self, queued: QueuedPod) -> None:
-        """A pod that was popped is under way, until `end`."""
+        """Mark a popped pod as in flight until `end` is called."""
         self._under_way[queued.info.key] = queued
 
     def end(self, queued: QueuedPod) -> bool:
-        """Whether it still wants a node."""
+        """End a pod's in-flight state, and return whether it still needs a node."""
         if self._under_way.get(queued.info.key) is not queued:
             return False
         del self._under_way[queued.info.key]
@@ -190,7 +192,7 @@ class SchedulingQueue:
         self._wake.set()
 
     def failed(self, queued: QueuedPod, rejected_by: tuple[str, ...]) -> None:
-        """The pod did not fit: it waits for a change that concerns `rejected_by`."""
+        """Requeue a pod that did not fit, to wait for an event that concerns the plugins in `rejected_by`."""
         is_outdated = queued.was_edited or any(_concerns(change, rejected_by) for change in queued.missed)
         self._punish(queued)
         queued.rejected_by = rejected_by
@@ -203,19 +205,19 @@ class SchedulingQueue:
         self._wake.set()
 
     def retry(self, queued: QueuedPod) -> None:
-        """Something else went wrong: it comes again after its pause."""
+        """Requeue a pod after an error. It is retried when its backoff expires."""
         self._punish(queued)
         queued.rejected_by = ()
         self._release(queued.info.key, queued)
 
     def changed(self, change: Change) -> None:
-        """Something happened; taken into account with the next `pop_ready`."""
+        """Record a cluster event, which takes effect at the next `pop_ready`."""
         self._changes[change] = None
         if self._unschedulable:
             self._wake.set()
 
     def pop_ready(self) -> QueuedPod | None:
-        """The most urgent pod; None when all must wait."""
+        """Remove and return the highest-priority ready pod, or None if no pod is ready."""
         self._settle()
         while heaps := [heap for lane, heap in self._active.items() if heap and lane not in self._closed]:
             priority, since_s, _, key = heapq.heappop(min(heaps, key=lambda heap: heap[0]))
@@ -227,14 +229,14 @@ class SchedulingQueue:
         return None
 
     async def wait(self) -> None:
-        """Until a pod may be ready; for who has just got none from `pop_ready`."""
+        """Wait until a pod may be ready. Call this right after `pop_ready` has returned None."""
         self._wake.clear()
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(self._next_s()):
                 await self._wake.wait()
 
     def _next_s(self) -> float | None:
-        """Seconds to the next pause's end or flush."""
+        """Return the seconds until the next backoff expiry or flush, or None if there is neither."""
         times = [self._backoff[0][0]] if self._backoff else []
         if self._unschedulable:
             times.append(next(iter(self._unschedulable.values())).parked_at_s + self._flush_s)
@@ -249,7 +251,7 @@ class SchedulingQueue:
         queued.ready_at_s = self._clock.monotonic() + pause_s
 
     def _release(self, key: str, queued: QueuedPod) -> None:
-        """Out of `unschedulable`: to `active`, or to `backoff` while its pause lasts."""
+        """Move a pod to `active`, or to `backoff` if its backoff has not expired."""
         if queued.ready_at_s <= self._clock.monotonic():
             self._activate(key, queued)
         else:
@@ -267,7 +269,7 @@ class SchedulingQueue:
         self._wake.set()
 
     def _settle(self) -> None:
-        """Let changes and the clock take effect."""
+        """Move pods between the parts according to the recorded events and the clock."""
         now_s = self._clock.monotonic()
         changes = list(self._changes)
         self._changes.clear()
@@ -292,7 +294,7 @@ class SchedulingQueue:
 
 
 def _concerns(change: Change, rejected_by: tuple[str, ...]) -> bool:
-    """What an extender goes by is not known: anything may change its mind."""
+    """Return whether an event may make a pod fit. For a pod rejected by an extender, any event may."""
     if change.value is None or not rejected_by or EXTENDER in rejected_by:
         return True
     return any(plugin in change.value for plugin in rejected_by)

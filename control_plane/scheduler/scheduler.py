@@ -1,10 +1,11 @@
-"""The scheduler: gives each pod that has no node a node.
+"""The scheduler, which assigns a node to every unscheduled pod, like kube-scheduler.
 
-Informers keep a snapshot of the cluster and a queue of pods; one loop takes the most urgent pod, decides, counts the
-pod where it will be and binds it in the background. Replicas follow the cluster too and take over at once.
+Informers maintain a snapshot of the cluster and a queue of pods. One loop pops the highest-priority pod, chooses a
+node, assumes the pod there and binds it in the background. Standby replicas run the informers too, so they can take
+over at once.
 
-A pod that extenders are asked about is decided beside that loop, so that no other pod waits for their answers. Pods
-of the same extenders take turns, as extenders that keep count of devices expect.
+A pod that needs extenders is scheduled outside that loop, so that other pods do not wait for their responses. Pods
+that need the same extenders go one at a time, as extenders that track devices expect.
 """
 
 from __future__ import annotations
@@ -50,23 +51,23 @@ from argosy.wire.http import HttpClient, StreamHttp
 log = logs.get("scheduler.scheduler")
 
 LIVE_PODS = "status.phase!=Succeeded,status.phase!=Failed"
-"""Finished pods take nothing from a node."""
+"""The field selector that excludes finished pods, which use no node resources."""
 NAMED_NODES: Final = 5
-"""Of a decision, in the log at the level debug."""
+"""The most nodes that the debug log names for each filter and for the scores of a decision."""
 YIELD_EVERY_PODS = 16
-"""The event loop gets a turn after so many decisions."""
+"""The scheduling loop yields to the event loop after this many decisions."""
 NO_CANDIDATE: Final = "no candidate node for preemption"
 
 Outcome = cycle.Placement | NoRoom | Exception
 Step = Callable[[], Awaitable[None]]
-"""What must be done before a binding."""
+"""A step that must complete before a pod is bound."""
 
 
 def settings_of(config: Config) -> Settings:
-    """Raises Mistake for a file that cannot be."""
+    """Load the settings from `--config`, or use the defaults. Raises Mistake if the file is invalid."""
     if not config.config:
         return Settings((ProfileSettings(config.scheduler_name),))
-    from argosy.control_plane.scheduler.configuration import file  # most schedulers have none, and load no YAML
+    from argosy.control_plane.scheduler.configuration import file  # imported late, to avoid loading YAML
 
     settings = file.load(config.config, config.scheduler_name)
     for note in settings.notes:
@@ -75,10 +76,10 @@ def settings_of(config: Config) -> Settings:
 
 
 class Scheduler:
-    """`run()` places pods until it is cancelled. The snapshot and queue may be read for tests and metrics."""
+    """`run()` schedules pods until it is cancelled. Tests and metrics may read the snapshot and the queue."""
 
     def __init__(self, config: Config, host: Host, client: Client, http: HttpClient | None = None) -> None:
-        """`http` asks extenders. Raises Mistake."""
+        """`http` is used to call extenders. Raises Mistake if the configuration file is invalid."""
         self._settings = settings = settings_of(config)
         self._config = config = settings.beneath(config)
         self._host = host
@@ -88,7 +89,7 @@ class Scheduler:
         self._writer = Writer(client, host, self._recorders, config.parallel_binds)
         self._extenders = Extenders(settings.extenders, http or StreamHttp(), self._factory)
         self._consultations: dict[asyncio.Task[None], None] = {}
-        """At most one for each lane."""
+        """The tasks that are calling extenders, at most one per lane."""
         self.snapshot = Snapshot()
         self.queue = SchedulingQueue(
             host.clock,
@@ -99,10 +100,10 @@ class Scheduler:
         )
         self.metrics = Metrics(self.queue)
         self._assumed: dict[str, str] = {}
-        """Pods by uid that were given a node which the API has not confirmed yet."""
+        """The assumed pods, whose binding the informer has not confirmed yet: UID to node name."""
         self._nominated = nominations.Nominations(self.snapshot, lambda: self.queue.changed(Change.POD_GONE))
         self.placed = 0
-        """Decisions that found a node."""
+        """The number of decisions that found a node."""
         self._placers = self._watch()
 
     def _watch(self) -> dict[str, Placer]:
@@ -137,7 +138,7 @@ class Scheduler:
             placers[item.name] = Placer(item, rules, self.snapshot, self._nominated, budgets.list, self._host.rng)
         return placers
 
-    # What happens in the cluster
+    # Event handlers
 
     def _node_added(self, node: JsonObject) -> None:
         self.snapshot.put_node(node)
@@ -178,7 +179,7 @@ class Scheduler:
         self.snapshot.remove_namespace(meta.name(space))
 
     def _ours(self, info: PodInfo) -> bool:
-        """To be placed by this scheduler, now or when its gates are gone."""
+        """Return whether this scheduler is responsible for a pod, even if the pod is still gated."""
         return info.scheduler_name in self._placers and not info.deleting
 
     def _is_gated(self, info: PodInfo) -> bool:
@@ -220,7 +221,7 @@ class Scheduler:
                 self.queue.put(info)
 
     def _follow_nomination(self, before: PodInfo, info: PodInfo, is_same: bool) -> None:
-        """Others may nominate a node, too; and the pod counts there as it is now."""
+        """Track a nomination that another component set, and keep the nominated pod's record up to date."""
         now, former = nominations.written(info), nominations.written(before)
         if now != former and (info.uid not in self._nominated or self._nominated.node_of(info) == former):
             if now:
@@ -235,7 +236,7 @@ class Scheduler:
         self._forget(PodInfo.of(pod))
 
     def _forget(self, info: PodInfo) -> None:
-        """It is gone, or will never have a node: what was kept for it is free, also in the midst of its binding."""
+        """Release everything held for a pod that is deleted or no longer needs a node, and cancel its binding."""
         self.queue.remove(info.key)
         if self._assumed.pop(info.uid, None) is not None:
             self._writer.give_up(info.uid)
@@ -244,7 +245,7 @@ class Scheduler:
             self.queue.changed(Change.POD_GONE)
 
     def _confirm(self, info: PodInfo) -> None:
-        """The API says where the pod is."""
+        """Record a pod on the node that the API reports, replacing any assumption or nomination."""
         if self._assumed.pop(info.uid, info.node_name) != info.node_name:
             self.queue.changed(Change.POD_GONE)
         self._nominated.drop(info.uid, goes_to=info.node_name)
@@ -255,7 +256,7 @@ class Scheduler:
 
     @background.owner
     async def run(self) -> None:
-        """Raises ValueError for periods that make no sense."""
+        """Run the scheduler until cancelled. Raises ValueError if the leader election periods are invalid."""
         config = self._config
         if not self._settings.delay_cache:
             self._factory.start()
@@ -313,7 +314,7 @@ class Scheduler:
                 await asyncio.sleep(0)
 
     def _attempt(self, queued: QueuedPod) -> None:
-        """Decide about one pod, with a slot of the writer."""
+        """Run one scheduling attempt. The caller must hold one of the writer's binding slots."""
         begun_s = self._host.clock.monotonic()
         outcome: Outcome
         try:
@@ -326,7 +327,7 @@ class Scheduler:
         self._conclude(queued, outcome, begun_s, has_slot=True)
 
     def _set_aside(self, queued: QueuedPod) -> None:
-        """Decide with extenders; the pod's lane is closed meanwhile."""
+        """Schedule a pod with its extenders in the background, and keep its lane closed until that is done."""
         lane = queued.lane
         self.queue.close_lane(lane)
         self.queue.begin(queued)
@@ -350,7 +351,7 @@ class Scheduler:
                 names = (self.snapshot.names[row] for row in outcome.fitting)
                 nodes = {name: self._nodes.get(name) or self.snapshot.nodes[name] for name in names}
                 opinion = await self._extenders.opinion(queued.info, nodes)
-                # Anew, as other pods were placed meanwhile.
+                # Decide again, because other pods were placed in the meantime.
                 outcome = placer.decide(queued.info, opinion)
             if isinstance(outcome, NoRoom) and outcome.candidates:
                 left = await self._extenders.review(queued.info, outcome.candidates, self.snapshot)
@@ -388,7 +389,10 @@ class Scheduler:
             ended("error")
 
     def _assume(self, queued: QueuedPod, placement: cycle.Placement, ended: Callable[[str], None]) -> Binding:
-        """Count the pod on its node at once, so that the next one sees it. Raises AllocationError."""
+        """Assume a pod on its node, so that the next decision sees it, and return its binding.
+
+        Raises AllocationError if its devices cannot be allocated.
+        """
         info, node_name = queued.info, placement.node_name
         rule = self._placers[info.scheduler_name].devices
         waits = functools.partial(self._writer.waits_for_devices, info, node_name)
@@ -416,7 +420,7 @@ class Scheduler:
         )
 
     def _explain(self, info: PodInfo, placement: cycle.Placement) -> None:
-        """A line for each filter that objected and for the best nodes, not one for each node of a large cluster."""
+        """Log one debug line per rejecting filter and per top-scoring node, rather than one for every node."""
         names = self.snapshot.names
         filters = [*(rule.name for rule in self._placers[info.scheduler_name].rules.filters), EXTENDER]
         for place, rows in placement.ruled_out:
@@ -426,7 +430,7 @@ class Scheduler:
             log.debug("scored", pod=info.key, node=names[row], total=sum(scores.values()), **scores)
 
     def _volumes_first(self, info: PodInfo, node_name: str) -> Callable[[], Awaitable[None]] | None:
-        """What must be done for the pod's claims before it is bound; None when there is nothing."""
+        """Reserve the pod's volumes, and return the step that binds its PVCs, or None if none is needed."""
         placer = self._placers[info.scheduler_name]
         node = NodeView(node_name, meta.labels(self.snapshot.nodes[node_name]))
         plan = self._volumes.promise(info, node) if placer.binds_volumes else None
@@ -459,7 +463,7 @@ class Scheduler:
         self.queue.failed(queued, (*outcome.misfit.plugins, *([EXTENDER] if reason == NO_CANDIDATE else ())))
 
     def _make_room(self, queued: QueuedPod, message: str, outcome: NoRoom) -> None:
-        """The pod is not tried again until its victims are told: it would choose more of them."""
+        """Preempt the best candidate's victims. The pod is not retried until then, or it would pick more victims."""
         info, chosen = queued.info, min(outcome.candidates, key=preemption.Candidate.rank)
         names = [victim.key for victim in chosen.victims]
         log.info("making room", pod=info.key, node=chosen.node_name, victims=names)
@@ -479,7 +483,7 @@ class Scheduler:
         self._writer.preempt(Preemption(info, chosen.node_name, chosen.victims, done), message)
 
     def _bind_failed(self, queued: QueuedPod, error: ApiError) -> None:
-        """Take the placement back; the pod comes again, as it is now, unless it is gone or placed."""
+        """Undo a pod's assumption, and requeue its latest version unless it has been deleted or bound."""
         info = queued.info
         self._devices.writer.forget(info.uid)
         if self._volumes.forget(info.uid):
@@ -516,12 +520,12 @@ def _error_text(error: Exception) -> str:
 
 
 def _notes(node: JsonObject) -> tuple[object, ...]:
-    """What only extenders go by."""
+    """Return a node's annotations and conditions, which only extenders may depend on."""
     listed = meta.status(node).get("conditions") or ()
     return meta.annotations(node), [(item.get("type"), item.get("status")) for item in listed]
 
 
 def _scheduling_part(pod: JsonObject) -> tuple[object, ...]:
-    """What of a pod, beside its spec, matters to its placement and to others'."""
+    """Return the parts of a pod outside its spec that affect its own placement and that of other pods."""
     held = resources.allocated_resources(pod)
     return meta.labels(pod), meta.is_deleting(pod), held, bool(held) and resources.is_infeasible(pod)

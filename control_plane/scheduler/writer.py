@@ -1,7 +1,7 @@
-"""What the scheduler tells the API: bindings, and why a pod has no node yet.
+"""The scheduler's writes to the API: bindings, PodScheduled conditions and preemptions.
 
-Bindings run beside further decisions, at most so many at once. A pod's condition is written by one worker, the newest
-word only.
+Bindings run concurrently with later decisions, up to a limit. A single worker writes the conditions, and only the
+latest one for each pod.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ SCHEDULED = "PodScheduled"
 UNSCHEDULABLE = "Unschedulable"
 SCHEDULER_ERROR = "SchedulerError"
 MAX_CONDITIONS = 4096
-"""Pods whose condition waits to be written; beyond it the newest are dropped (their next attempt writes again)."""
+"""The most pods with a pending condition write. Further ones are dropped, and written on their next attempt."""
 
 
 def binding(info: PodInfo, node_name: str) -> JsonObject:
@@ -43,16 +43,16 @@ def binding(info: PodInfo, node_name: str) -> JsonObject:
 
 @dataclass(frozen=True)
 class Binding:
-    """A pod's way to the node that was chosen."""
+    """A pending binding of a pod to its chosen node."""
 
     info: PodInfo
     node_name: str
     bound: Callable[[], None]
     failed: Callable[[ApiError], None]
     before: Callable[[], Awaitable[None]] | None = None
-    """What must be done first. Raises ApiError."""
+    """A step to run before the binding. It raises ApiError on failure."""
     instead: Callable[[PodInfo, str], Awaitable[None]] | None = None
-    """Who binds in our place. Raises ApiError."""
+    """Binds the pod in place of the scheduler, for a binding extender. It raises ApiError on failure."""
 
 
 @dataclass(frozen=True)
@@ -61,36 +61,37 @@ class Preemption:
     node_name: str
     victims: Sequence[PodInfo]
     done: Callable[[bool], None]
-    """Is told whether every victim is on its way out."""
+    """Called with whether all victims were deleted or already gone."""
 
 
 class Writer:
     def __init__(self, client: Client, host: Host, recorders: Mapping[str, EventRecorder], parallel: int) -> None:
-        """`recorders`: by the scheduler's names."""
+        """`recorders` maps each profile's scheduler name to its event recorder."""
         self._pods = client.pods
         self._host = host
         self._recorders = recorders
         self._slots = asyncio.Semaphore(parallel)
         self._tasks: dict[str, asyncio.Task[None]] = {}
-        """Bindings by their pod's uid."""
+        """The running bindings, by pod UID."""
         self._conditions: dict[str, tuple[PodInfo, JsonObject | None, str | None]] = {}
-        """By pod: its condition if there is one to write, and its nominated node: empty to take it away, None to
-        leave it."""
+        """The pending status writes by pod key: the pod, its condition if any, and its nominated node ("" to clear
+        it, None to leave it unchanged).
+        """
         self._preemptions: deque[Preemption] = deque()
-        """At most one for a pod: it is not tried again before that is done."""
+        """The pending preemptions. A pod has at most one, because it is not retried until that is done."""
         self._wake = asyncio.Event()
 
     async def slot(self) -> None:
-        """Wait until one more binding may run; `bind` must follow, or `free_slot`."""
+        """Wait for a free binding slot. The caller must then call `bind` or `free_slot`."""
         await self._slots.acquire()
 
     def free_slot(self) -> None:
         self._slots.release()
 
     def bind(self, work: Binding, *, has_slot: bool) -> None:
-        """Bind in the background; calls `bound` or `failed`."""
+        """Bind a pod in the background, then call its `bound` or `failed` callback."""
         if has_slot and (work.before or work.instead):
-            # Volumes and extenders may take minutes, and must not keep the slot from pods that need neither.
+            # Volumes and extenders may take minutes, so they must not hold a slot that other pods could use.
             self._slots.release()
             has_slot = False
         uid = work.info.uid
@@ -103,13 +104,13 @@ class Writer:
             if has_slot:
                 self._slots.release()
             if task.cancelled() or task.exception() is not None:
-                # Whether it arrived is not known: if it did, the informer says so, and the pod leaves the queue.
+                # The binding may have succeeded. If so, the informer reports it and the pod leaves the queue.
                 work.failed(unavailable("binding was given up" if task.cancelled() else repr(task.exception())))
 
         task.add_done_callback(ended)
 
     def give_up(self, uid: str) -> None:
-        """End the pod's binding, if one is under way."""
+        """Cancel a pod's binding if one is in progress."""
         if uid in self._tasks:
             self._tasks[uid].cancel()
 
@@ -138,13 +139,13 @@ class Writer:
         self._event(info, info, "Normal", "BindingConditionsPending", message)
 
     def _event(self, placed: PodInfo, about: PodInfo, sort: str, reason: str, message: str) -> None:
-        """In the name of the profile that places `placed`."""
+        """Record an Event on `about`, from the profile that schedules `placed`."""
         self._recorders[placed.scheduler_name].event(_referable(about.pod), sort, reason, message)
 
     def unschedulable(
         self, info: PodInfo, message: str, reason: str = UNSCHEDULABLE, nominated: str | None = None
     ) -> None:
-        """Tell by event and condition that the pod has no node; `nominated` empty: nor room kept for it any more."""
+        """Report by Event and condition that a pod has no node. A `nominated` of "" clears its nomination."""
         self._event(info, info, "Warning", "FailedScheduling", message)
         wanted = conditions.make(SCHEDULED, "False", rfc3339(self._host.clock.now()), reason, message)
         if nominated is None and conditions.same(conditions.get(info.pod, SCHEDULED), wanted):
@@ -162,7 +163,7 @@ class Writer:
             self._wake.set()
 
     def preempt(self, work: Preemption, message: str) -> None:
-        """As `unschedulable`; say where the pod will go, and send the pods away that it needs the place of."""
+        """Report a pod as unschedulable, set its nominated node, and queue the eviction of its victims."""
         info = work.winner
         self._event(info, info, "Warning", "FailedScheduling", message)
         now = rfc3339(self._host.clock.now())
@@ -172,7 +173,7 @@ class Writer:
         self._wake.set()
 
     async def run(self) -> None:
-        """Write conditions until cancelled."""
+        """Evict victims and write conditions until cancelled."""
         while True:
             await self._wake.wait()
             self._wake.clear()
@@ -186,7 +187,7 @@ class Writer:
                     await self._write_condition(*self._conditions.pop(key))
 
     async def drain(self) -> None:
-        """Give up the bindings and preemptions under way."""
+        """Cancel the bindings and preemptions in progress."""
         while self._preemptions:
             self._preemptions.popleft().done(False)
         tasks = list(self._tasks.values())
@@ -214,7 +215,7 @@ class Writer:
             log.debug("condition was not written", pod=info.key, code=error.code, error=error.message)
 
     async def _evict(self, victim: PodInfo, winner: PodInfo, node_name: str) -> bool:
-        """Whether it goes. What is not sent away now is chosen again with the winner's next attempt."""
+        """Evict a victim, and return whether that succeeded. If not, the preemptor's next attempt selects again."""
         name, space = meta.name(victim.pod), victim.namespace
         message = f"{winner.scheduler_name}: preempting to accommodate a higher priority pod"
         now = rfc3339(self._host.clock.now())
@@ -240,5 +241,5 @@ class Writer:
 
 
 def _referable(pod: JsonObject) -> JsonObject:
-    """Lists leave apiVersion and kind out of their items."""
+    """Add apiVersion and kind, which list items omit, so that an Event can refer to the pod."""
     return pod if pod.get("kind") else {"apiVersion": "v1", "kind": "Pod", **pod}

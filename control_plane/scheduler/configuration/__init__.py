@@ -1,1 +1,1 @@
-"""KubeSchedulerConfiguration (kubescheduler.config.k8s.io/v1): the file that `--config` names."""
+"""Reads and validates the KubeSchedulerConfiguration (kubescheduler.config.k8s.io/v1) that `--config` names."""

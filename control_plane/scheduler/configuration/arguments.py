@@ -1,4 +1,4 @@
-"""A profile's `pluginConfig`: each plug-in's arguments, and the rules that concern several of them at once."""
+"""Validates a profile's `pluginConfig`: each plugin's arguments, including rules that span several fields."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from argosy.scheduling.pod_affinity import PREFERRED, REQUIRED
 
 
 def read(found: Findings, path: Path, written: list[JsonObject]) -> dict[str, JsonObject]:
-    """By plug-in."""
+    """Validate the `pluginConfig` list and return the arguments by plugin name."""
     check_unique(found, path, (item["name"] for item in written))
     result = {}
     for at, item in enumerate(written):
@@ -38,7 +38,7 @@ def read(found: Findings, path: Path, written: list[JsonObject]) -> dict[str, Js
 
 
 def check_unique(found: Findings, path: Path, keys: Iterable[Hashable]) -> None:
-    """`keys`: one for each item of the list at `path`."""
+    """Report duplicates in the list at `path`. `keys` has one key for each of its items."""
     seen = set()
     for at, key in enumerate(keys):
         if key in seen:

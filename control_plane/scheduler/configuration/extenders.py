@@ -1,4 +1,4 @@
-"""A configuration's `extenders`: whom to ask, about which pods, and whom to trust."""
+"""Reads the `extenders` of a scheduler configuration: their URLs, managed resources and TLS settings."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _PATH: Final = ("extenders",)
 
 
 def read(found: Findings, written: list[JsonObject]) -> tuple[ExtenderSettings, ...]:
-    """In the order in which they are asked: ignorable ones last. The files that `written` names become part of it."""
+    """Return the extenders in calling order, ignorable ones last. PEM files are inlined into `written`."""
     result = [_extender(found, (*_PATH, at), item) for at, item in enumerate(written)]
     managed: set[str] = set()
     for at, extender in enumerate(result):
@@ -31,7 +31,7 @@ def read(found: Findings, written: list[JsonObject]) -> tuple[ExtenderSettings, 
 
 
 def left_to_them(written: list[JsonObject]) -> list[str]:
-    """Resources that the scheduler does not count."""
+    """Return the managed resources marked `ignoredByScheduler`, which the scheduler does not count."""
     listed = (resource for item in written for resource in item.get("managedResources", ()))
     return [resource["name"] for resource in listed if resource.get("ignoredByScheduler")]
 
@@ -79,7 +79,7 @@ def _tls(found: Findings, path: Path, item: JsonObject) -> ssl.SSLContext | None
     try:
         context = trusting_context() if is_unchecked else verifying_context(ca)
         if certificate:
-            # OpenSSL reads a chain from files only. This one is its owner's alone, and gone at once.
+            # OpenSSL loads a chain only from a file. This one is readable only by its owner and is deleted at once.
             with tempfile.NamedTemporaryFile("w", encoding="ascii", suffix=".pem") as file:
                 file.write(f"{certificate}\n{key}\n")
                 file.flush()
@@ -91,7 +91,10 @@ def _tls(found: Findings, path: Path, item: JsonObject) -> ssl.SSLContext | None
 
 
 def _pem(found: Findings, path: Path, written: JsonObject, part: str) -> str:
-    """Data wins over a file, as upstream; a file's text takes the place of its name in `written`."""
+    """Return the PEM text of `ca`, `cert` or `key`. As upstream, inline data takes precedence over a file.
+
+    In `written`, a file's name is replaced by its content.
+    """
     file, data = written.pop(f"{part}File", ""), written.get(f"{part}Data", "")
     try:
         if data or not file:

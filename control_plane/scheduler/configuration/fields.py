@@ -1,7 +1,7 @@
-"""The fields of a KubeSchedulerConfiguration and of its plug-ins' arguments, each with what it may be.
+"""The schema of a KubeSchedulerConfiguration and of its plugins' arguments.
 
-Ranges are upstream's (pkg/scheduler/apis/config/validation). What concerns several fields at once is judged where
-they are read.
+The allowed ranges are upstream's (pkg/scheduler/apis/config/validation). Rules that span several fields are checked
+where those fields are read.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ POINTS: Final = (
     *("preBind", "bind", "postBind", "placementGenerate", "placementScore"),
 )
 _MOST: Final = 1_000_000
-"""Of weights and counts: sums of scores stay far within 64 bits."""
+"""The upper limit of weights and counts, which keeps sums of scores well within 64 bits."""
 
 
 def _record(needed: str = "", **fields: Type) -> Record:
@@ -178,4 +178,4 @@ ARGUMENTS: Final = {
     name: _record("", apiVersion=Text((API_VERSION,)), kind=Text((f"{name}Args",)), **own)
     for name, own in _OWN_ARGUMENTS.items()
 }
-"""By plug-in; the others take none."""
+"""The argument schema by plugin name. Other plugins take no arguments."""

@@ -1,4 +1,4 @@
-"""From the file to settings; all that is wrong with it is said at once, each with its line and field."""
+"""Turns a KubeSchedulerConfiguration file into `Settings`. Errors are reported together, with line and field."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from argosy.objects import durations
 from argosy.objects.types import JsonObject
 
 _TUNING: Final = ("parallelism", "enableProfiling", "enableContentionProfiling", "clientConnection")
-"""About how upstream's program runs: its threads, Go's profiler, its client."""
+"""Fields with no effect here, which tune kube-scheduler's goroutines, Go profiler and API client."""
 _PERIODS: Final = {
     "leaseDuration": "lease_duration_s",
     "renewDeadline": "renew_deadline_s",
@@ -29,7 +29,10 @@ _LEASE: Final = {"resourceName": "resource_name", "resourceNamespace": "resource
 
 
 def load(file: str, name: str = DEFAULT_SCHEDULER) -> Settings:
-    """`name`: of the profile, where there is only one and it has none. Raises Mistake."""
+    """Read and parse a configuration file. Raises Mistake if it is unreadable or invalid.
+
+    `name` is the scheduler name to use if there is only one profile and it has none.
+    """
     try:
         return parse(file, read_text(file), name)
     except OSError as error:
@@ -37,7 +40,7 @@ def load(file: str, name: str = DEFAULT_SCHEDULER) -> Settings:
 
 
 def parse(file: str, text: str, name: str = DEFAULT_SCHEDULER) -> Settings:
-    """Raises Mistake."""
+    """Parse the text of a configuration file. Raises Mistake if it is invalid."""
     read = documents(file, text)
     if len(read) != 1:
         raise Mistake(f"{shown(file)}: one {KIND} is wanted, and it has {len(read)} documents")
@@ -88,7 +91,7 @@ def _backoff(found: Findings, data: JsonObject) -> dict[str, object]:
 
 
 def _election(found: Findings, written: JsonObject) -> dict[str, object]:
-    """Zero and the empty text are upstream's ways to say nothing."""
+    """Convert `leaderElection` to flag values. As upstream, zero and the empty string mean unset."""
     periods = {own: value for key, own in _PERIODS.items() if (value := durations.parse_go(written.get(key, "0s")))}
     try:
         if written.get("leaderElect", True):

@@ -1,6 +1,6 @@
-"""Which plug-ins a profile has at each extension point, in which order and with which weights.
+"""Computes a profile's plugins at each extension point, with their order and weights.
 
-Rules: mergePlugins in pkg/scheduler/apis/config/v1, and expandMultiPointPlugins of the framework's runtime.
+Upstream: mergePlugins in pkg/scheduler/apis/config/v1, and expandMultiPointPlugins in the framework's runtime.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ _DEVICES: Final = "DynamicResources"
 _DEVICE_POINTS: Final = ("preEnqueue", "postFilter", "reserve", "preBind")
 _BEFORE: Final = {"filter": "preFilter", "score": "preScore"}
 _IDLE: Final = ("NodeDeclaredFeatures",)
-"""It is about kubelets of different releases, and turns no node down here."""
+"""Plugins with no effect here. This one handles kubelet version skew, and never rejects a node in Argosy."""
 
 
 def read(found: Findings, path: Path, written: JsonObject) -> tuple[dict[str, tuple[str, ...]], dict[str, int]]:
-    """The plug-ins by extension point, and the weights that are not the default. `written`: a profile's `plugins`."""
+    """Return the plugins by extension point and the overridden weights, given a profile's `plugins` field."""
     for point, listed in written.items():
         _check(found, (*path, point), point, listed)
     everywhere, off = _named(written, "multiPoint", "enabled"), _named(written, "multiPoint", "disabled")
@@ -41,7 +41,7 @@ def read(found: Findings, path: Path, written: JsonObject) -> tuple[dict[str, tu
         point for point in _DEVICE_POINTS if _DEVICES in result["filter"] and _DEVICES not in result[point]
     ]:
         found.note(path, f"{_DEVICES} is on at filter, and so works at {', '.join(off_at)} too")
-    # Who names a plug-in anew and gives no weight gets 1, not the default.
+    # A plugin that is explicitly enabled without a weight gets 1, not its default weight.
     weighed = {**everywhere, **_named(written, "score", "enabled")}
     return result, {name: item.get("weight") or 1 for name, item in weighed.items()}
 
@@ -51,7 +51,7 @@ def _named(written: JsonObject, point: str, state: str) -> dict[str, JsonObject]
 
 
 def _at(point: str, written: JsonObject, common: list[str]) -> tuple[str, ...]:
-    """First those that are named here and everywhere, then those of multiPoint, then those named here alone."""
+    """Order a point's plugins: those enabled both here and in multiPoint, then multiPoint only, then here only."""
     own, off = _named(written, point, "enabled"), _named(written, point, "disabled")
     able = (
         [] if ALL in off else [name for name in common if point in PLUGINS[name].points.split() and name not in off]
@@ -74,7 +74,7 @@ def _check(found: Findings, path: Path, point: str, listed: JsonObject) -> None:
         seen.add(name)
     for at, item in enumerate(listed.get("disabled", ())):
         if item["name"] not in (ALL, *PLUGINS):
-            # Upstream takes any name here, and files that switch off what it had once are many.
+            # Only a warning: upstream accepts any name here, and many files disable plugins that it has removed.
             found.note((*path, "disabled", at), unknown(item["name"]))
 
 

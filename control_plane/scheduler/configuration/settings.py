@@ -1,4 +1,4 @@
-"""What a KubeSchedulerConfiguration comes to, once it is read and checked."""
+"""The settings that result from a parsed and validated KubeSchedulerConfiguration."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from argosy.control_plane.scheduler.framework.plugins import ProfileSettings
 
 @dataclass(frozen=True)
 class ExtenderSettings:
-    """A server that has a say in where pods go. It is not asked what it has no verb for."""
+    """The settings of a scheduler extender. It is called only for the steps whose verb is set."""
 
     url: str
     filter_verb: str = ""
@@ -23,10 +23,10 @@ class ExtenderSettings:
     weight: int = 0
     timeout_s: float = 5.0
     knows_nodes: bool = False
-    """nodeCacheCapable: it is sent names instead of whole objects."""
+    """`nodeCacheCapable`: whether the extender is sent node names instead of whole Node objects."""
     ignorable: bool = False
     resources: frozenset[str] = frozenset()
-    """It is asked about pods that name one of them; without any, about all."""
+    """The managed resources. The extender is called for pods that use one of them, or for all pods if empty."""
     tls: ssl.SSLContext | None = None
     server_name: str = ""
 
@@ -36,15 +36,15 @@ class Settings:
     profiles: tuple[ProfileSettings, ...] = (ProfileSettings(),)
     extenders: tuple[ExtenderSettings, ...] = ()
     flags: Mapping[str, Any] = field(default_factory=dict)
-    """What flags can say too, by the fields of `Config`."""
+    """The settings that also exist as flags, by `Config` field name."""
     delay_cache: bool = False
-    """The cluster is not followed until this replica leads."""
+    """`delayCacheUntilActive`: whether the informers start only once this replica is the leader."""
     notes: tuple[str, ...] = ()
-    """Fields without an effect here, each with its place."""
+    """Warnings, such as for fields that have no effect here, each with its location in the file."""
     whole: str = ""
-    """The file with the certificates that it names in it: it can be kept, and taken to other machines."""
+    """The configuration with its PEM files inlined, so that it can be stored or copied to other machines."""
 
     def beneath(self, config: Config) -> Config:
-        """Flags win over the file, unless they say the default."""
+        """Return `config` with the file's values filled in for the flags that still have their defaults."""
         unsaid = {key: value for key, value in self.flags.items() if getattr(config, key) == getattr(Config, key)}
         return replace(config, **unsaid)

@@ -1,4 +1,4 @@
-"""Columns over rows: numpy arrays that grow together and are addressed by key."""
+"""A table of numpy arrays that are addressed by key and grow together. The scheduler uses one row per node."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ MIN_ROWS = 64
 
 
 class Columns:
-    """Arrays of one length. Growing replaces them, so that nobody keeps one across an insertion."""
+    """Arrays of equal length. Growing replaces them, so do not hold on to one while rows are added."""
 
     def __init__(self) -> None:
         self.capacity = MIN_ROWS
@@ -27,7 +27,7 @@ class Columns:
         return key in self._arrays
 
     def ints(self, key: Hashable, fill: int = 0) -> Ints:
-        """The integer column of that key, made on first use."""
+        """Return the integer column for a key, creating it on first use."""
         array = self._arrays.get(key)
         if array is None:
             array = self._arrays[key] = np.full(self.capacity, fill, np.int64)
@@ -49,7 +49,7 @@ class Columns:
         self._fills.pop(key, None)
 
     def grow(self) -> None:
-        """Twice the rows; new ones hold each column's fill."""
+        """Double the number of rows. New rows hold each column's fill value."""
         for key, old in self._arrays.items():
             new = np.full(self.capacity * 2, self._fills[key], old.dtype)
             new[: self.capacity] = old
@@ -57,6 +57,6 @@ class Columns:
         self.capacity *= 2
 
     def clear_row(self, row: int) -> None:
-        """Every column of a row that is given up goes back to its fill."""
+        """Reset a freed row to each column's fill value."""
         for key, array in self._arrays.items():
             array[row] = self._fills[key]

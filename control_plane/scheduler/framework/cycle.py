@@ -1,21 +1,21 @@
-"""One decision: which node a pod goes to, or why to none. Upstream calls it the scheduling cycle.
+"""The scheduling cycle: choose a node for one pod, or explain why none fits.
 
-`decide` has two phases: filters rule nodes out, then scores rank those that are left. The scheduler asks it for each
-pod. Preemption and the node autoscaler need the filters only, on a cluster as it might be, and ask `feasible`. Pure:
-the snapshot, the rules and a random number for ties decide.
+`decide` runs the filter plugins, then ranks the remaining nodes with the score plugins. Preemption and the node
+autoscaler need only the filters, on a hypothetical cluster, and call `feasible`. The code is pure: the result depends
+only on the snapshot, the plugins and a random number for ties.
 
-- A node is ruled out by the first filter that objects, and is told of by that one alone. So the order of
-  `Profile.filters` is part of what users read.
-- Why nodes were ruled out is asked afterwards (`rejections`), and only when none was left: reasons are looked up node
-  by node, while a filter is one vector operation over all of them.
-- Once no node is left, further filters are not asked. One of `Misfit.plugins` has to change its mind before the pod
-  can fit, and the queue wakes it for what concerns those.
-- All nodes are looked at. Upstream stops at a sample of large clusters, as it asks node by node; here only a profile
-  that sets percentageOfNodesToScore ranks a sample.
-- The nominated node is taken whenever the pod fits there, whatever others score: pods were evicted from it for this
-  one.
+- A node is reported only under the first filter that rejects it, so the order of `Profile.filters` is visible to
+  users.
+- Reasons are computed afterwards (`rejections`), and only if no node is left. They can take work per node, while a
+  filter is one vector operation over all nodes.
+- Once no node is left, the remaining filters are skipped. One of `Misfit.plugins` must change its verdict before the
+  pod can fit, so the queue retries the pod on events that concern those plugins.
+- All nodes are filtered. Upstream evaluates node by node and so stops at a sample of a large cluster; here a sample
+  is scored only if the profile sets percentageOfNodesToScore.
+- The nominated node is chosen whenever the pod fits there, regardless of scores, because pods were evicted from it
+  for this one.
 
-Message forms: `FitError` in pkg/scheduler/framework/types.go.
+Messages follow `FitError` in pkg/scheduler/framework/types.go.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ MIN_SAMPLE = 100
 
 @dataclass(frozen=True)
 class Rejection:
-    """Why one rule ruled nodes out."""
+    """The reasons for which one filter plugin rejected nodes."""
 
     plugin: str
     reasons: Reasons
@@ -47,20 +47,20 @@ class Rejection:
 
 @dataclass(frozen=True)
 class Misfit:
-    """No node was left."""
+    """The result of a cycle in which no node fits, like upstream's FitError."""
 
     nodes: int
     rejections: tuple[Rejection, ...] = ()
     outside: Rows | None = None
-    """Rows that pass every filter and are ruled out by the caller's `within` alone: it knows the reasons."""
+    """The rows that pass every filter but are excluded by the caller's `within`. The caller knows why."""
 
     @property
     def plugins(self) -> tuple[str, ...]:
-        """The rules that ruled nodes out: only what concerns them can make the pod fit."""
+        """The plugins that rejected nodes. Only events that concern them can make the pod fit."""
         return tuple(rejection.plugin for rejection in self.rejections)
 
     def message(self, preemption: str = "") -> str:
-        """`preemption`: what trying to make room came to."""
+        """Return the FailedScheduling message. `preemption` describes the outcome of preemption, if any."""
         if not self.nodes:
             return NO_NODES
         counts: Counter[str] = Counter()
@@ -81,24 +81,24 @@ def available(nodes: int, counts: Counter[str]) -> str:
 
 @dataclass(frozen=True)
 class Placement:
-    """The node, and what the decision had at hand anyway: only who asks for reasons pays for them."""
+    """The chosen node, with the cycle's intermediate results, from which an explanation can be built on demand."""
 
     node_name: str
     fitting: Rows
     ruled_out: Sequence[tuple[int, Rows]]
-    """As `feasible` gives it."""
+    """The rows that each filter rejected, as `feasible` returns them."""
     points: Sequence[tuple[str, Ints]] = ()
-    """What each rule gave each of `fitting`, weighted; nothing where there was no choice."""
+    """Each plugin's weighted scores for the rows of `fitting`. Empty if no scoring was needed."""
     chosen: int = 0
-    """The node's place in each of `points`."""
+    """The chosen node's index in `fitting` and in each array of `points`."""
 
     @property
     def scores(self) -> dict[str, int]:
-        """What each rule gave the node."""
+        """The chosen node's weighted score from each plugin."""
         return self._scores(self.chosen)
 
     def best(self, most: int) -> list[tuple[int, dict[str, int]]]:
-        """Rows with their scores: the node's, then those that came closest."""
+        """Return up to `most` rows with their scores: the chosen node first, then the runners-up."""
         if not self.points:
             return []
         total = np.sum([points for _, points in self.points], axis=0)
@@ -110,7 +110,7 @@ class Placement:
 
 
 def feasible(info: PodInfo, snapshot: Snapshot, profile: Profile) -> tuple[Mask, list[tuple[int, Rows]]]:
-    """Rows where the pod may go, and for each rule (by its place) the rows that it ruled out first."""
+    """Run the filters. Return the mask of feasible rows, and the rows each filter (by index) rejected first."""
     left = snapshot.alive.copy()
     ruled_out: list[tuple[int, Rows]] = []
     for place, plugin in enumerate(profile.filters):
@@ -129,7 +129,7 @@ def feasible(info: PodInfo, snapshot: Snapshot, profile: Profile) -> tuple[Mask,
 def rejections(
     info: PodInfo, snapshot: Snapshot, profile: Profile, ruled_out: Sequence[tuple[int, Rows]]
 ) -> tuple[Rejection, ...]:
-    """The reasons of what `feasible` ruled out."""
+    """Compute the reasons for the rows that `feasible` rejected."""
     return tuple(
         Rejection(profile.filters[place].name, profile.filters[place].explain(info, snapshot, failed))
         for place, failed in ruled_out
@@ -145,7 +145,10 @@ def decide(
     within: Mask | None = None,
     nominated: str = "",
 ) -> Placement | Misfit:
-    """`within`: rows beyond which nothing is taken. `nominated`: the node where room was made for this pod."""
+    """Choose a node for a pod, or return a Misfit.
+
+    Only rows in `within` may be chosen. `nominated` is the node on which pods were preempted for this one.
+    """
     left, ruled_out = feasible(info, snapshot, profile)
     outside = None if within is None else np.flatnonzero(left & ~within)
     if within is not None:

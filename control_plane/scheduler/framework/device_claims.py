@@ -1,4 +1,4 @@
-"""One pod's ResourceClaims, sorted by what is left to do for them."""
+"""Collects a pod's ResourceClaims and classifies them by what the scheduler still has to do for them."""
 
 from __future__ import annotations
 
@@ -16,18 +16,18 @@ from argosy.scheduling.devices import claims, extended, requests
 class PodDevices:
     allocated: list[JsonObject] = field(default_factory=list)
     waiting: list[JsonObject] = field(default_factory=list)
-    """They get devices once a node is chosen."""
+    """The claims that are allocated once a node has been chosen."""
     resources: dict[str, str] = field(default_factory=dict)
-    """Extended resources of the pod's that a class stands for, with its name."""
+    """The DeviceClass name for each of the pod's extended resources that a DeviceClass provides."""
     left_over: JsonObject | None = None
-    """The claim for those from an attempt that failed; it must go first."""
+    """An extended resource claim left over from a failed attempt, which must be deleted first."""
     missing: str = ""
-    """Why a claim is not there to be looked at."""
+    """Why one of the pod's claims is missing or unusable, or ""."""
     problem: str = ""
-    """Why the pod can go nowhere now."""
+    """Why the pod cannot be scheduled on any node now, or ""."""
 
     def extended_claim(self, info: PodInfo, lacking: Iterable[str]) -> tuple[JsonObject, list[JsonObject]]:
-        """For a node that does not have those resources itself: the claim, and containers' parts in it."""
+        """Build the claim for the extended resources that a node lacks, with its request mappings for containers."""
         return extended.claim_for(info.pod, {name: self.resources[name] for name in lacking})
 
 
@@ -36,7 +36,7 @@ def may_need_devices(info: PodInfo) -> bool:
 
 
 def devices_of(info: PodInfo, inventory: DeviceInventory) -> PodDevices | None:
-    """None for a pod that needs none."""
+    """Return a pod's claims and DRA-backed extended resources, or None if it has none."""
     if not may_need_devices(info):
         return None
     found = PodDevices()

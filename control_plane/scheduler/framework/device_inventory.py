@@ -1,6 +1,6 @@
-"""Classes, slices and claims as the scheduler knows them, with what it has promised and written itself.
+"""The scheduler's view of DeviceClasses, ResourceSlices and ResourceClaims, including its own pending writes.
 
-They are watched from the first pod on that may need them: a cluster without such pods pays nothing.
+The informers start with the first pod that may need devices, so a cluster without such pods pays nothing.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ POD_INDEX: Final = "resource-claims"
 
 
 def _evaluate(text: str, driver: str, offer: JsonObject) -> bool | str:
-    from argosy.cel import devices  # with the first selector: the library is large
+    from argosy.cel import devices  # imported on first use, because the library is large
 
     return devices.selects(text, driver, offer)
 
@@ -46,7 +46,7 @@ class DeviceInventory:
         freed: Callable[[], None],
         reconsider: Callable[[JsonObject], None],
     ) -> None:
-        """`freed`: there may be devices for pods that found none. `reconsider`: a waiting pod's claims changed."""
+        """`freed` is called when devices may have become available, and `reconsider` when a pod's claims change."""
         self._factory, self._client, self._pods, self._snapshot = factory, client, pods, snapshot
         self.host = host
         self._freed, self._reconsider = freed, reconsider
@@ -56,12 +56,12 @@ class DeviceInventory:
         self._classes: dict[str, JsonObject] = {}
         self.cluster = Cluster(self._classes.get, Usage(), _evaluate)
         self.resources: dict[str, str] = {}
-        """Extended resources with the names of their classes."""
+        """The DeviceClass name for each extended resource that a class provides."""
         self._claims: Informer | None = None
         self._written: dict[str, JsonObject] = {}
-        """Own writes that the informer does not show yet."""
+        """The scheduler's own claim writes that the informer does not show yet."""
         self._promised: dict[str, Sequence[JsonObject]] = {}
-        """Devices of claims whose allocation is being written."""
+        """The devices of the claims whose allocation is still being written."""
         self._waiters: dict[asyncio.Event, None] = {}
         self._stamp = 0
         self._changed_places: set[Place] = set()
@@ -70,7 +70,7 @@ class DeviceInventory:
         self._wanted.set()
 
     async def run(self) -> None:
-        """Ends once all is read."""
+        """Wait for `want`, then start the informers and return once they have synced."""
         await self._wanted.wait()
         of, client = self._factory.of, self._client
         classes, slices, self._claims = of(client.deviceclasses), of(client.resourceslices), of(client.resourceclaims)
@@ -86,10 +86,13 @@ class DeviceInventory:
         self._claims.add_handler(added=self._claim_put, updated=self._claim_updated, deleted=self._claim_gone)
         self.is_ready = True
 
-    # Where allocation may now come out otherwise
+    # Tracking the nodes on which allocation results may have changed
 
     def stamps(self, rows_of: Callable[[JsonObject], Mask]) -> Ints:
-        """For each node a number that changes with all that allocation there goes by. `rows_of`: a node selector."""
+        """Return a stamp per node that changes whenever an input of allocation on that node does.
+
+        `rows_of` returns the rows that match a node selector.
+        """
         self._drop_overtaken()
         stamps = self._snapshot.columns.ints("device-stamp")
         self._stamp += 1
@@ -104,11 +107,11 @@ class DeviceInventory:
 
     @property
     def has_own(self) -> Mask:
-        """Nodes that slices name. As of `stamps`."""
+        """The nodes that have node-local ResourceSlices, as of the last call of `stamps`."""
         return self._snapshot.columns.mask("own-devices")
 
     def _touch(self, places: Iterable[Place]) -> None:
-        """Nodes that are not there are stamped when they come."""
+        """Mark places as changed. Unknown nodes are skipped, because they are stamped when they are added."""
         self._changed_places.update(place for place in places if not place.node or place.node in self._snapshot.rows)
 
     def _node_put(self, node: JsonObject) -> None:
@@ -136,7 +139,7 @@ class DeviceInventory:
         self._freed()
 
     def _slice_gone(self, obj: JsonObject) -> None:
-        """Without it a pool may be valid again."""
+        """Remove a slice and retry waiting pods, since its pool may be valid again without it."""
         self._touch(self.pools.remove(meta.name(obj)))
         self._freed()
 
@@ -150,7 +153,7 @@ class DeviceInventory:
         return [self._written.get(meta.key(claim), claim) for claim in listed]
 
     def wrote(self, claim: JsonObject) -> None:
-        """Count it as it is now, before the informer says so."""
+        """Record a claim that the scheduler has written, until the informer catches up."""
         key = meta.key(claim)
         known = self._claims.resource_version if self._claims is not None else ""
         if _revision(claim) > max(int(known or 0), _revision(self._written.get(key, {}))):
@@ -198,7 +201,7 @@ class DeviceInventory:
             self._reconsider(pod)
 
     def _drop_overtaken(self) -> None:
-        """After a new list the informer never tells of a claim that came and went."""
+        """Drop own writes that the informer has passed. After a relist it never reports a short-lived claim."""
         known = int(self._claims.resource_version or 0) if self._claims is not None else 0
         for key in [key for key, claim in self._written.items() if _revision(claim) <= known]:
             del self._written[key]

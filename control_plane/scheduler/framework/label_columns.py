@@ -1,4 +1,4 @@
-"""Node labels as columns of small integers, made for the keys that somebody asks for."""
+"""Encodes node labels as columns of small integers, which are built on demand for each label key."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from argosy.control_plane.scheduler.framework.columns import Columns, Ints, Mask
 from argosy.objects.types import JsonObject
 
 MAX_KEYS = 512
-"""The least recently asked for makes room."""
+"""The most label keys with a column. The least recently used one is evicted."""
 ABSENT = -1
 
 
 class LabelColumns:
-    """`ids(key)` numbers the values of one label key; equal numbers, equal values."""
+    """Node labels in columns. `ids(key)` numbers a key's values, so that equal numbers mean equal values."""
 
     def __init__(self, columns: Columns, all_labels: Callable[[], Iterable[tuple[int, Mapping[str, str]]]]) -> None:
         self._columns = columns
@@ -24,7 +24,7 @@ class LabelColumns:
         self._values: OrderedDict[str, dict[str, int]] = OrderedDict()
 
     def ids(self, key: str) -> Ints:
-        """Per row the number of the key's value, ABSENT without the label."""
+        """Return the number of each row's value for a label key, or ABSENT where the node lacks the label."""
         values = self._values.get(key)
         if values is None:
             values = self._make(key)
@@ -33,12 +33,12 @@ class LabelColumns:
         return self._columns.ints(("label", key), ABSENT)
 
     def count(self, key: str) -> int:
-        """How many numbers `ids(key)` uses."""
+        """Return how many distinct numbers have been assigned to a key's values."""
         self.ids(key)
         return len(self._values[key])
 
     def number(self, key: str, value: str) -> int:
-        """The number of a value; ABSENT - 1 for one that no node has."""
+        """Return the number of a label value, or ABSENT - 1, which matches no row, if the value is unknown."""
         self.ids(key)
         return self._values[key].get(value, ABSENT - 1)
 
@@ -47,7 +47,7 @@ class LabelColumns:
         return self._values[key]
 
     def set_row(self, row: int, labels: Mapping[str, str]) -> None:
-        """A node is new, or its labels changed."""
+        """Update a row for a new node or for changed labels."""
         for key, values in self._values.items():
             value = labels.get(key)
             number = ABSENT if value is None else values.setdefault(value, len(values))
@@ -66,7 +66,7 @@ class LabelColumns:
         return values
 
     def expression(self, expression: JsonObject) -> Mask:
-        """Rows whose labels satisfy one NodeSelectorRequirement."""
+        """Return the mask of rows whose labels satisfy a NodeSelectorRequirement."""
         key, wanted = str(expression.get("key", "")), expression.get("values") or ()
         ids = self.ids(key)
         operator = expression.get("operator")

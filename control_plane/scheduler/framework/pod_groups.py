@@ -1,7 +1,7 @@
-"""How many pods of a group each node holds, kept up as pods come and go; and which groups a pod is in.
+"""Keeps per-node counts of the pods that match a selector, and finds the selectors that match a pod.
 
-Topology spread and inter-pod affinity ask for counts of pods by selector. Counting them anew for each pod would be a
-walk over the cluster; here a selector that was asked for once is a column, and a pod finds its selectors by an index.
+Topology spread and inter-pod affinity need pod counts by selector. Recounting for each pod would scan the whole
+cluster, so each selector becomes a column on first use, and an index finds the columns to update when a pod changes.
 """
 
 from __future__ import annotations
@@ -18,13 +18,13 @@ from argosy.scheduling.pod_affinity import PodGroup
 T = TypeVar("T", bound=Hashable)
 
 MAX_GROUPS = 2048
-"""Columns kept; the least recently asked for makes room."""
+"""The most columns kept. The least recently used one is evicted."""
 
 NamespaceLabels = Mapping[str, Mapping[str, str]]
 
 
 class GroupIndex(Generic[T]):
-    """Things that concern groups of pods, found from a pod without asking every selector."""
+    """An index that finds the items whose pod group contains a given pod, without testing every selector."""
 
     def __init__(self, namespace_labels: NamespaceLabels) -> None:
         self._namespace_labels = namespace_labels
@@ -48,7 +48,7 @@ class GroupIndex(Generic[T]):
                     del self._by_pair[pair]
 
     def matching(self, pod: JsonObject) -> list[T]:
-        """The items whose group the pod is in."""
+        """Return the items whose group contains the pod."""
         found: dict[T, None] = {}
         space = meta.namespace(pod)
         if self._by_pair:
@@ -76,11 +76,11 @@ class GroupIndex(Generic[T]):
 
 
 Key = tuple[tuple[PodGroup, ...], bool]
-"""Pods in all of these groups; whether those being deleted count."""
+"""A column's key: the groups that a pod must all be in, and whether terminating pods count."""
 
 
 class GroupCounts:
-    """Columns of pod counts per node, one for each combination of groups that was asked for."""
+    """Columns of pod counts per node, one for each combination of groups that has been requested."""
 
     def __init__(self, columns: Columns, namespace_labels: NamespaceLabels) -> None:
         self._columns = columns
@@ -91,7 +91,7 @@ class GroupCounts:
     def counts(
         self, groups: tuple[PodGroup, ...], placed: Iterable[tuple[int, JsonObject]], *, with_deleting: bool
     ) -> Ints:
-        """Per row how many pods are in all of `groups`. `placed` is read only when the column is new."""
+        """Return the number of pods per row that are in all `groups`. `placed` is read only for a new column."""
         key = (groups, with_deleting)
         if key in self._keys:
             self._keys.move_to_end(key)
@@ -107,13 +107,13 @@ class GroupCounts:
         return column
 
     def change(self, row: int, pod: JsonObject, by: int) -> None:
-        """A pod came to (1) or left (-1) a row."""
+        """Update the counts for a pod that was added to a row (`by` is 1) or removed from it (-1)."""
         for key in self._index.matching(pod):
             if self._counts(key, pod):
                 self._columns.ints(("group", key))[row] += by
 
     def forget_namespace_selectors(self) -> None:
-        """Labels of a namespace changed: columns that depend on them are made anew when asked for."""
+        """Drop the columns that use namespace selectors, after a namespace's labels have changed."""
         for key in list(self._keys):
             if any(not group.namespace_selector.nothing for group in key[0]):
                 self._drop(key)

@@ -1,4 +1,4 @@
-"""A pod as the scheduler reads it: everything that plugins ask for, worked out once."""
+"""Wraps a pod for the scheduler, and caches the derived values that the plugins need."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ class PodInfo:
         return self.spec.get("tolerations") or []
 
     def is_just_bound(self, before: PodInfo) -> bool:
-        """Whether it has got its node since, and is the same in all that is counted of it."""
+        """Return whether the only change since `before` that affects scheduling is that the pod was bound."""
         return (
             not before.node_name
             and not before.claim_keys
@@ -70,7 +70,7 @@ class PodInfo:
 
     @cached_property
     def score_requests(self) -> tuple[int, int]:
-        """(cpu thousandths, memory bytes) for comparing nodes."""
+        """The pod's (CPU in millicores, memory in bytes), as used for scoring nodes."""
         return resources.pod_requests_for_scores(self.pod)
 
     @cached_property
@@ -97,7 +97,7 @@ class PodInfo:
 
     @cached_property
     def images(self) -> tuple[str, ...]:
-        """Of containers, and those that are mounted as volumes."""
+        """The images of the pod's containers, init containers and image volumes."""
         containers = [*(self.spec.get("initContainers") or ()), *(self.spec.get("containers") or ())]
         mounted = [item["image"] for item in self.spec.get("volumes") or () if item.get("image")]
         return tuple(

@@ -1,7 +1,7 @@
-"""The cluster as the scheduler sees it: nodes as rows of numpy columns, changed in place as events arrive.
+"""The scheduler's view of the cluster: nodes are rows of numpy columns, updated in place as events arrive.
 
-A placement is one vector operation per rule over all nodes, and costs nothing per pod that is already there. Whoever
-places a pod adds it at once (`put_pod`), so that the next one sees it; the informer's later word replaces it.
+Placing a pod takes one vector operation per plugin over all nodes, however many pods are running. A placed pod is
+added at once (`put_pod`), so that the next decision sees it; the informer's version replaces it later.
 """
 
 from __future__ import annotations
@@ -20,19 +20,19 @@ from argosy.scheduling.pod_affinity import AffinityTerm, PodGroup
 from argosy.scheduling.taints import HARD, PREFER_NO_SCHEDULE
 
 MODEL = "model"
-"""A key that only the node autoscaler's imagined nodes have: the name of the node that they will be like."""
+"""A key found only in the node autoscaler's simulated nodes. It names the real node that they are modelled on."""
 
 Taint = tuple[str, str, str]
-"""(key, value, effect)"""
+"""A taint's (key, value, effect)."""
 
 
 @dataclass(frozen=True)
 class HeldTerm:
-    """A wish of pods that run already: it concerns pods that come near them."""
+    """An affinity or anti-affinity term of existing pods, which affects the placement of new pods."""
 
     term: AffinityTerm
     sort: str
-    """required_anti, required, preferred or preferred_anti."""
+    """One of required_anti, required, preferred and preferred_anti."""
 
 
 def _held_terms(info: PodInfo) -> list[HeldTerm]:
@@ -52,7 +52,7 @@ def _held_terms(info: PodInfo) -> list[HeldTerm]:
 
 
 class Snapshot:
-    """Rows are numbers; `names[row]` is the node there, empty for a free row."""
+    """The nodes and their pods. `names[row]` is the node in a row, or "" if the row is free."""
 
     def __init__(self) -> None:
         self.columns = Columns()
@@ -60,18 +60,18 @@ class Snapshot:
         self.rows: dict[str, int] = {}
         self.nodes: dict[str, JsonObject] = {}
         self.models: dict[str, str] = {}
-        """Of nodes that have a MODEL."""
+        """The MODEL of each simulated node, by node name."""
         self.volume_counts: dict[str, tuple[int, int]] = {}
-        """What `VolumeLimits` has worked out of a node, until a pod with claims comes or goes there."""
+        """The cache of `VolumeLimits` by node. An entry is dropped when a pod with PVCs is added or removed there."""
         self.namespace_labels: dict[str, Mapping[str, str]] = {}
         self.labels = LabelColumns(self.columns, self._all_labels)
         self.ports: dict[tuple[str, int], dict[int, dict[str, str]]] = {}
-        """(protocol, port) to row to pod uid to address."""
+        """The host IPs in use, by (protocol, port), then by row, then by `POD_UID/ADDRESS`."""
         self.images: dict[str, dict[int, int]] = {}
-        """Image name to row to bytes."""
+        """The image sizes in bytes, by image name and row."""
         self.held_terms: GroupIndex[HeldTerm] = GroupIndex(self.namespace_labels)
         self.taints: dict[Taint, int] = {}
-        """Taints that some node has, and how many do."""
+        """The number of nodes that have each taint."""
         self._groups = GroupCounts(self.columns, self.namespace_labels)
         self._held: dict[HeldTerm, int] = {}
         self._resources: dict[str, None] = {}
@@ -81,11 +81,11 @@ class Snapshot:
         self._row_images: dict[int, tuple[str, ...]] = {}
         self._row_taints: dict[int, tuple[Taint, ...]] = {}
 
-    # What plugins read
+    # Queries for plugins
 
     @property
     def alive(self) -> Mask:
-        """Rows that are nodes."""
+        """The mask of rows that hold a node."""
         return self.columns.mask("alive")
 
     @property
@@ -115,15 +115,15 @@ class Snapshot:
         return [taint for taint in self.taints if taint[2] == PREFER_NO_SCHEDULE]
 
     def group_counts(self, *groups: PodGroup, with_deleting: bool) -> Ints:
-        """Per row how many pods are in all of `groups`."""
+        """Return the number of pods per row that are in all of `groups`."""
         return self._groups.counts(groups, self._placed_pods(), with_deleting=with_deleting)
 
     def held_counts(self, held: HeldTerm) -> Ints:
-        """Per row how many pods hold that term."""
+        """Return the number of pods per row that have this affinity term."""
         return self.columns.ints(("held", held))
 
     def image_bytes(self, name: str) -> Ints:
-        """Per row the size of an image that some node has; made when asked for, as nodes have many."""
+        """Return the size per row of an image that some node has. The column is built on demand: images are many."""
         is_new = ("image", name) not in self.columns
         column = self.columns.ints(("image", name))
         if is_new:
@@ -137,17 +137,17 @@ class Snapshot:
         return list(self._by_node.get(name, {}).values())
 
     def placement(self, uid: str) -> str:
-        """The node that a pod was put on; empty when none."""
+        """Return the node on which a pod is placed, or "" if there is none."""
         found = self._pods.get(uid)
         return found[1] if found else ""
 
     def __len__(self) -> int:
         return len(self.rows)
 
-    # What changes it
+    # Updates
 
     def put_node(self, node: JsonObject) -> None:
-        """A node is new or changed."""
+        """Add or update a node."""
         name = meta.name(node)
         row = self.rows.get(name)
         new = row is None
@@ -169,7 +169,7 @@ class Snapshot:
                 self._count(row, info, 1)
 
     def remove_node(self, name: str) -> None:
-        """Its pods are remembered, should it come back before they go."""
+        """Remove a node. Its pods are remembered, in case the node returns before they are deleted."""
         row = self.rows.pop(name, None)
         if row is None:
             return
@@ -185,7 +185,7 @@ class Snapshot:
         self._free.append(row)
 
     def put_pod(self, info: PodInfo, node_name: str) -> None:
-        """A pod is, or will be, on that node; a former word about it is replaced."""
+        """Record that a pod is on a node or assumed to be, replacing any earlier record of the pod."""
         before, was_on = self._pods.get(info.uid, (None, ""))
         is_counted = before is not None and was_on == node_name and info.is_just_bound(before)
         if not is_counted:
@@ -197,7 +197,7 @@ class Snapshot:
             self._count(row, info, 1)
 
     def remove_pod(self, uid: str) -> bool:
-        """False when it was not there."""
+        """Remove a pod, and return whether it was in the snapshot."""
         found = self._pods.pop(uid, None)
         if found is None:
             return False
@@ -220,7 +220,7 @@ class Snapshot:
         if self.namespace_labels.pop(name, None) is not None:
             self._groups.forget_namespace_selectors()
 
-    # Inside
+    # Internals
 
     def _take_row(self, name: str) -> int:
         if self._free:
@@ -235,7 +235,7 @@ class Snapshot:
         return row
 
     def _known_resources(self, amounts: Mapping[str, int]) -> list[str]:
-        """What this node offers, and what any node ever offered: a resource that goes away must become 0."""
+        """Return every resource that any node has ever offered, so that one which this node dropped is set to 0."""
         self._resources.update(dict.fromkeys(amounts))
         return list(self._resources)
 

@@ -1,7 +1,7 @@
-"""Where a driver has room for a new volume, by the CSIStorageCapacity objects that its provisioner publishes.
+"""Finds the nodes where a CSI driver has room for a new volume, from its CSIStorageCapacity objects.
 
-Upstream: hasEnoughCapacity in pkg/scheduler/framework/plugins/volumebinding. Nothing is subtracted for volumes that
-are being made: where the room is gone after all, the provisioner has the scheduler choose anew.
+Upstream: hasEnoughCapacity in pkg/scheduler/framework/plugins/volumebinding. Volumes that are still being provisioned
+are not subtracted: if the space turns out to be gone, the provisioner makes the scheduler choose again.
 """
 
 from __future__ import annotations
@@ -28,12 +28,12 @@ class _Room:
 
 
 class StorageCapacity:
-    """`changed` is called when a volume may fit where it did not."""
+    """Tracks CSI storage capacity. `changed` is called when a volume may fit where it did not before."""
 
     def __init__(self, factory: InformerFactory, client: Client, changed: Callable[[], None]) -> None:
         self._changed = changed
         self._rooms: dict[str, dict[str, _Room]] = {}
-        """By class, then by the object's key."""
+        """The capacities by StorageClass name, then by object key."""
         self._drivers = factory.of(client.csidrivers)
         self._drivers.add_handler(updated=lambda _old, _new: changed(), deleted=lambda _old: changed())
         factory.of(client.csistoragecapacities).add_handler(
@@ -58,12 +58,12 @@ class StorageCapacity:
             self._rooms.pop(capacity["storageClassName"], None)
 
     def rows(self, storage_class: JsonObject, size_bytes: int, snapshot: Snapshot) -> Mask | None:
-        """Rows where the class can make a volume of that size; None when its driver does not say."""
+        """Return the rows where the class can provision this size, or None if its driver reports no capacity."""
         driver = self._drivers.get(storage_class.get("provisioner", ""))
         if driver is None or not meta.spec(driver).get("storageCapacity"):
             return None
         found: Mask = np.zeros(snapshot.columns.capacity, np.bool_)
-        # Drivers of local disks publish one object for each node: those cost one vector operation together.
+        # Local disk drivers publish one object per node. Collect those, so that they cost one vector operation.
         values: dict[str, list[str]] = defaultdict(list)
         for room in self._rooms.get(meta.name(storage_class), {}).values():
             if room.largest_bytes < size_bytes:

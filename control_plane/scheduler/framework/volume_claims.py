@@ -1,8 +1,8 @@
-"""Pods' claims as the scheduler sees them, and what it has promised: the state behind the volume plug-ins.
+"""The state behind the volume plugins: pods' PVCs, and the PVs that are reserved for pods being bound.
 
-Upstream: pkg/scheduler/framework/plugins/volumebinding. Bound claims tie a pod to nodes that reach their volume; a
-claim of a class that waits for its consumer gets a free volume there, or has one made: then the scheduler writes the
-node's name on the claim before it binds the pod, and waits until the claim is bound.
+Upstream: pkg/scheduler/framework/plugins/volumebinding. A bound PVC restricts a pod to nodes that can reach its PV. A
+WaitForFirstConsumer PVC gets a free PV on the chosen node, or has one provisioned: the scheduler then writes the
+node's name on the PVC and waits until the PVC is bound before it binds the pod.
 """
 
 from __future__ import annotations
@@ -31,13 +31,13 @@ ONCE_POD: Final = "ReadWriteOncePod"
 
 @dataclass
 class PodClaims:
-    """One pod's claims, sorted by what is left to do for them."""
+    """One pod's PVCs, classified by what the scheduler still has to do for them."""
 
     bound: list[JsonObject] = field(default_factory=list)
     waiting: list[JsonObject] = field(default_factory=list)
-    """They get a volume once a node is chosen."""
+    """The unbound PVCs that get a volume once a node has been chosen."""
     problem: str = ""
-    """Why the pod can go nowhere now."""
+    """Why the pod cannot be scheduled on any node now, or ""."""
 
 
 def _free_class(volume: JsonObject) -> tuple[str, ...]:
@@ -50,7 +50,7 @@ def _kept_for(volume: JsonObject) -> tuple[str, ...]:
 
 
 class VolumeClaims:
-    """`changed` is called when a claim, volume or class may let a waiting pod go on."""
+    """Tracks PVCs, PVs and StorageClasses. `changed` is called when an event may unblock a waiting pod."""
 
     def __init__(self, factory: InformerFactory, pods: Informer, client: Client, changed: Callable[[], None]) -> None:
         self._claims = factory.of(client.persistentvolumeclaims)
@@ -61,7 +61,7 @@ class VolumeClaims:
         self._volumes.add_index(CLAIM_INDEX, _kept_for)
         pods.add_index(POD_INDEX, storage.pod_claim_keys)
         self._promised: dict[str, str] = {}
-        """Names of free volumes that pods being bound will get, with the pod's uid."""
+        """The free PVs that are reserved for pods being bound: PV name to pod UID."""
         self.limits = VolumeLimits(factory, client, changed)
         self._capacity = StorageCapacity(factory, client, changed)
         for informer in (self._claims, self._volumes, self._classes):
@@ -72,7 +72,7 @@ class VolumeClaims:
     # Deciding
 
     def of(self, info: PodInfo) -> PodClaims | None:
-        """None for a pod without claims."""
+        """Return a pod's classified PVCs, or None if it has none."""
         found: PodClaims | None = None
         for volume in info.spec.get("volumes") or ():
             name = storage.pod_claim_name(info.pod, volume)
@@ -84,7 +84,7 @@ class VolumeClaims:
                 found.problem = problem
                 return found
         if found is not None:
-            # Small claims choose first, and leave the large volumes to those that need them.
+            # Match small PVCs first, as they take the smallest PVs and leave large ones to the PVCs that need them.
             found.waiting.sort(key=storage.claim_bytes)
         return found
 
@@ -102,7 +102,7 @@ class VolumeClaims:
         if meta.is_deleting(claim):
             return f'persistentvolumeclaim "{name}" is being deleted'
         if claim in found.waiting:
-            return ""  # two of the pod's volumes name it
+            return ""  # two of the pod's volumes use this PVC
         if storage.is_bound(claim):
             found.bound.append(claim)
             return ""
@@ -113,11 +113,11 @@ class VolumeClaims:
         return ""
 
     def volume_of(self, claim: JsonObject) -> JsonObject | None:
-        """Of a bound claim."""
+        """Return the PV of a bound PVC, or None if it does not exist."""
         return self._volumes.get(storage.claim_volume(claim))
 
     def plan(self, claims: PodClaims, node: NodeView, uid: str) -> PodVolumes | None:
-        """How the waiting claims get their volumes there; None when one cannot."""
+        """Plan how the unbound PVCs get volumes on a node. Return None if one of them cannot."""
         plan = PodVolumes()
         excluded = {name for name, owner in self._promised.items() if owner != uid}
         for claim in claims.waiting:
@@ -143,7 +143,7 @@ class VolumeClaims:
         return plan
 
     def rooms(self, claims: PodClaims, snapshot: Snapshot) -> dict[str, Mask]:
-        """By a waiting claim's name the rows with room for a new volume, where its driver tells of that."""
+        """Return the rows with capacity for each unbound PVC by name, if its driver reports capacity."""
         found = {}
         for claim in claims.waiting:
             storage_class = self._classes.get(storage.claim_class(claim)) or {}
@@ -153,7 +153,7 @@ class VolumeClaims:
         return found
 
     def go_anywhere(self, claims: PodClaims) -> bool:
-        """Whether any node with room will do for the waiting claims: their volumes are made where the pod goes."""
+        """Return whether all unbound PVCs will be provisioned dynamically, on any node that has capacity."""
         for claim in claims.waiting:
             class_name = storage.claim_class(claim)
             storage_class = self._classes.get(class_name) or {}
@@ -168,7 +168,7 @@ class VolumeClaims:
         return True
 
     def once_pod_users(self, info: PodInfo) -> Iterator[str]:
-        """Uids of other pods that use a claim which only one pod at a time may use."""
+        """Yield the UIDs of other pods that use one of this pod's ReadWriteOncePod PVCs."""
         for key in info.claim_keys:
             claim = self._claims.get(key)
             if claim is None or ONCE_POD not in (meta.spec(claim).get("accessModes") or ()):
@@ -177,10 +177,10 @@ class VolumeClaims:
                 if meta.uid(pod) != info.uid:
                     yield meta.uid(pod)
 
-    # Promising
+    # Reserving
 
     def promise(self, info: PodInfo, node: NodeView) -> PodVolumes | None:
-        """Keep free volumes for a pod that goes to `node`; None when nothing is to be done for it."""
+        """Reserve free PVs for a pod on `node` and return the plan, or None if there is nothing to do."""
         claims = self.of(info)
         if claims is None or not claims.waiting:
             return None
@@ -190,7 +190,7 @@ class VolumeClaims:
         return plan
 
     def forget(self, uid: str) -> bool:
-        """The pod is bound, or will not be. Whether volumes were kept for it."""
+        """Release the PVs reserved for a pod whose binding has ended, and return whether there were any."""
         kept = [name for name, owner in self._promised.items() if owner == uid]
         for name in kept:
             del self._promised[name]

@@ -1,7 +1,7 @@
-"""How many volumes of a CSI driver a node can have, by its CSINode, and which ones it has.
+"""Tracks each node's CSI attach limits, from its CSINode, and the volumes that count against them.
 
-Upstream: pkg/scheduler/framework/plugins/nodevolumelimits. A volume counts once however many pods use it, from the
-moment that a pod with its claim is placed until its VolumeAttachment is gone.
+Upstream: pkg/scheduler/framework/plugins/nodevolumelimits. A volume counts once, however many pods use it, from the
+moment a pod with its PVC is placed until its VolumeAttachment is deleted.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from argosy.objects.types import JsonObject
 NODE_INDEX: Final = "attached-to"
 
 Volume = tuple[str, str]
-"""Driver and handle."""
+"""A CSI volume's (driver, volume handle)."""
 
 
 def _limits(csi_node: JsonObject) -> dict[str, int]:
@@ -34,7 +34,7 @@ def _node(attachment: JsonObject) -> str:
 
 
 class VolumeLimits:
-    """`changed` is called when a node may take a volume that it did not."""
+    """Checks CSI attach limits. `changed` is called when a node may have gained room for a volume."""
 
     def __init__(self, factory: InformerFactory, client: Client, changed: Callable[[], None]) -> None:
         self._changed = changed
@@ -43,9 +43,9 @@ class VolumeLimits:
         self._classes = factory.of(client.storageclasses)
         self._attachments = factory.of(client.volumeattachments)
         self._limits: dict[str, dict[str, int]] = {}
-        """By driver and node."""
+        """The attach limits, by driver and then by node."""
         self._versions: dict[str, int] = {}
-        """By node a number that changes with its attachments."""
+        """A number for each node that changes whenever its VolumeAttachments do."""
         self._numbers = itertools.count(1)
         self._attachments.add_index(NODE_INDEX, lambda attachment: (_node(attachment),))
         self._attachments.add_handler(added=self._attached, deleted=self._detached)
@@ -76,7 +76,7 @@ class VolumeLimits:
             self._changed()
 
     def full_rows(self, info: PodInfo, snapshot: Snapshot) -> list[int]:
-        """Rows that cannot have the pod's volumes beside those that they have."""
+        """Return the rows whose attach limit the pod's volumes would exceed."""
         wanted = self._of_pod(info) if self._limits else set()
         found: list[int] = []
         for driver in sorted({driver for driver, _ in wanted} & self._limits.keys()):
@@ -91,7 +91,7 @@ class VolumeLimits:
         return found
 
     def _at_most(self, name: str, snapshot: Snapshot) -> int:
-        """How many volumes of all drivers a node may have. It spares a look at the pods of nodes that have room."""
+        """Return a cached upper bound on a node's volumes, which avoids scanning the pods of nodes with room."""
         version, known = self._versions.get(name, 0), snapshot.volume_counts.get(name)
         if known is None or known[0] != version:
             claims = {key for other in snapshot.pods_on(name) for key in other.claim_keys}
@@ -100,7 +100,7 @@ class VolumeLimits:
         return known[1]
 
     def _attached_to(self, name: str) -> Iterator[JsonObject]:
-        """PersistentVolumes; an empty object for one that is not known."""
+        """Yield the PVs attached to a node, with an empty object for each unknown one."""
         for attachment in self._attachments.by_index(NODE_INDEX, name):
             source = meta.spec(attachment).get("source") or {}
             yield self._volumes.get(source.get("persistentVolumeName") or "") or {}
@@ -125,7 +125,7 @@ class VolumeLimits:
                 continue
             volume = self._volumes.get(storage.claim_volume(claim))
             if volume is None:
-                # It will be of its class's driver; until it has a handle, the claim stands for it.
+                # The PV will use the class's provisioner. Until it has a handle, the PVC's key stands in.
                 if storage_class := self._classes.get(storage.claim_class(claim)):
                     found.add((storage_class.get("provisioner", ""), f"\0{key}"))
             elif source := storage.csi_source(volume):

@@ -1,6 +1,6 @@
-"""What the scheduler writes for a pod's claims before it binds the pod, and its wait until they are bound.
+"""Writes the volume bindings for a pod's PVCs, and waits until they are bound, before the pod itself is bound.
 
-Upstream: BindPodVolumes and checkBindings in pkg/scheduler/framework/plugins/volumebinding, whose messages these are.
+The logic and the messages follow BindPodVolumes and checkBindings in pkg/scheduler/framework/plugins/volumebinding.
 """
 
 from __future__ import annotations
@@ -24,12 +24,12 @@ Nodes = Callable[[str], JsonObject | None]
 
 @dataclass
 class PodVolumes:
-    """What must be written so that a pod's volumes are on its node."""
+    """The writes needed to give a pod its volumes on the chosen node."""
 
     static: list[tuple[JsonObject, JsonObject]] = field(default_factory=list)
-    """(claim, free volume)"""
+    """The (PVC, free PV) pairs to bind."""
     dynamic: list[JsonObject] = field(default_factory=list)
-    """Claims whose volume is to be made."""
+    """The PVCs that need dynamic provisioning."""
 
 
 def _failure(detail: str) -> ApiError:
@@ -47,18 +47,18 @@ class VolumeWrites:
         self._claims = factory.of(client.persistentvolumeclaims)
         self._volumes = factory.of(client.persistentvolumes)
         self._waiters: dict[str, set[asyncio.Event]] = {}
-        """By a claim's key, or the name of a volume or node."""
+        """The events to set on a change, by PVC key, PV name or node name."""
         for informer in (self._claims, self._volumes):
             informer.add_handler(added=self.tell, updated=lambda _old, new: self.tell(new), deleted=self.tell)
 
     def tell(self, obj: JsonObject) -> None:
-        """A claim, volume or node has changed."""
+        """Wake the bindings that wait on a PVC, PV or node that has changed."""
         for key in (meta.key(obj), storage.volume_claim(obj)):
             for event in self._waiters.get(key, ()):
                 event.set()
 
     async def carry_out(self, plan: PodVolumes, node_name: str, timeout_s: float) -> None:
-        """Write what was planned and wait until every claim is bound. Raises ApiError."""
+        """Write a plan and wait until every PVC is bound. Raises ApiError on a failure or a timeout."""
         written = PodVolumes(
             [(claim, await self._keep(claim, volume)) for claim, volume in plan.static],
             [await self._select(claim, node_name) for claim in plan.dynamic],
@@ -81,13 +81,13 @@ class VolumeWrites:
                     del self._waiters[key]
 
     async def _keep(self, claim: JsonObject, volume: JsonObject) -> JsonObject:
-        """Name the claim on the volume: the volume binder does the rest."""
+        """Set the PV's claimRef to the PVC. The PV controller completes the binding."""
         if (claim_reference(volume) or {}).get("uid"):
             return volume
         return await self._client.persistentvolumes.update(bound_to(volume, claim))
 
     async def _select(self, claim: JsonObject, node_name: str) -> JsonObject:
-        """Name the node on the claim: its provisioner does the rest."""
+        """Annotate the PVC with the selected node, which makes its provisioner create the volume."""
         if storage.selected_node(claim) == node_name:
             return claim
         metadata = {
@@ -97,7 +97,7 @@ class VolumeWrites:
         return await self._client.persistentvolumeclaims.update({**claim, "metadata": metadata})
 
     def _is_done(self, written: PodVolumes, node_name: str) -> bool:
-        """Raises ApiError when the pod must be placed anew."""
+        """Return whether all PVCs are bound. Raises ApiError if the pod must be scheduled again."""
         found = self._nodes(node_name)
         if found is None:
             raise _failure(f'failed to get node "{node_name}": node "{node_name}" not found')
@@ -109,7 +109,7 @@ class VolumeWrites:
                 raise _failure(f'ClaimRef got reset for pv "{meta.name(volume)}"')
         for claim in written.dynamic:
             now = self._claim(claim)
-            # A provisioner takes the node's name away when it cannot make the volume there.
+            # A provisioner removes the selected-node annotation if it cannot create the volume there.
             if _is_as_new(now, claim) and storage.selected_node(now) != node_name:
                 raise _failure(f'provisioning failed for PVC "{meta.name(claim)}"')
         node = NodeView(node_name, meta.labels(found))

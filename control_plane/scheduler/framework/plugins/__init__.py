@@ -1,7 +1,7 @@
-"""The scheduler's rules, in the order in which nodes are ruled out. A new one is a file here and a line in PLUGINS.
+"""The registry of scheduler plugins, in the order in which they filter nodes.
 
-Names, extension points and arguments are upstream's (pkg/scheduler/apis/config), as users write them into a
-KubeSchedulerConfiguration.
+To add a plugin, add a file here and a line in PLUGINS. Names, extension points and arguments are upstream's
+(pkg/scheduler/apis/config), because users write them in a KubeSchedulerConfiguration.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ from argosy.objects.types import JsonObject
 
 @dataclass(frozen=True)
 class Given:
-    """What a rule is made with."""
+    """The arguments and dependencies from which a plugin is built."""
 
     arguments: JsonObject
     default_selector: Callable[[JsonObject], Selector]
@@ -49,11 +49,11 @@ class Given:
 @dataclass(frozen=True)
 class Plugin:
     points: str
-    """Its extension points, with spaces between them."""
+    """The plugin's extension points, separated by spaces."""
     make: Callable[[Given], Any] = lambda _given: None
-    """Its filter or score, if it has one here; the others are the scheduler's own work."""
+    """Builds the filter or score plugin. It returns None for plugins that the scheduler itself implements."""
     prepared: str = ""
-    """Points at which it cannot work without the one before: preFilter, preScore."""
+    """The extension points at which the plugin also needs the preceding point, preFilter or preScore."""
 
 
 _FILTER: Final = "preFilter filter"
@@ -94,16 +94,16 @@ PLUGINS: Final[Mapping[str, Plugin]] = {
 
 @dataclass(frozen=True)
 class ProfileSettings:
-    """How the pods of one `schedulerName` are placed; what is not said is upstream's default."""
+    """The scheduling profile for one `schedulerName`. Anything unset has upstream's default."""
 
     name: str = DEFAULT_SCHEDULER
     plugins: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """By extension point those that are on, in their order."""
+    """The enabled plugins in order, by extension point."""
     weights: Mapping[str, int] = field(default_factory=dict)
     arguments: Mapping[str, JsonObject] = field(default_factory=dict)
-    """By plug-in, checked, as the file has them."""
+    """The validated arguments by plugin name, as written in the file."""
     percentage: int = 0
-    """percentageOfNodesToScore; 0: all."""
+    """percentageOfNodesToScore, where 0 means all nodes."""
 
     def at(self, point: str) -> tuple[str, ...]:
         if point in self.plugins:
@@ -113,12 +113,12 @@ class ProfileSettings:
 
 @dataclass(frozen=True)
 class Profile:
-    """Which rules apply."""
+    """The filter and score plugins of one profile, ready to run."""
 
     filters: tuple[Filter, ...]
     scores: tuple[Score, ...]
     percentage: int = 0
-    """Of a large cluster's nodes: no more are ranked. 0: all."""
+    """The percentage of a large cluster's nodes that are scored at most, where 0 means all."""
 
 
 def build_profile(
@@ -127,7 +127,11 @@ def build_profile(
     claims: VolumeClaims | None,
     devices: DeviceInventory | None = None,
 ) -> Profile:
-    """`default_selector`: the pods that a pod without constraints of its own is spread from. `claims`: of pods."""
+    """Build a profile's plugins from its settings.
+
+    `default_selector` returns the topology spread selector for a pod without constraints of its own. The volume
+    plugins are left out if `claims` is None.
+    """
     devices = devices if "DynamicResources" in settings.at("filter") else None
     made = {
         name: plugin.make(Given(settings.arguments.get(name, {}), default_selector, claims, devices))
@@ -147,5 +151,5 @@ def build_profile(
 def default_profile(
     default_selector: Callable[[JsonObject], Selector] = lambda _pod: NOTHING, claims: VolumeClaims | None = None
 ) -> Profile:
-    """As without a configuration."""
+    """Build the profile that applies when there is no configuration file."""
     return build_profile(ProfileSettings(), default_selector, claims)

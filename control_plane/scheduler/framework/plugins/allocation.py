@@ -1,7 +1,7 @@
-"""How a node's use of its resources becomes a score: NodeResourcesFit's `scoringStrategy`.
+"""Scores nodes by their resource allocation, according to NodeResourcesFit's `scoringStrategy`.
 
-The arithmetic is upstream's to the last rounding (pkg/scheduler/framework/plugins/noderesources), so that the same
-file gives the same placements.
+The arithmetic matches upstream's, including rounding (pkg/scheduler/framework/plugins/noderesources), so that the
+same configuration produces the same placements.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ def weighted_resources(listed: Sequence[JsonObject] | None) -> list[tuple[str, i
 
 
 def counts_for(info: PodInfo, resource: str) -> bool:
-    """A node's devices say nothing about a pod that asks for none."""
+    """Return whether a resource is scored for this pod. Extended resources count only if it requests them."""
     return resource in _OF_EVERY_POD or (resource != PODS and bool(info.requests.get(resource)))
 
 
@@ -46,11 +46,11 @@ def _most(wanted: Ints, allocatable: Ints) -> Ints:
 
 
 def _shaped(shape: Sequence[JsonObject]) -> Callable[[Ints, Ints], Ints]:
-    """Straight lines between the points, level before the first and after the last."""
+    """Build the RequestedToCapacityRatio function: linear between the points, and constant outside them."""
     points = [(item.get("utilization", 0), item.get("score", 0) * MAX_SCORE // MAX_SHAPE_SCORE) for item in shape]
     by_percent = np.full(101, points[0][1], np.int64)
     for (start, low), (end, high) in pairwise(points):
-        # Go's division rounds towards zero, also on a falling line.
+        # Round towards zero like Go's integer division, which matters on a falling line.
         by_percent[start:end] = [low + int((high - low) * step / (end - start)) for step in range(end - start)]
     by_percent[points[-1][0] :] = points[-1][1]
     return lambda wanted, allocatable: by_percent[_most(wanted, allocatable)]
@@ -66,7 +66,7 @@ class Strategy:
             self._of = _shaped(written["requestedToCapacityRatio"]["shape"])
 
     def score(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Ints:
-        """The weighted mean over the resources that a node has; by a shape, over those that score at all."""
+        """Return the weighted mean score over the resources that each node has. A shape also omits zero scores."""
         total = np.zeros(len(rows), np.int64)
         weights = np.zeros(len(rows), np.int64)
         for resource, weight in self._resources:

@@ -1,7 +1,7 @@
-"""What a plugin of the scheduler is: a rule that rules nodes out, or one that ranks those that are left.
+"""The interfaces of scheduler plugins: filters reject nodes, and scores rank the remaining ones.
 
-Rules work on all nodes at once. A plugin that does not concern a pod answers None, which costs nothing. Why single
-nodes failed is asked only when no node was left (`explain`).
+Plugins work on all nodes at once. A plugin that does not apply to a pod returns None, which costs nothing. The
+reasons for individual nodes (`explain`) are computed only if no node is left.
 """
 
 from __future__ import annotations
@@ -19,25 +19,25 @@ MAX_SCORE = 100
 
 class Reason(NamedTuple):
     text: str
-    """As in the message: `Insufficient cpu`."""
+    """The text in the FailedScheduling message, such as `Insufficient cpu`."""
     evictable: bool
-    """Whether the removal of other pods could help."""
+    """Whether preempting other pods could help."""
     counted: bool = True
-    """False: it is about the pod, not about nodes, and is told without their number."""
+    """False if the reason concerns the pod rather than nodes, and so is reported without a node count."""
 
 
 Reasons = list[tuple[Reason, Rows]]
-"""Each reason with the rows that it concerns; a row may have several."""
+"""Each reason with the rows that it applies to. A row may have several reasons."""
 
 
 class Filter(Protocol):
     name: str
 
     def filter(self, info: PodInfo, snapshot: Snapshot) -> Mask | None:
-        """Rows where the pod may go, as far as this rule is concerned; None: everywhere."""
+        """Return the mask of rows that this plugin allows for the pod, or None if it allows all."""
 
     def explain(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Reasons:
-        """Why it may not go to `rows` (which `filter` ruled out)."""
+        """Return the reasons for which `filter` rejected `rows`."""
 
 
 class Score(Protocol):
@@ -45,11 +45,11 @@ class Score(Protocol):
     weight: int
 
     def score(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Ints | None:
-        """0 to MAX_SCORE for each of `rows`; None when all are alike."""
+        """Return a score from 0 to MAX_SCORE for each of `rows`, or None if all would be equal."""
 
 
 def normalise(scores: Ints, *, reverse: bool = False) -> Ints | None:
-    """Stretched so that the highest is MAX_SCORE (or, reversed, the lowest); None when all are zero."""
+    """Scale scores so that the highest becomes MAX_SCORE, or 0 if reversed. Return None if all are zero."""
     top = int(scores.max(initial=0))
     if top == 0:
         return None
@@ -58,14 +58,14 @@ def normalise(scores: Ints, *, reverse: bool = False) -> Ints | None:
 
 
 def per_domain(ids: Ints, counts: Ints, domains: int) -> Ints:
-    """Sums of `counts` by topology domain; rows without the label (-1) count nowhere."""
+    """Sum `counts` by topology domain, ignoring rows without the label (-1)."""
     present = ids >= 0
     sums = np.bincount(ids[present], weights=counts[present], minlength=domains)
     return sums.astype(np.int64)
 
 
 def at_domain(sums: Ints, ids: Ints) -> Ints:
-    """For each row the sum of its domain; 0 for rows without one."""
+    """Return the sum of each row's domain, or 0 for rows without a domain."""
     if not len(sums):
         return np.zeros(len(ids), np.int64)
     return np.where(ids >= 0, sums[ids], 0)

@@ -1,8 +1,8 @@
-"""DynamicResources: nodes where a pod's ResourceClaims have, or can get, their devices.
+"""The DynamicResources plugin, which selects nodes where a pod's ResourceClaims have or can get their devices.
 
-Allocation is a search, node by node. Its outcome is kept for claims that ask for the same, as those of one template
-do, and a node is searched again only after its devices changed: a pod then costs the few nodes where others were just
-placed. Nodes without devices of their own that reach the same shared ones are searched as one.
+Allocation is a search on each node. Results are cached for claims with identical requests, such as those from one
+template, and a node is searched again only after its devices change. A pod then costs only the few nodes on which
+others were just placed. Nodes without local devices that reach the same shared ones are searched once as a group.
 """
 
 from __future__ import annotations
@@ -32,12 +32,12 @@ from argosy.scheduling.devices.requests import AllocationError
 FILTER_TIMEOUT_S: Final = 10.0
 BINDING_TIMEOUT_S: Final = 600.0
 MAX_HOLD_S: Final = 2.0
-"""For so long one pod may keep all others waiting; its next attempt goes on where this one ended."""
+"""How long one pod's search may block all others. Its next attempt resumes where this one stopped."""
 KEPT_WISHES: Final = 64
 NOT_SIMULATED: Final = "pods with resource claims are not simulated"
-# A node's outcome: its score, or one of these.
+# A node's outcome is its score or one of these codes.
 FAILED: Final = -1
-"""It passes the filter, and fails the attempt where no other rule excludes the node."""
+"""The search failed with an error. The node passes the filter, but fails the attempt if it remains feasible."""
 NO_DEVICES: Final = -2
 INVALID_POOLS: Final = -3
 ELSEWHERE: Final = -4
@@ -52,18 +52,21 @@ REASONS: Final = {
 
 @dataclass
 class Plan:
-    """What must be written before a pod is bound."""
+    """The claim writes that must happen before a pod is bound."""
 
     allocated: list[JsonObject]
-    """Claims that are only reserved."""
+    """The claims that are already allocated and only need a reservation."""
     allocations: list[tuple[JsonObject, JsonObject]] = field(default_factory=list)
-    """Claims with what they get; the one for extended resources is last, and has no name yet."""
+    """Claims with their new allocations. The one for extended resources comes last and has no name yet."""
     mappings: list[JsonObject] = field(default_factory=list)
-    """Containers' parts in that one."""
+    """The mappings from containers to the requests of the extended resource claim."""
 
 
 class NoDevices:
-    """For who knows nothing of devices, as the node autoscaler: no node is added for such a pod, or taken from it."""
+    """A stand-in for callers without device data, such as the node autoscaler.
+
+    It rejects every node for a pod with claims, so no node is added for such a pod or removed from under it.
+    """
 
     name = "DynamicResources"
 
@@ -81,15 +84,15 @@ class DynamicResources:
     def __init__(self, inventory: DeviceInventory, arguments: JsonObject) -> None:
         self._inventory = inventory
         self._host = inventory.host
-        # Counted in steps, so that a search has one outcome whatever the machine is busy with.
+        # The timeout is converted to steps, so that a search's result does not depend on the machine's load.
         share = parse_go(arguments.get("filterTimeout", "0")) / FILTER_TIMEOUT_S
         self._max_steps = int(allocator.MAX_STEPS * min(share or 1.0, 1.0))
         self.binding_timeout_s = parse_go(arguments.get("bindingTimeout", "0")) or BINDING_TIMEOUT_S
         self._known: OrderedDict[str, tuple[Ints, Ints]] = OrderedDict()
-        """By what claims ask for: nodes' stamps when they were searched, and the outcomes."""
+        """The cache of search results by claim requests: each node's stamp at search time, and its outcome."""
 
     def filter(self, info: PodInfo, snapshot: Snapshot) -> Mask | None:
-        """Raises AllocationError."""
+        """Return the rows where the pod's claims can be satisfied. Raises AllocationError if the search times out."""
         found = devices_of(info, self._inventory)
         return None if found is None else self._outcomes(info, found, snapshot) >= FAILED
 
@@ -105,7 +108,10 @@ class DynamicResources:
         return None if found is None else normalise(np.maximum(self._outcomes(info, found, snapshot)[rows], 0))
 
     def plan(self, info: PodInfo, snapshot: Snapshot, node_name: str, fitting: Rows) -> Plan | None:
-        """For the node that was chosen among `fitting`; None when there is nothing to do. Raises AllocationError."""
+        """Allocate devices on the chosen node, and return the writes to make, or None if there are none.
+
+        Raises AllocationError if allocation fails there, or has failed with an error on any node in `fitting`.
+        """
         found = devices_of(info, self._inventory)
         if found is None:
             return None
@@ -124,7 +130,7 @@ class DynamicResources:
         return plan if plan.allocated or plan.allocations else None
 
     def unusable(self, found: PodDevices, snapshot: Snapshot, rows: Rows) -> list[JsonObject]:
-        """The allocated claims that keep the pod from some of these nodes."""
+        """Return the allocated claims that are unavailable on at least one of these nodes."""
         return [claim for claim in found.allocated if not self._reach(claim, snapshot)[rows].all()]
 
     def _reach(self, claim: JsonObject, snapshot: Snapshot) -> Mask:
@@ -143,7 +149,7 @@ class DynamicResources:
         for claim in found.allocated:
             left &= self._reach(claim, snapshot)
         outcomes[~left] = ELSEWHERE
-        # A node that has an extended resource itself, by a device plug-in, needs no claim for it.
+        # A node that provides an extended resource through a device plugin needs no claim for it.
         lacks = {name: snapshot.allocatable(name) == 0 for name in found.resources}
         while left.any():
             row, alike = int(left.argmax()), left.copy()
@@ -157,7 +163,7 @@ class DynamicResources:
         return outcomes
 
     def _searched(self, waiting: Sequence[JsonObject], snapshot: Snapshot, wanted: Mask) -> Ints:
-        """Outcomes that hold at least for the nodes `wanted`. Raises AllocationError."""
+        """Return outcomes that are current for at least the `wanted` rows. Raises AllocationError on a timeout."""
         stamps = self._inventory.stamps(lambda selector: selector_mask(selector, snapshot))
         key = json.dumps([{**requests.wishes(claim), "config": None} for claim in waiting])
         known = self._known.pop(key, None)
@@ -175,7 +181,7 @@ class DynamicResources:
         return outcomes
 
     def _groups(self, rows: Rows, snapshot: Snapshot) -> list[Rows]:
-        """Nodes that see the same devices."""
+        """Group the rows into nodes that have access to the same devices."""
         own = self._inventory.has_own[rows]
         groups, rows = list(rows[own].reshape(-1, 1)), rows[~own]
         if not len(rows):
@@ -198,7 +204,7 @@ class DynamicResources:
     def _allocate(
         self, waiting: Sequence[JsonObject], snapshot: Snapshot, row: int
     ) -> list[list[allocator.Pick]] | None:
-        """Raises AllocationError."""
+        """Pick devices for the claims on one node, or return None. Raises AllocationError on an error or timeout."""
         name = snapshot.names[row]
         pools = self._inventory.pools.of_node(name, meta.labels(snapshot.node(row)))
         try:

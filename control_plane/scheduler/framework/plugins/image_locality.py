@@ -1,4 +1,4 @@
-"""ImageLocality: better where the pod's images are already."""
+"""The ImageLocality plugin, which prefers nodes that already have the pod's images."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ MAX_BYTES_PER_CONTAINER = 1000 << 20
 
 
 def normalised_name(image: str) -> str:
-    """With the tag that is meant when none is written."""
+    """Add `:latest` to an image name that has neither a tag nor a digest."""
     return image if ":" in image.rpartition("/")[2] or "@" in image else f"{image}:latest"
 
 
@@ -23,7 +23,7 @@ class ImageLocality:
     weight = 1
 
     def score(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Ints | None:
-        """An image that few nodes have counts less, so that one node does not draw every pod."""
+        """Score by image size. Rare images count less, so that one node does not attract every pod."""
         held = [name for name in map(normalised_name, info.images) if name in snapshot.images]
         if not held:
             return None

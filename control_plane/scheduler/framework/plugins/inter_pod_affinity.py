@@ -1,4 +1,4 @@
-"""InterPodAffinity: pods that want to be near certain others, or far; and others that have a say about them."""
+"""The InterPodAffinity plugin, which applies the pod affinity and anti-affinity of new and existing pods."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ EXISTING = Reason("node(s) didn't satisfy existing pods anti-affinity rules", ev
 ANTI_AFFINITY = Reason("node(s) didn't match pod anti-affinity rules", evictable=True)
 AFFINITY = Reason("node(s) didn't match pod affinity rules", evictable=False)
 HARD_AFFINITY_WEIGHT = 1
-"""What a required term of a running pod adds for those it asks for."""
+"""The default score that an existing pod's required affinity term adds for the pods that it matches."""
 
 
 def _near(term: AffinityTerm, counts: Ints, snapshot: Snapshot) -> Ints:
-    """For each row how many of the counted pods its domain holds."""
+    """Return, for each row, the number of counted pods in its topology domain."""
     ids = snapshot.labels.ids(term.topology_key)
     return at_domain(per_domain(ids, counts, snapshot.labels.count(term.topology_key)), ids)
 
@@ -31,10 +31,10 @@ class InterPodAffinity:
     def __init__(self, arguments: JsonObject) -> None:
         self._hard_weight: int = arguments.get("hardPodAffinityWeight", HARD_AFFINITY_WEIGHT)
         self._own_wishes_first = bool(arguments.get("ignorePreferredTermsOfExistingPods"))
-        """Others' wishes count only for a pod that has some itself."""
+        """Whether existing pods' terms are scored only for pods that have preferred terms of their own."""
 
     def _terms_of_others(self, info: PodInfo, snapshot: Snapshot) -> list[HeldTerm]:
-        """Terms of pods that run already and mean this one."""
+        """Return the affinity terms of existing pods that match this pod."""
         return snapshot.held_terms.matching(info.pod)
 
     def _existing(self, info: PodInfo, snapshot: Snapshot) -> Mask | None:
@@ -67,7 +67,7 @@ class InterPodAffinity:
             anywhere = anywhere or bool(found.any())
             near &= found > 0
         if not anywhere and all(term.group.matches(info.pod, snapshot.namespace_labels) for term in terms):
-            # The first of a group that wants its own company has to start somewhere.
+            # The first pod of a group with affinity to itself must be allowed to start somewhere.
             return with_keys
         return near & with_keys
 

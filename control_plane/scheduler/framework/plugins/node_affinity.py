@@ -1,4 +1,4 @@
-"""NodeAffinity: the nodes that a pod's nodeSelector and affinity ask for, and those it would rather have."""
+"""The NodeAffinity plugin, which applies a pod's nodeSelector and its required and preferred node affinity."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def rows_named(names: list[str], snapshot: Snapshot) -> Mask:
 
 
 def term_mask(term: JsonObject, snapshot: Snapshot) -> Mask:
-    """Rows that match a NodeSelectorTerm; an empty term matches none."""
+    """Return the mask of rows that match a NodeSelectorTerm. An empty term matches none."""
     mask: Mask | None = None
     for expression in term.get("matchExpressions") or ():
         own = snapshot.labels.expression(expression)
@@ -44,7 +44,7 @@ def term_mask(term: JsonObject, snapshot: Snapshot) -> Mask:
 
 
 def selector_mask(selector: JsonObject, snapshot: Snapshot) -> Mask:
-    """Rows that match any term of a NodeSelector."""
+    """Return the mask of rows that match any term of a NodeSelector."""
     mask = np.zeros(snapshot.columns.capacity, np.bool_)
     for term in selector.get("nodeSelectorTerms") or ():
         mask |= term_mask(term, snapshot)
@@ -52,7 +52,7 @@ def selector_mask(selector: JsonObject, snapshot: Snapshot) -> Mask:
 
 
 def node_affinity_mask(info: PodInfo, snapshot: Snapshot) -> Mask | None:
-    """Rows that the pod asks for; None: any."""
+    """Return the rows that match the pod's nodeSelector and required affinity, or None if it has neither."""
     mask: Mask | None = None
     for key, value in (info.spec.get("nodeSelector") or {}).items():
         own = snapshot.labels.equals(key, value)
@@ -70,7 +70,10 @@ CONFLICT: Final = "pod affinity terms conflict"
 
 
 class NamedNodes:
-    """Comes before all rules: of a pod for certain nodes, as a DaemonSet's, none of them tells of the others."""
+    """NodeAffinity's PreFilter step, for pods that name their nodes, as DaemonSet pods do.
+
+    It runs before all other filters, so that they report nothing about the other nodes.
+    """
 
     name = "NodeAffinity"
 
@@ -90,7 +93,7 @@ class NodeAffinity:
     weight = 2
 
     def __init__(self, arguments: JsonObject) -> None:
-        """`addedAffinity` holds for every pod of the profile, beside the pod's own."""
+        """`addedAffinity` in the arguments applies to every pod of the profile, in addition to the pod's own."""
         added = arguments.get("addedAffinity", {})
         self._required: JsonObject | None = added.get(REQUIRED)
         self._preferred: list[JsonObject] = added.get(PREFERRED, [])

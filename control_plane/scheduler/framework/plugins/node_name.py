@@ -1,6 +1,6 @@
-"""NodeName: a pod that names its node goes there or nowhere.
+"""The NodeName plugin: a pod that sets `spec.nodeName` fits only that node.
 
-Such pods are bound as they are created; the rule answers questions about them (why would it not run there?).
+Such pods are already bound when they are created, so the plugin matters only for explaining where they could run.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""NodePorts: the host ports that a pod claims must be free."""
+"""The NodePorts plugin, which rejects nodes on which one of the pod's host ports is in use."""
 
 from __future__ import annotations
 

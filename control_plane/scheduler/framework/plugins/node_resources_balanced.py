@@ -1,4 +1,4 @@
-"""NodeResourcesBalancedAllocation: better where the pod lets resources be used up more evenly than before."""
+"""The NodeResourcesBalancedAllocation plugin, which prefers nodes whose resource usage the pod evens out."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class NodeResourcesBalancedAllocation:
         self._resources = [name for name, _ in weighted_resources((arguments or {}).get("resources"))]
 
     def score(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Ints | None:
-        """75 where nothing changes, up to 25 more or less; pods without requests are alike everywhere."""
+        """Score 75 if the balance is unchanged, and up to 25 more or less. Pods without requests are not scored."""
         requests = info.requests
         if not any(map(requests.get, self._resources)):
             return None
@@ -33,7 +33,7 @@ class NodeResourcesBalancedAllocation:
 
 
 def _balance(snapshot: Snapshot, rows: Rows, resources: Sequence[str], more: Mapping[str, int]) -> Ints:
-    """100 less the standard deviation of the used shares, with `more` used. Of those that a node has."""
+    """Return 100 minus the standard deviation of the used percentages of each node's resources, plus `more`."""
     shares, there = [], []
     for resource in resources:
         allocatable = snapshot.allocatable(resource)[rows]

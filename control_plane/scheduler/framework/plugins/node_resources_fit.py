@@ -1,4 +1,4 @@
-"""NodeResourcesFit: what the pod requests must be left; of the nodes where it is, a strategy says which are best."""
+"""The NodeResourcesFit plugin, which requires room for a pod's requests and scores nodes by a strategy."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class NodeResourcesFit:
         self._ignored_groups = frozenset(arguments.get("ignoredResourceGroups", ()))
 
     def _needs(self, info: PodInfo) -> Amounts:
-        """Without the extended resources that somebody else keeps count of."""
+        """Return the pod's requests without the extended resources that the configuration ignores."""
         if not self._ignored and not self._ignored_groups:
             return info.requests
         return {
@@ -35,7 +35,7 @@ class NodeResourcesFit:
         }
 
     def _has_room(self, resource: str, amount: int, snapshot: Snapshot) -> Mask:
-        """What a device class stands for is DynamicResources' to find, on nodes that do not have it themselves."""
+        """Return the rows with room. Nodes that lack a DRA-backed resource pass: DynamicResources checks them."""
         allocatable = snapshot.allocatable(resource)
         room = snapshot.requested_column(resource) + amount <= allocatable
         if self._devices is not None and resource in self._devices.resources:
@@ -50,7 +50,7 @@ class NodeResourcesFit:
         return mask
 
     def explain(self, info: PodInfo, snapshot: Snapshot, rows: Rows) -> Reasons:
-        """A node that lacks several resources is named under each."""
+        """Return the reasons. A node that lacks several resources is listed under each."""
         found: Reasons = []
         full = snapshot.pod_counts[rows] >= snapshot.allocatable(PODS)[rows]
         if full.any():

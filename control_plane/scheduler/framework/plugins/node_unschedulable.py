@@ -1,4 +1,4 @@
-"""NodeUnschedulable: no new pods on a cordoned node, unless they tolerate that."""
+"""The NodeUnschedulable plugin, which keeps pods off cordoned nodes unless they tolerate the cordon."""
 
 from __future__ import annotations
 

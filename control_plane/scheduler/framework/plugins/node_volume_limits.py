@@ -1,4 +1,4 @@
-"""NodeVolumeLimits: nodes that can attach a pod's CSI volumes beside those that they have."""
+"""The NodeVolumeLimits plugin, which rejects nodes whose CSI attach limit the pod's volumes would exceed."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""What extenders said about one pod, as the last filter and score of its decision.
+"""Applies the extenders' results for one pod as the last filter and score plugin of its scheduling cycle.
 
-It goes by nodes' names, as the cluster moves on while they are asked.
+The results are keyed by node name rather than by row, because the cluster changes while the extenders are called.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ class Opinion:
     accepted: list[str]
     reasons: dict[str, Reason] = field(default_factory=dict)
     points: Counter[str] = field(default_factory=Counter)
-    """Weighted already."""
+    """The extenders' scores by node name, already weighted."""
     name: str = EXTENDER
     weight: int = 1
 

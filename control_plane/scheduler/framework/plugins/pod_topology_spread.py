@@ -1,6 +1,6 @@
-"""PodTopologySpread: a group of pods lies evenly over domains (KEP-895), as a must or as a wish.
+"""The PodTopologySpread plugin (KEP-895), which requires or prefers an even spread of pods across domains.
 
-`default_selector` gives what pods without constraints of their own are spread by: their services and controller.
+For pods without constraints of their own, `default_selector` derives a selector from their Services and controller.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ class _Counted:
     constraint: Constraint
     ids: Ints
     skew: Ints
-    """Per row what the skew would be with the pod there."""
+    """For each row, the skew that placing the pod there would cause."""
 
 
 def _has_all_keys(constraints: list[Constraint], snapshot: Snapshot) -> Mask:
@@ -42,7 +42,7 @@ def _has_all_keys(constraints: list[Constraint], snapshot: Snapshot) -> Mask:
 
 
 def _counted_nodes(constraint: Constraint, base: Mask, affinity: Mask | None, taints: Mask | None) -> Mask:
-    """Nodes whose pods a constraint counts."""
+    """Return the nodes whose pods a constraint counts, given its nodeAffinityPolicy and nodeTaintsPolicy."""
     mask = base
     if constraint.honour_affinity and affinity is not None:
         mask = mask & affinity
@@ -117,7 +117,7 @@ class PodTopologySpread:
         for constraint in constraints:
             domains = snapshot.labels.count(constraint.topology_key)
             if not domains:
-                continue  # as with zones in most small clusters
+                continue  # no node has this key, as is usual for zones in small clusters
             ids = snapshot.labels.ids(constraint.topology_key)
             pods = snapshot.group_counts(constraint.group, with_deleting=False)
             own_ids = ids[rows]
@@ -126,8 +126,8 @@ class PodTopologySpread:
                 size = int(np.count_nonzero(counting))
                 counts = pods[rows]
             else:
-                # np.unique would load numpy.ma, for which the first pod would wait 40 ms.
-                # Nodes without the label are one more domain.
+                # Avoid np.unique, which imports numpy.ma and would delay the first pod by 40 ms. Nodes without the
+                # label count as one more domain.
                 size = int(np.count_nonzero(np.bincount(own_ids[counting] + 1)))
                 affinity, taints = node_affinity_mask(info, snapshot), hard_taints_tolerated(info, snapshot)
                 counted = _counted_nodes(constraint, required, affinity, taints)
@@ -138,7 +138,7 @@ class PodTopologySpread:
 
 
 def _normalise(scores: Ints, counting: Mask) -> Ints | None:
-    """The fewer pods, the better; rows that lack a label get nothing."""
+    """Normalise so that fewer matching pods score higher. Rows that lack a required label score 0."""
     counted = scores[counting]
     if not len(counted):
         return None

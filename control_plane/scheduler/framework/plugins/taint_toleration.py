@@ -1,4 +1,4 @@
-"""TaintToleration: taints that a pod does not tolerate keep it away, or (PreferNoSchedule) count against a node."""
+"""The TaintToleration plugin. An untolerated taint rejects a node or, if it is PreferNoSchedule, lowers its score."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def _taint(taint: Taint) -> JsonObject:
 
 
 def hard_taints_tolerated(info: PodInfo, snapshot: Snapshot) -> Mask | None:
-    """Rows without a taint that keeps the pod away; None: all."""
+    """Return the rows without an untolerated NoSchedule or NoExecute taint, or None if that is all rows."""
     mask: Mask | None = None
     for taint in snapshot.hard_taints():
         if not taints.tolerated(_taint(taint), info.tolerations):

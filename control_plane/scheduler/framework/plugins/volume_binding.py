@@ -1,4 +1,4 @@
-"""VolumeBinding, VolumeZone and VolumeRestrictions: nodes where a pod's claims have, or can get, their volumes."""
+"""The VolumeBinding, VolumeZone and VolumeRestrictions plugins, which select nodes that can use a pod's PVCs."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ class VolumeBinding:
         return bindable & roomy
 
     def _bindable(self, info: PodInfo, found: PodClaims, snapshot: Snapshot, left: Mask) -> tuple[Mask, Mask]:
-        """Those of `left` where the waiting claims find or get volumes, and rows with room for the new ones."""
+        """Return the rows of `left` where the unbound PVCs can get volumes, and the rows with capacity for them."""
         rooms = self._claims.rooms(found, snapshot)
         if self._claims.go_anywhere(found):
             return left, np.all([left, *rooms.values()], axis=0)
@@ -69,7 +69,7 @@ class VolumeBinding:
         return bindable, roomy
 
     def _reachable(self, found: PodClaims, snapshot: Snapshot) -> Mask | None:
-        """Rows that reach the volumes of every bound claim."""
+        """Return the rows that satisfy the node affinity of every bound PV, or None if there is no restriction."""
         mask: Mask | None = None
         for claim in found.bound:
             volume = self._claims.volume_of(claim)
@@ -98,7 +98,7 @@ class VolumeBinding:
 
 
 class UsableClaims(VolumeBinding):
-    """Comes before all rules about nodes: claims must be there, wherever their volumes are."""
+    """VolumeBinding's PreFilter step, which rejects all nodes if one of the pod's PVCs is missing or unusable."""
 
     def filter(self, info: PodInfo, snapshot: Snapshot) -> Mask | None:
         found = self._claims.of(info)
@@ -106,14 +106,14 @@ class UsableClaims(VolumeBinding):
 
 
 def _in_zones(key: str, zones: list[str], snapshot: Snapshot) -> Mask:
-    """A node that lacks the label's former name is asked by the present one."""
+    """Return the rows in these zones. A node without the deprecated label is matched by the current one."""
     present = key.replace("failure-domain.beta.kubernetes.io/", "topology.kubernetes.io/")
     found = [snapshot.labels.expression({"key": name, "operator": "In", "values": zones}) for name in (key, present)]
     return found[0] | (found[1] & (snapshot.labels.ids(key) < 0))
 
 
 class VolumeZone:
-    """Volumes that carry a zone's label, as those of clouds do, are reached from there alone."""
+    """Restricts a pod to the zone and region in its PVs' labels, which cloud volumes usually have."""
 
     name = "VolumeZone"
 
@@ -133,7 +133,7 @@ class VolumeZone:
                 mask = own if mask is None else mask & own
         if mask is None:
             return None
-        # A node without any such label is of a cluster that has one zone.
+        # A node without any zone label is assumed to be in a single-zone cluster.
         unlabelled: Mask = np.all([snapshot.labels.ids(key) < 0 for key in ZONE_LABELS], axis=0)
         return mask | unlabelled
 
@@ -142,7 +142,7 @@ class VolumeZone:
 
 
 class VolumeRestrictions:
-    """A claim of ReadWriteOncePod is one pod's at a time, wherever that is."""
+    """Rejects all nodes while another pod uses one of the pod's ReadWriteOncePod PVCs."""
 
     name = "VolumeRestrictions"
 
