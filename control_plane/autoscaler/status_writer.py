@@ -1,4 +1,4 @@
-"""Writing the status of what an autoscaler looks after."""
+"""Helpers that write the status of autoscaler objects."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ TRIES: Final = 5
 
 
 async def write_status(resource: Resource, obj: JsonObject, status: JsonObject) -> None:
-    """Unless it is so already. What was changed or is gone meanwhile is left to the next look. Raises ApiError."""
+    """Write the status if it has changed.
+
+    A conflict or a deleted object is ignored and left to the next sync. Raises ApiError on any other failure.
+    """
     if status == meta.status(obj):
         return
     try:
@@ -27,7 +30,11 @@ async def write_status(resource: Resource, obj: JsonObject, status: JsonObject) 
 async def write_conditions(
     resource: Resource, obj: JsonObject, change: Callable[[list[JsonObject]], list[JsonObject]]
 ) -> None:
-    """For a condition in a status that others write too, maybe at the same moment each time. Raises ApiError."""
+    """Apply `change` to the object's conditions, retrying on conflicts.
+
+    Use this when another controller writes the same status, possibly at the same moment in every period. Raises
+    ApiError if the write keeps failing.
+    """
     for left in reversed(range(TRIES)):
         status = meta.status(obj)
         current = list(status.get("conditions") or ())

@@ -1,4 +1,4 @@
-"""What a scaleTargetRef or targetRef means: from apiVersion and kind to the resource."""
+"""Resolve the apiVersion and kind of a scaleTargetRef or targetRef to an API resource."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from argosy.objects.types import JsonObject
 
 
 class UnknownKind(Exception):
-    """No resource of that kind is served, or it cannot be scaled."""
+    """The referenced kind is not served, or the target cannot be read or scaled."""
 
 
 async def resource_of(client: Client, reference: JsonObject) -> Resource:
-    """The resource of a reference, built in or custom. Raises UnknownKind."""
+    """Return the built-in or custom resource that a reference names. Raises UnknownKind if the lookup fails."""
     try:
         return await client.resource_of(reference)
     except ApiError as error:

@@ -1,9 +1,10 @@
-"""A provider without machines, for tests and the simulator: nodes come after a while, or as it is told not to.
+"""A node provider without real machines, for tests and the simulator. Nodes appear after a delay.
 
-    provider = HollowProvider(machines, clock, [Group("small", 0, 5, 0, template)])
+    provider = HollowProvider(machines, [Group("small", 0, 5, 0, template)])
     provider.faults.never_comes = True
 
-`machines` starts and stops what a node is: a hollow agent, or just a Node object.
+`faults` injects failures. `machines` starts and stops whatever represents a node: a hollow kubelet, or just a Node
+object.
 """
 
 from __future__ import annotations
@@ -24,39 +25,39 @@ def provider_id(instance: str) -> str:
 
 class Machines(Protocol):
     async def start(self, name: str, template: JsonObject) -> None:
-        """Bring up a node of that name; returns when it has registered."""
+        """Start a node with this name, and return once it has registered."""
 
     async def stop(self, name: str) -> None:
-        """Take it away, its Node object too."""
+        """Stop the node and delete its Node object."""
 
 
 @dataclass
 class Faults:
-    """Set by tests; each holds until it is taken back."""
+    """The faults that tests can inject. Each stays in effect until it is cleared."""
 
     away: bool = False
-    """Every call fails, as if nobody listened."""
+    """Make every call fail as if the provider were unreachable."""
     refuses: str = ""
-    """What asks for more nodes is refused with this."""
+    """Reject scale-up requests with this message."""
     cannot_make: ErrorClass | None = None
-    """Instances that are asked for fail."""
+    """Make new instances fail with this error class."""
     never_comes: bool = False
-    """Instances are said to be made, and no node registers."""
+    """Report new instances as being created, but never register their nodes."""
     says_target: int | None = None
-    """A lie about every group's target."""
+    """Report this target size for every group instead of the real one."""
     keeps: bool = False
-    """Deletions are refused."""
+    """Reject deletions."""
 
 
 class HollowProvider:
-    """A `NodeProvider`."""
+    """A `NodeProvider` that keeps its groups and instances in memory."""
 
     def __init__(self, machines: Machines, groups: Iterable[Group], start_s: float = 30.0) -> None:
         self.faults = Faults()
         self.start_s = start_s
         self.listed = {group.name: group for group in groups}
         self.calls: list[str] = []
-        """What changed something, in order."""
+        """A log of the calls that changed something, in order."""
         self._machines = machines
         self._instances: dict[str, dict[str, Instance]] = {name: {} for name in self.listed}
         self._tasks: dict[str, asyncio.Task[None]] = {}

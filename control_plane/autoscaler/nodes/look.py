@@ -1,4 +1,4 @@
-"""One look at the cluster: its nodes, its groups, and a simulation of both. Growing and shrinking start from it."""
+"""The cluster snapshot from one scan, which is the input to both scale-up and scale-down."""
 
 from __future__ import annotations
 
@@ -15,12 +15,14 @@ from argosy.objects.types import JsonObject
 class Look:
     now_s: float
     nodes: Sequence[JsonObject]
-    """All of the cluster but those that are being removed."""
+    """All nodes except those that are being removed."""
     going: Sequence[JsonObject]
-    """Those. They count for the cluster's maximum until they are gone, and no longer for its minimum."""
+    """The nodes that are being removed. Until they are gone they count toward the cluster's maximum, but not its
+    minimum.
+    """
     states: Mapping[str, GroupState]
     gpu_label: str
     pods: Sequence[PodInfo]
-    """Those that fit nowhere, and may bring a node."""
+    """The unschedulable pods that may trigger a scale-up."""
     simulate: Callable[[], Simulation]
-    """A new one each time, of the nodes that pods can go to now."""
+    """Creates a new simulation of the nodes that can currently accept pods."""

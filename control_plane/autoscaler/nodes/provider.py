@@ -1,7 +1,7 @@
-"""Where nodes come from: groups of like machines, as clouds have them. What a provider says is checked here.
+"""The interface to node providers, which manage groups of identical machines, and validation of their data.
 
-Modelled on upstream's cloudprovider.CloudProvider and NodeGroup. A provider that is away or says what cannot be never
-makes the autoscaler act: `read` gives a reason for each group that it must leave alone.
+It is modelled on upstream's cloudprovider.CloudProvider and NodeGroup. The autoscaler never acts on missing or
+invalid data: `read` records a problem for each group that must not be scaled.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ from argosy.objects.types import JsonObject
 from argosy.scheduling import resources
 
 MAX_SIZE: Final = 100_000
-"""No group of nodes is larger; a number above is an error, not a wish."""
+"""The largest valid node group size. A larger number is treated as an error."""
 
 
 class ProviderError(Exception):
-    """The provider could not do it. `busy`: only for the moment, which says nothing about the group."""
+    """A provider call failed. `busy` marks a transient failure, which does not count against the group."""
 
     def __init__(self, message: str, code: str = "cloudProviderError", *, busy: bool = False) -> None:
         super().__init__(message)
@@ -38,7 +38,7 @@ class InstanceState(Enum):
 
 
 class ErrorClass(Enum):
-    """Why an instance could not be made."""
+    """The reason why an instance could not be created."""
 
     OUT_OF_RESOURCES = "OutOfResource"
     QUOTA_EXCEEDED = "QuotaExceeded"
@@ -47,8 +47,10 @@ class ErrorClass(Enum):
 
 @dataclass(frozen=True)
 class Instance:
-    """A machine of a group, by the provider's `name` for it. Its Node is the one whose spec.providerID is
-    `provider_id`, or else the one of that name."""
+    """A machine in a node group. `name` is the provider's name for it.
+
+    Its Node is the one whose spec.providerID equals `provider_id` or, failing that, the one named `name`.
+    """
 
     name: str
     state: InstanceState = InstanceState.RUNNING
@@ -60,7 +62,7 @@ class Instance:
 
 @dataclass(frozen=True)
 class GroupOptions:
-    """What holds for one group instead of the flag of the same name; None leaves it to the flag."""
+    """Per-group overrides of the flags with the same names. None means that the flag applies."""
 
     scale_down_utilization_threshold: float | None = None
     scale_down_gpu_utilization_threshold: float | None = None
@@ -70,23 +72,26 @@ class GroupOptions:
     max_node_startup_time: float | None = None
     ignore_daemonsets_utilization: bool | None = None
     zero_or_max_node_scaling: bool | None = None
-    """The group has all its nodes or none. There is no flag for it."""
+    """True if the group runs either zero nodes or its maximum. This option has no flag."""
 
     def over(self, settings: Settings) -> Settings:
-        """What holds for the group."""
+        """Return `settings` with this group's overrides applied."""
         own = {name: value for name, value in vars(self).items() if value is not None and hasattr(settings, name)}
         return replace(settings, **own) if own else settings
 
     @staticmethod
     def of_flags(flags: Settings) -> GroupOptions:
-        """What holds for a group that says nothing."""
+        """Return the options of a group that has no overrides."""
         return GroupOptions(**{item.name: getattr(flags, item.name, None) for item in fields(GroupOptions)})
 
 
 @dataclass(frozen=True)
 class Group:
-    """`template` is a Node as a new one of the group would register. Without one the group grows only once it was
-    seen with a node."""
+    """A node group.
+
+    `template` is the Node that a new member would register. Without one, the group can be scaled up only after it has
+    been seen with a ready node.
+    """
 
     name: str
     min_size: int
@@ -95,60 +100,60 @@ class Group:
     template: JsonObject | None
     options: GroupOptions = GroupOptions()
     gpu_label: str = ""
-    """The label by which this cloud's nodes name their kind of GPU."""
+    """The label that holds a node's GPU type in this cloud."""
     problem: str = ""
-    """Why the provider wants it left alone for now."""
+    """The provider's reason why the group should not be scaled right now, or empty."""
 
 
 class NodeProvider(Protocol):
-    """Every method raises ProviderError."""
+    """A source of nodes. Every method raises ProviderError on failure."""
 
     async def refresh(self) -> None:
-        """Called before each look at the cluster; a provider may bring what it remembers up to date."""
+        """Refresh any cached state. This is called before each scan."""
 
     async def groups(self) -> Sequence[Group]: ...
 
     async def instances(self, group: str) -> Sequence[Instance]: ...
 
     async def increase(self, group: str, count: int) -> None:
-        """Raise the target by `count`."""
+        """Raise the group's target size by `count`."""
 
     async def delete_nodes(self, group: str, names: Sequence[str]) -> None:
-        """Take these instances away and lower the target by as many."""
+        """Delete these instances and lower the target size by the same number."""
 
     async def decrease_target(self, group: str, count: int) -> None:
-        """Take back a wish for nodes that have not come; deletes none."""
+        """Lower the target size to cancel nodes that were requested but not created. No instance is deleted."""
 
     async def close(self) -> None: ...
 
 
 @runtime_checkable
 class Prices(Protocol):
-    """What a provider offers besides, if it can, for the price expander: costs of an hour. Raises ProviderError."""
+    """An optional provider interface with hourly prices, for the price expander. Failures raise ProviderError."""
 
     async def node_price(self, node: JsonObject) -> float:
-        """`node` is a Node of one of its groups, or a template."""
+        """Return the hourly price of a group's Node or template."""
 
     async def pod_price(self, pod: JsonObject) -> float:
-        """On a machine that would fit it exactly."""
+        """Return the hourly price of a machine that would fit the pod exactly."""
 
 
 @runtime_checkable
 class NeedsNodes(Protocol):
-    """A provider that must know more of an instance than its name."""
+    """An optional interface for providers that need an instance's Node object, not only its name."""
 
     def use_nodes(self, find: Callable[[str], JsonObject | None]) -> None:
-        """`find` gives the Node that has a provider ID, or else that name."""
+        """Accept a function that finds a Node by provider ID or, failing that, by name."""
 
 
 @dataclass(frozen=True)
 class Offer:
-    """What the provider said in one look."""
+    """The groups and instances that the provider reported in one scan."""
 
     groups: dict[str, Group] = field(default_factory=dict)
     instances: dict[str, tuple[Instance, ...]] = field(default_factory=dict)
     problems: dict[str, str] = field(default_factory=dict)
-    """Groups that are left alone, and why."""
+    """The groups that must not be scaled, each with the reason."""
 
     @property
     def gpu_label(self) -> str:
@@ -156,7 +161,7 @@ class Offer:
 
 
 async def read(provider: NodeProvider) -> Offer:
-    """One look at everything. Raises ProviderError when nothing of it can be used."""
+    """Read and validate all groups and instances. Raises ProviderError if the group list is unusable."""
     await provider.refresh()
     offer = Offer()
     listed = await provider.groups()
@@ -178,7 +183,7 @@ async def read(provider: NodeProvider) -> Offer:
 
 
 def impossible(group: Group) -> str:
-    """Why a group cannot be as it is said to be; empty when it can."""
+    """Return why a group's sizes, options or template are invalid, or "" if they are valid."""
     for name, value in (("minimum", group.min_size), ("maximum", group.max_size), ("target", group.target_size)):
         if isinstance(value, bool) or not isinstance(value, int):
             return f"its {name} size is no whole number: {value}"
@@ -207,7 +212,7 @@ def _impossible_template(template: JsonObject) -> str:
 
 
 def _check_instances(offer: Offer) -> None:
-    """An instance belongs to one group; one that is named twice makes both doubtful."""
+    """Record a problem for groups with unnamed or duplicate instances, and for both groups that share one."""
     owners: dict[str, str] = {}
     for name, instances in offer.instances.items():
         for instance in instances:

@@ -1,4 +1,4 @@
-"""Which provider the flags ask for. Only that one is imported: a cloud's library is large, and an extra."""
+"""Open the node provider that the flags select. Only that one is imported, as cloud SDKs are large and optional."""
 
 from __future__ import annotations
 
@@ -16,13 +16,14 @@ CLOUD_PROVIDERS: Final[dict[str, str]] = {
     "gce": "argosy.control_plane.autoscaler.clouds.gce",
     "externalgrpc": "argosy.control_plane.autoscaler.nodes.externalgrpc.client",
 }
-"""By the name in `--cloud-provider`, the module with its `open_provider(config, host) -> NodeProvider`. That asks
-nobody yet, and raises ValueError for flags and files that cannot work."""
+"""Maps each `--cloud-provider` name to a module with `open_provider(config, host) -> NodeProvider`. That function
+sends no requests, and raises ValueError if flags or files are invalid.
+"""
 _WIRE: Final = "argosy.control_plane.autoscaler.nodes.wire_provider"
 
 
 def open_provider(config: Config, host: Host) -> NodeProvider:
-    """Raises ValueError naming the flag."""
+    """Open the configured provider. Raises ValueError, naming the flag, if the configuration is invalid."""
     module = CLOUD_PROVIDERS.get(config.cloud_provider.strip().lower()) if config.cloud_provider else _WIRE
     if module is None:
         names = ", ".join(sorted(CLOUD_PROVIDERS))
@@ -33,7 +34,7 @@ def open_provider(config: Config, host: Host) -> NodeProvider:
 
 @dataclass(frozen=True)
 class NamedGroup:
-    """One `--nodes`."""
+    """A node group from one `--nodes` flag."""
 
     min_size: int
     max_size: int
@@ -41,11 +42,11 @@ class NamedGroup:
 
 
 def named_groups(config: Config) -> list[NamedGroup]:
-    """Raises ValueError naming the flag."""
+    """Parse the `--nodes` flags. Raises ValueError if one is malformed or conflicts with another."""
     found: dict[str, NamedGroup] = {}
     for text in config.nodes:
         try:
-            # A name may be a URL, with colons of its own.
+            # The name may be a URL that contains colons.
             least, most, name = text.split(":", 2)
             group = NamedGroup(int(least), int(most), name.strip())
         except ValueError:

@@ -1,6 +1,7 @@
-"""The scheduler's filters on a cluster that might be: nodes come and go, pods are moved, nothing is bound.
+"""Run the scheduler's filters on a hypothetical cluster in which nodes and pods can be added and removed.
 
-Uses the scheduler's own snapshot and rules, so that what is said to fit here fits there.
+Nothing is really bound. This uses the scheduler's own snapshot and plugins, so a pod that fits here also fits for the
+scheduler.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ HOSTNAME: Final = "kubernetes.io/hostname"
 
 
 class Simulation:
-    """Starts as the cluster is; every change is the caller's to take back."""
+    """A mutable copy of the cluster. Callers must undo any change that they do not want to keep."""
 
     def __init__(
         self,
@@ -51,7 +52,7 @@ class Simulation:
             self._snapshot.put_pod(PodInfo.of(pod), meta.name(node))
 
     def remove_node(self, name: str) -> None:
-        """With all its pods."""
+        """Remove a node and all its pods."""
         for info in self._snapshot.pods_on(name):
             self._snapshot.remove_pod(info.uid)
         self._snapshot.remove_node(name)
@@ -66,7 +67,7 @@ class Simulation:
         return self._snapshot.pods_on(name)
 
     def place(self, info: PodInfo, allowed: Callable[[str], bool] | None = None) -> str:
-        """Put the pod on the first node that takes it; gives its name, or nothing. It asks for nodes in order."""
+        """Put the pod on the first `allowed` node that it fits, and return that node's name, or "" if none."""
         mask, _ = feasible(info, self._snapshot, self._profile)
         for row in np.flatnonzero(mask):
             name = self._snapshot.names[int(row)]
@@ -81,7 +82,7 @@ class Simulation:
         return row is not None and bool(mask[row])
 
     def reasons(self, info: PodInfo, name: str) -> list[str]:
-        """Why the pod does not fit that node."""
+        """Return the scheduler's reasons why the pod does not fit on the node."""
         row = self._snapshot.rows[name]
         _, ruled_out = feasible(info, self._snapshot, self._profile)
         only: Mask = np.zeros(self._snapshot.columns.capacity, np.bool_)
@@ -95,7 +96,7 @@ class Simulation:
 
 
 def fresh_node(template: JsonObject, name: str) -> JsonObject:
-    """A new node like `template` (a Node of the group, or what the provider says of one), empty and ready."""
+    """Return a new, empty Node based on `template`, which is an existing Node or the provider's template."""
     labels = {**meta.labels(template), HOSTNAME: name}
     kept = meta.spec(template).get("taints")
     spec = {"taints": list(kept)} if kept else {}
@@ -108,7 +109,7 @@ def fresh_node(template: JsonObject, name: str) -> JsonObject:
 
 
 def daemon_pods(node: JsonObject, daemon_sets: Sequence[JsonObject]) -> list[JsonObject]:
-    """What daemon sets will start on a new node: its overhead."""
+    """Return the DaemonSet pods that would run on a new node."""
     found = []
     for daemon_set in daemon_sets:
         template = meta.spec(daemon_set).get("template") or {}

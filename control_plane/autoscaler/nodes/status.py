@@ -1,4 +1,4 @@
-"""The state in a ConfigMap, as upstream writes it since 1.30: YAML under `status`. Pure."""
+"""Build the autoscaler's status ConfigMap in upstream's format since 1.30: YAML under the key `status`."""
 
 from __future__ import annotations
 
@@ -18,29 +18,29 @@ LAST_UPDATED: Final = "cluster-autoscaler.kubernetes.io/last-updated"
 
 
 def reference(name: str) -> JsonObject:
-    """Of a ConfigMap of the autoscaler's; events on the whole are about that of the status."""
+    """Return an object reference to a kube-system ConfigMap. Cluster-wide events refer to the status ConfigMap."""
     return {"apiVersion": "v1", "kind": "ConfigMap", "namespace": NAMESPACE, "name": name}
 
 
 @dataclass
 class Report:
-    """What one look came to."""
+    """The outcome of one scan."""
 
     healthy: bool = True
     problem: str = ""
-    """Why nothing is done."""
+    """The reason why all scaling is suspended, or empty."""
     scale_up: str = "NoActivity"
     states: Mapping[str, GroupState] = field(default_factory=dict)
     pauses: Mapping[str, Pause] = field(default_factory=dict)
     candidates: dict[str, list[str]] = field(default_factory=dict)
-    """Nodes that are not needed, by group."""
+    """The names of the unneeded nodes, by group."""
     kept: Mapping[str, str] = field(default_factory=dict)
-    """Why other nodes stay."""
+    """The reason why each other node cannot be removed, by node name."""
     nodes: Sequence[JsonObject] = ()
 
 
 class StatusText:
-    """Remembers when each part last changed."""
+    """Renders the status, and remembers when each part last changed for its lastTransitionTime."""
 
     def __init__(self) -> None:
         self._changed: dict[str, tuple[str, float]] = {}

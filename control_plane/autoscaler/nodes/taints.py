@@ -1,4 +1,4 @@
-"""Taints that say how a node is just now and not what kind it is: the autoscaler's own, and those of others."""
+"""Set the autoscaler's taints, and recognize transient taints, which reflect a node's state and not its type."""
 
 from __future__ import annotations
 
@@ -13,7 +13,9 @@ from argosy.objects.types import JsonObject
 TO_BE_DELETED: Final = "ToBeDeletedByClusterAutoscaler"
 DELETION_CANDIDATE: Final = "DeletionCandidateOfClusterAutoscaler"
 CORDONED_WITH: Final = "argosy.dev/cordoned-with-taint"
-"""An annotation: the cordon goes with this taint. One that an administrator has set stays."""
+"""An annotation naming the taint that the node was cordoned with. Removing that taint uncordons the node, whereas an
+administrator's cordon stays.
+"""
 TRIES: Final = 5
 _STARTUP: Final = (
     "startup-taint.cluster-autoscaler.kubernetes.io/",
@@ -43,7 +45,7 @@ def is_startup(taint: JsonObject, settings: Settings) -> bool:
 
 
 def with_lasting_taints(node: JsonObject, settings: Settings) -> JsonObject:
-    """The node with only those that the next of its group will have too, once it is ready."""
+    """Return the node without transient and startup taints, which a new ready node of its group would not have."""
 
     def lasts(taint: JsonObject) -> bool:
         key = str(taint.get("key", ""))
@@ -56,7 +58,7 @@ def with_lasting_taints(node: JsonObject, settings: Settings) -> JsonObject:
 async def set_taint(
     nodes: Resource, name: str, key: str, value: str | None, effect: str, *, cordon: bool = False
 ) -> None:
-    """Add the taint, or take it off (`value` None); other taints stay. Raises ApiError."""
+    """Add a taint, or remove it if `value` is None, retrying on conflicts. Raises ApiError on failure."""
     for attempt in range(TRIES):
         node = await nodes.get(name)
         if has_taint(node, key) == (value is not None):

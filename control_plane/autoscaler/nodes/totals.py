@@ -1,4 +1,4 @@
-"""What all nodes have together, against `--cores-total`, `--memory-total` and `--gpu-total`. Pure."""
+"""Check the cluster's total resources against `--cores-total`, `--memory-total` and `--gpu-total`."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _UNITS: Final = {resources.CPU: 1000, resources.MEMORY: 1 << 30}
 
 class Totals:
     def __init__(self, settings: Settings, gpu_label: str, nodes: Iterable[JsonObject]) -> None:
-        """A GPU's type is the value of its node's `gpu_label`."""
+        """Add up the nodes' resources. A node's GPU type is the value of its `gpu_label`."""
         self._gpu_label = gpu_label
         bounds = {resources.CPU: settings.cores_total, resources.MEMORY: settings.memory_total}
         bounds.update(settings.gpu_total)
@@ -30,16 +30,16 @@ class Totals:
         self._there.subtract(self._sum(nodes))
 
     def room(self, template: JsonObject) -> int:
-        """For how many more such nodes."""
+        """Return how many more nodes like `template` fit within the maximums."""
         return min(self._rooms(template).values(), default=MAX_SIZE)
 
     def refusal(self, template: JsonObject, count: int) -> str:
-        """Why so many more of them may not come; empty when they may."""
+        """Return why `count` more nodes like `template` cannot be added, or "" if they can."""
         names = [name for name, room in self._rooms(template).items() if room < count]
         return f"max cluster {', '.join(names)} limit reached" if names else ""
 
     def keeps(self, nodes: Iterable[JsonObject]) -> str:
-        """Why these may not go; empty when they may."""
+        """Return why the minimums forbid removing these nodes, or "" if they allow it."""
         lost = self._sum(nodes)
         names = [name for name, amount in lost.items() if self._there[name] - amount < self._least[name]]
         return f"the cluster is at its minimum of {', '.join(names)}" if names else ""
@@ -49,7 +49,7 @@ class Totals:
         return {name: max(0, self._most[name] - self._there[name]) // amount for name, amount in each.items()}
 
     def _sum(self, nodes: Iterable[JsonObject]) -> Counter[str]:
-        """Of what has bounds, and is there at all."""
+        """Return the nodes' total capacity of each limited resource, omitting zeros."""
         found: Counter[str] = Counter()
         for node in nodes:
             capacity = resources.amounts(meta.status(node).get("capacity")) or resources.allocatable(node)

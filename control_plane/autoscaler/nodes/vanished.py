@@ -1,7 +1,7 @@
-"""Nodes whose machines are gone are deleted, so that their pods are replaced and they do not count as unready.
+"""Delete Nodes whose machines no longer exist, so that their pods are replaced and they do not count as unready.
 
-Upstream leaves this to a cloud's controller manager (its node lifecycle controller). As there, a node that is Ready
-is never touched, nor one without a providerID.
+Upstream does this in the cloud controller manager's node lifecycle controller. As there, a Node that is Ready or has
+no providerID is never deleted.
 """
 
 from __future__ import annotations
@@ -21,25 +21,30 @@ log = logs.get("autoscaler.nodes.vanished")
 
 ASK_AGAIN_S: Final = 30.0
 REMEMBER_S: Final = 900.0
-"""An agent that is still shutting down may register its deleted Node once more."""
+"""How long a machine is remembered, because a kubelet that is shutting down may register its deleted Node again."""
 
 
 @runtime_checkable
 class KnowsMachines(Protocol):
-    """A provider that also knows of machines outside its groups. Raises ProviderError."""
+    """An optional interface for providers that can look up machines outside their groups. Failures raise
+    ProviderError.
+    """
 
     async def is_gone(self, provider_id: str) -> bool: ...
 
 
 class Vanished:
-    """With any other provider, a machine is gone when it has left the group in which this process saw it."""
+    """Deletes the Nodes of machines that are gone.
+
+    Without `KnowsMachines`, a machine counts as gone once it has left the group in which this process last saw it.
+    """
 
     def __init__(self, provider: NodeProvider, nodes: Resource, recorder: EventRecorder) -> None:
         self._provider = provider
         self._nodes = nodes
         self._recorder = recorder
         self._seen: dict[str, tuple[str, float]] = {}
-        """By providerID, in which group a machine was seen last, and when."""
+        """The group in which each machine was last seen, and when, by providerID."""
         self._asked_s: dict[str, float] = {}
 
     async def remove(self, offer: Offer, nodes: Sequence[JsonObject], now_s: float) -> None:
@@ -53,7 +58,7 @@ class Vanished:
                 continue
             try:
                 if provider_id in listed:
-                    # A spot machine that was taken back, and cannot be made again, stays in its group.
+                    # A reclaimed spot machine that cannot be recreated stays listed in its group, with an error.
                     is_gone = listed[provider_id][1].error_class is not None
                 else:
                     is_gone = await self._is_gone(provider_id, offer, now_s)

@@ -1,4 +1,4 @@
-"""A provider behind a wire: dials what serves argosy.v1.NodeGroups (proto/argosy/v1/node_groups.proto)."""
+"""A node provider that calls an argosy.v1.NodeGroups gRPC server (proto/argosy/v1/node_groups.proto)."""
 
 from __future__ import annotations
 
@@ -34,10 +34,10 @@ def open_provider(config: Config, _host: Host) -> WireProvider:
 
 
 class WireProvider:
-    """A `NodeProvider`."""
+    """A gRPC client that implements `NodeProvider`."""
 
     def __init__(self, network: Network, address: str) -> None:
-        """`address`: `unix:PATH`. Connects with the first call."""
+        """Create a client for `address` (`unix:PATH`). It connects on the first call."""
         self._channel: Channel = network.dial(address)
 
     async def refresh(self) -> None:
@@ -83,7 +83,7 @@ class WireProvider:
 
 
 def _template(text: bytes) -> JsonObject:
-    """What is no object comes as an empty one, which no group can have."""
+    """Decode a template. Anything but a JSON object becomes {}, which later fails the group's validation."""
     try:
         read = orjson.loads(text)
     except orjson.JSONDecodeError:

@@ -1,1 +1,1 @@
-"""What autoscalers need of the API before they work, and a word for kinds that nobody serves."""
+"""Install the CRDs and the webhook that the autoscalers need, and report objects that no controller handles."""

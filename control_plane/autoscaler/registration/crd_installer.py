@@ -1,4 +1,4 @@
-"""The definitions of the autoscalers' own kinds, which have to be there before they work."""
+"""Install the autoscalers' CRDs, which must be established before their controllers start."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ FIRST_RETRY_S: Final = 0.05
 RETRY_S: Final = 1.0
 DEFINITIONS: Final = ("apiextensions.k8s.io", "v1", "customresourcedefinitions")
 GENERATED: Final = "controller-gen.kubebuilder.io/version"
-"""Definitions of upstream's projects have this annotation, ours do not: theirs stay as they are."""
+"""An annotation that upstream projects' CRDs have and Argosy's do not. CRDs that have it are never modified."""
 
 
 async def install_kinds(client: Client, wanted: Sequence[JsonObject]) -> None:
-    """Until the kinds of these definitions are served. Never raises ApiError: it tries again."""
+    """Install the CRDs and wait until they are established. API errors are retried, never raised."""
     await asyncio.gather(*(_install(client, definition) for definition in wanted))
 
 
@@ -42,19 +42,21 @@ async def _install(client: Client, definition: JsonObject) -> None:
 
 
 async def disown(client: Client, definition: JsonObject) -> None:
-    """Upstream's manifests may put their own definition in the place of this one: by server-side apply that is a
-    conflict with whoever owns its fields. Raises ApiError."""
+    """Give up field ownership of a CRD's spec. Raises ApiError if the patch fails.
+
+    Upstream manifests may replace the CRD by server-side apply, which would conflict with any other field manager.
+    """
     owned: list[JsonObject] = meta.metadata(definition).get("managedFields") or []
     if GENERATED in meta.annotations(definition) or not any("f:spec" in entry["fieldsV1"] for entry in owned):
         return
-    # An empty list would count as nothing said.
+    # Keep one harmless entry, because the API server treats an empty list as "no change".
     entry = {**owned[0], "fieldsV1": {"f:metadata": {"f:labels": {}}}}
     patch = {"metadata": {"uid": meta.uid(definition), "managedFields": [entry]}}
     await client.customresourcedefinitions.patch(meta.name(definition), patch)
 
 
 async def restore_kinds(client: Client, wanted: Sequence[JsonObject]) -> None:
-    """Make anew which of these definitions are gone. Never raises ApiError: there is a next time."""
+    """Reinstall the CRDs that have been deleted. API errors are ignored, since the caller repeats this."""
     for definition in wanted:
         try:
             await client.customresourcedefinitions.get(meta.name(definition))
@@ -64,7 +66,7 @@ async def restore_kinds(client: Client, wanted: Sequence[JsonObject]) -> None:
 
 
 async def ensure(client: Client, resource: tuple[str, str, str], wanted: JsonObject) -> None:
-    """Create it, or make its spec (or webhooks) what is wanted, unless it is another project's. Raises ApiError."""
+    """Create the object or patch its spec or webhooks, unless another project owns it. Raises ApiError on failure."""
     api = client.resource(*resource)
     try:
         found = await api.get(meta.name(wanted))

@@ -1,7 +1,7 @@
-"""Says of autoscalers that nobody looks at: upstream's definitions are there, and nobody who serves them.
+"""Report KEDA and VPA objects that no controller handles.
 
-Whoever applies KEDA's or the vertical autoscaler's definitions alone would see nothing happen, and no reason for it.
-Each part of Argosy that is switched off is looked after here.
+A user who installs only the upstream CRDs would otherwise see nothing happen, with no explanation. This controller
+covers the kinds whose Argosy implementation is disabled.
 """
 
 from __future__ import annotations
@@ -22,22 +22,22 @@ log = logs.get("autoscaler.registration.unserved")
 
 LOOK_S: Final = 60.0
 SERVED_LOOK_S: Final = 600.0
-"""Where somebody serves a kind its objects, which may be many, are read less often."""
+"""The longer interval used while another controller handles a kind, which may have many objects."""
 REASON: Final = "NotServed"
 KEDA: Final = ("keda.sh", "v1alpha1")
 
 
 @dataclass(frozen=True)
 class Unlooked:
-    """A kind of upstream's, and how to know that its controller is not there."""
+    """An upstream kind, and how to detect that it has no controller."""
 
     resource: ResourceName
     flag: str
-    """Has Argosy serve it; as the configuration names it."""
+    """The Config field that enables Argosy's controller for the kind."""
     condition: str
-    """Upstream's controller writes it of every object, whatever it finds."""
+    """The condition that the upstream controller sets on every object, whatever the outcome."""
     within_s: float
-    """How long that takes at most, also while the controller is being installed."""
+    """The longest that a controller takes to set it, allowing for one that is still being installed."""
     what_helps: str
 
 
@@ -58,7 +58,7 @@ KINDS: Final = (
 class Unserved(Controller[Config]):
     name = "unserved-autoscalers"
     watches = ()
-    """There may be no such kinds, and a watch would ask for them all the time."""
+    """No watches, because the kinds may not exist and a watch would keep retrying."""
     writes = tuple(kind.resource for kind in KINDS)
 
     def loops(self) -> tuple[Loop, ...]:
@@ -74,7 +74,7 @@ class Unserved(Controller[Config]):
                     due_s[kind] = now_s + (SERVED_LOOK_S if await self._is_served(kind) else 0.0)
 
     async def _is_served(self, kind: Unlooked) -> bool:
-        """Whether somebody else looks after its objects; those that nobody ever looked at are told so."""
+        """Report the kind's unhandled objects, and return whether another controller handles any of them."""
         try:
             found = await self.reader(kind.resource).list()
             for item in found.items:
@@ -87,7 +87,10 @@ class Unserved(Controller[Config]):
         return any(_is_looked_at(item) for item in found.items)
 
     async def _tell(self, kind: Unlooked, item: JsonObject) -> None:
-        """Raises ApiError."""
+        """Set the NotServed condition and emit an event, once the object is old enough.
+
+        Raises ApiError on failure.
+        """
         now_s = self.host.clock.now()
         if now_s < parse_rfc3339(str(meta.metadata(item)["creationTimestamp"])) + kind.within_s:
             return

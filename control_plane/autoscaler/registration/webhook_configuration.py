@@ -1,4 +1,4 @@
-"""The webhook that changes new pods, as the API server knows it."""
+"""Register the VPA's mutating admission webhook with the API server."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ TIMEOUT_S: Final = 5
 
 
 async def register_webhook(client: Client, url: str, authority: str) -> None:
-    """New pods are shown to `url`; `authority` is the PEM text of who signed its certificate. Tries until so."""
+    """Register the webhook at `url`, retrying until that succeeds. `authority` is the PEM of its CA."""
     wanted = webhook(url, authority)
     resource = ("admissionregistration.k8s.io", "v1", "mutatingwebhookconfigurations")
     while True:
@@ -32,7 +32,7 @@ async def register_webhook(client: Client, url: str, authority: str) -> None:
 
 
 def webhook(url: str, authority: str) -> JsonObject:
-    """A pod is never kept from starting by it: failurePolicy Ignore."""
+    """Build the MutatingWebhookConfiguration. Its failurePolicy is Ignore, so it never blocks a pod."""
     return {
         "apiVersion": "admissionregistration.k8s.io/v1",
         "kind": "MutatingWebhookConfiguration",

@@ -1,1 +1,1 @@
-"""The vertical pod autoscaler (upstream: kubernetes/autoscaler, vertical-pod-autoscaler)."""
+"""The vertical pod autoscaler (VPA). Upstream: kubernetes/autoscaler, vertical-pod-autoscaler."""

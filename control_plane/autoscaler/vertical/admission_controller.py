@@ -1,7 +1,7 @@
-"""Keeps the admission webhook served and registered while this replica leads, and says so in a Lease.
+"""Serve and register the VPA admission webhook while this replica leads, and report that in a Lease.
 
-Nothing may be evicted for a recommendation that new pods would not get: the updater looks at the Lease, as upstream's
-does (VPA `pkg/utils/status`).
+No pod may be evicted for a recommendation that its replacement would not receive, so the updater checks this Lease
+first, as upstream's does (VPA `pkg/utils/status`).
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ LEASE_VALID_S: Final = 60.0
 
 
 async def why_not_admitting(client: Client, clock: Clock) -> str:
-    """Why new pods do not get what is recommended; empty when they do."""
+    """Return why the webhook appears to be down, based on its Lease, or "" if it is running."""
     where = f"the Lease {NAMESPACE}/{LEASE}"
     try:
         lease = await client.resource(*LEASES[:3]).get(LEASE, namespace=NAMESPACE)
@@ -75,7 +75,7 @@ class AdmissionController(Controller[Config]):
         try:
             authority = await asyncio.to_thread(Path(config.ca).read_text, "ascii")
             while not serving.done():
-                # Each time: without its registration nobody would ask it, and pods would be made anew for nothing.
+                # Register every time: an unregistered webhook is never called, so pods would be evicted for nothing.
                 await register_webhook(self._client, f"https://{config.webhook_listen}{PATH}", authority)
                 await self._report()
                 await asyncio.wait([serving], timeout=LEASE_PERIOD_S)

@@ -1,4 +1,4 @@
-"""The admission webhook: the API server shows each new pod, and gets a patch with the recommended requests."""
+"""The VPA's mutating admission webhook, which patches new pods with the recommended requests."""
 
 from __future__ import annotations
 
@@ -30,7 +30,11 @@ MAX_REVIEW_BYTES: Final = 4 << 20
 
 
 class AdmissionWebhook:
-    """`autoscalers` and `ranges` (LimitRanges) give those of a namespace; `selector_of` raises UnknownKind."""
+    """The webhook's request handler and server.
+
+    `autoscalers` and `ranges` list a namespace's VPAs and LimitRanges. `selector_of` returns a VPA's pod selector or
+    raises UnknownKind.
+    """
 
     def __init__(
         self,
@@ -43,7 +47,10 @@ class AdmissionWebhook:
         self._ranges = ranges
 
     async def review(self, review: JsonObject) -> JsonObject:
-        """An AdmissionReview's answer; the pod is always allowed. Raises ValueError for what is none."""
+        """Return the response to an AdmissionReview, always allowing the pod.
+
+        Raises ValueError if it is malformed.
+        """
         request = review.get("request")
         if not isinstance(request, dict) or not isinstance(request.get("object"), dict):
             raise ValueError("no AdmissionReview with an object")
@@ -87,7 +94,7 @@ class AdmissionWebhook:
         return web.Response(body=orjson.dumps(answer), content_type="application/json")
 
     async def serve(self, listen: str, certificate: str, key: str) -> None:
-        """Until cancelled. `listen` is IP:PORT; the others are PEM files. Raises OSError."""
+        """Serve HTTPS on `listen` (IP:PORT) with the given PEM files until cancelled. Raises OSError on failure."""
         from aiohttp import web
 
         context = ServerContext(certificate, key)

@@ -1,7 +1,7 @@
-"""A recommendation as one pod can have it: within LimitRanges, the resource policy and the pod's own limits.
+"""Cap a recommendation for one pod to its LimitRanges, the resource policy and the pod's own limits.
 
-Pure. Who makes pods anew and who changes new ones must go by the same numbers: a pod that cannot get what is
-recommended would else be evicted for ever. Source: VPA `pkg/utils/vpa/capping.go`, `pkg/utils/limitrange`.
+The updater and the admission webhook must use the same capped values, or a pod that cannot receive the recommendation
+would be evicted forever. Upstream: VPA `pkg/utils/vpa/capping.go`, `pkg/utils/limitrange`.
 """
 
 from __future__ import annotations
@@ -15,20 +15,20 @@ from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 FIELDS: Final = ("upperBound", "target", "lowerBound")
-"""What of a container's recommendation is fitted."""
+"""The fields of a container recommendation that are capped."""
 REQUESTS_ONLY: Final = "RequestsOnly"
 
 
 @dataclass(frozen=True)
 class Bounds:
-    """What LimitRanges let a container, or a pod's containers together, have. By resource: thousandths, or bytes."""
+    """The LimitRange minimums and maximums for a container or a whole pod, in millicores or bytes."""
 
     least: Mapping[str, int] = field(default_factory=dict)
     most: Mapping[str, int] = field(default_factory=dict)
 
 
 def bounds(ranges: Iterable[JsonObject], kind: str) -> Bounds:
-    """All LimitRanges of a namespace together; `kind` is Container or Pod."""
+    """Combine a namespace's LimitRanges into the tightest bounds. `kind` is Container or Pod."""
     least: dict[str, int] = {}
     most: dict[str, int] = {}
     for item in ranges:
@@ -50,7 +50,7 @@ class _Container:
     requests: dict[str, int]
     limits: dict[str, int]
     texts: tuple[JsonObject, JsonObject]
-    """Both, as they are written."""
+    """The requests and limits as originally written."""
 
     @classmethod
     def of(cls, container: JsonObject) -> _Container:
@@ -59,14 +59,14 @@ class _Container:
         return cls(str(container["name"]), _amounts(requests), _amounts(limits), (requests, limits))
 
     def limit_for(self, name: str, request: int) -> int:
-        """The limit that keeps its proportion to a new request; 0 for none."""
+        """Return the limit that keeps the same ratio to a new request, or 0 if there is no limit."""
         limit, before = self.limits.get(name, 0), self.requests.get(name, 0)
         if not limit or not request:
             return 0
         return request if not before or before == limit else limit * request // before
 
     def request_for(self, name: str, limit: int) -> int | None:
-        """The request whose limit, in proportion, is that one; None when the container has no limit."""
+        """Return the request whose proportional limit would be `limit`, or None if the container has no limit."""
         own = self.limits.get(name, 0)
         if not own:
             return None
@@ -75,7 +75,7 @@ class _Container:
 
 
 def fit(pod: JsonObject, autoscaler: JsonObject, ranges: Iterable[JsonObject]) -> list[JsonObject]:
-    """The container recommendations of an autoscaler's status for this pod; `ranges` are LimitRanges there."""
+    """Return the VPA's container recommendations capped for this pod. `ranges` are the namespace's LimitRanges."""
     recommended = (meta.status(autoscaler).get("recommendation") or {}).get("containerRecommendations") or []
     ranges = list(ranges)
     containers = {
@@ -88,7 +88,7 @@ def fit(pod: JsonObject, autoscaler: JsonObject, ranges: Iterable[JsonObject]) -
     }
     together, alone = bounds(ranges, "Pod"), bounds(ranges, "Container")
     if amounts and (together.least or together.most):
-        # Those that nothing is recommended for have their part in the whole.
+        # Containers without a recommendation still count toward the pod's total.
         for name, container in containers.items():
             if name not in amounts and container.requests:
                 amounts[name] = {part: dict(container.requests) for part in FIELDS}
@@ -107,7 +107,7 @@ def fit(pod: JsonObject, autoscaler: JsonObject, ranges: Iterable[JsonObject]) -
 def _entry(
     container: _Container, found: Mapping[str, Mapping[str, int]], recommended: JsonObject, autoscaler: JsonObject
 ) -> JsonObject:
-    """A container's recommendation; amounts are written as they were where they came from."""
+    """Build a container recommendation, keeping the notation of the value that each amount came from."""
     policy = policy_of(meta.spec(autoscaler), container.name)
     sources = [policy.get("minAllowed"), policy.get("maxAllowed"), *container.texts]
 
@@ -122,7 +122,7 @@ def _entry(
 
 
 def _fit(container: _Container, resource: str, amount: int, alone: Bounds, policy: JsonObject) -> int:
-    """One container's request. The policy's bounds are stronger than the LimitRange's, its own limit than both."""
+    """Cap one request. The policy overrides the LimitRange, and with RequestsOnly the limit overrides both."""
     least, most = alone.least.get(resource, 0), alone.most.get(resource, 0)
     if least:
         amount = max(amount, least, container.request_for(resource, least) or 0)
@@ -140,7 +140,7 @@ def _fit(container: _Container, resource: str, amount: int, alone: Bounds, polic
 def _fit_together(
     recommended: Mapping[str, dict[str, int]], containers: Mapping[str, _Container], resource: str, together: Bounds
 ) -> None:
-    """Scale all requests of one resource alike, in place, until the pod's sums are within the bounds."""
+    """Scale all requests of one resource by the same factor, in place, to bring the pod's totals within bounds."""
     least, most = together.least.get(resource, 0), together.most.get(resource, 0)
     asked = {
         name: recommended[name].get(resource, 0) if name in recommended else container.requests.get(resource, 0)

@@ -1,7 +1,7 @@
-"""What containers of one name, in the pods of one autoscaler, have used so far. Pure.
+"""Aggregate the usage history of the containers with the same name in one VPA's pods.
 
-CPU: every measurement counts, as much as the container requested. Memory: the peak of each interval (a day) counts.
-Source: VPA `pkg/recommender/model/{container,aggregate_container_state}.go`.
+Every CPU sample counts, weighted by the container's request. For memory, only the peak of each interval (a day by
+default) counts. Upstream: VPA `pkg/recommender/model/{container,aggregate_container_state}.go`.
 """
 
 from __future__ import annotations
@@ -16,19 +16,19 @@ from argosy.objects.types import JsonObject
 
 MIN_SAMPLE_WEIGHT: Final = 0.1
 SAMPLES_PER_DAY: Final = 24 * 60
-"""What a measurement a minute gives: the measure of confidence."""
+"""The samples in a day at one per minute, which is the unit of confidence."""
 
 
 @dataclass(frozen=True)
 class MemoryRules:
-    """How memory is counted; a container's resource policy may say otherwise."""
+    """The settings for aggregating memory usage. A container's resource policy can override them."""
 
     interval_s: float = 86_400.0
-    """Of each the peak counts once."""
+    """The length of an interval, each of which contributes one peak."""
     intervals: int = 8
-    """What was not measured for so many is forgotten."""
+    """A container's history is dropped after this many intervals without a sample."""
     oom_ratio: float = 1.2
-    """What ran out of memory needs so much more, and at least `oom_bytes` more."""
+    """After an OOM kill, the need is assumed to be this multiple of the usage, and at least `oom_bytes` more."""
     oom_bytes: int = 100 << 20
 
     @property
@@ -40,7 +40,7 @@ USUAL: Final = MemoryRules()
 
 
 def memory_rules(policy: JsonObject) -> MemoryRules:
-    """Of an entry of containerPolicies. Raises ValueError naming the field."""
+    """Read the memory settings from a containerPolicies entry. Raises ValueError naming an invalid field."""
     ratio, least = policy.get("oomBumpUpRatio"), policy.get("oomMinBumpUp")
     if ratio is not None and quantity.milli(ratio) < 1000:
         raise ValueError("oomBumpUpRatio must be greater than or equal to 1.0")
@@ -56,12 +56,12 @@ def memory_rules(policy: JsonObject) -> MemoryRules:
 
 @dataclass
 class Aggregate:
-    """All containers of one name together."""
+    """The combined usage histograms of all containers with the same name."""
 
     cpu: DecayingHistogram = field(default_factory=lambda: DecayingHistogram(CPU_BUCKETS))
     memory: DecayingHistogram = field(default_factory=lambda: DecayingHistogram(MEMORY_BUCKETS))
     first_s: float = 0.0
-    """Of the first and last CPU sample."""
+    """The time of the first CPU sample. `last_s` is the time of the last."""
     last_s: float = 0.0
     samples: int = 0
     rules: MemoryRules = USUAL
@@ -72,7 +72,7 @@ class Aggregate:
 
     @property
     def confidence(self) -> float:
-        """In days of measurements, one a minute."""
+        """The amount of history in days, assuming one sample per minute."""
         return min((self.last_s - self.first_s) / 86_400, self.samples / SAMPLES_PER_DAY)
 
     def add_cpu(self, cores: float, requested_cores: float, at_s: float) -> None:
@@ -84,18 +84,18 @@ class Aggregate:
 
 @dataclass
 class Container:
-    """One container of one pod: what was counted of it already."""
+    """The sampling state of one container in one pod."""
 
     cpu_at_s: float = 0.0
     memory_at_s: float = 0.0
-    """Of the last memory sample."""
+    """The time of the last memory sample."""
     window_end_s: float = 0.0
-    """When the interval of the present memory peak ends."""
+    """The end of the current memory peak interval."""
     peak_bytes: float = 0.0
     oom_bytes: float = 0.0
 
     def add_cpu(self, to: Aggregate, cores: float, requested_cores: float, at_s: float) -> bool:
-        """False for a measurement that is no newer than the last, or makes no sense."""
+        """Add a CPU sample. Return False, and ignore it, if it is invalid or no newer than the last one."""
         if at_s <= self.cpu_at_s or not 0 <= cores < math.inf:
             return False
         self.cpu_at_s = at_s
@@ -126,7 +126,7 @@ class Container:
         return True
 
     def ran_out(self, to: Aggregate, requested_bytes: float, at_s: float) -> bool:
-        """It was killed for want of memory: it needs more than it had or asked for. False for what is long ago."""
+        """Record an OOM kill as a sample above the container's peak and request. Return False if it is too old."""
         if self.memory_at_s and at_s < self.memory_at_s - to.rules.interval_s:
             return False
         used = max(requested_bytes, self.peak_bytes)

@@ -1,7 +1,7 @@
-"""What a pod would ask for if it were made anew: the API server is asked, and makes none.
+"""Find out what requests a recreated pod would get, using a dry-run create.
 
-The admission webhook can be there and yet not be heard, and others may change back what it changes. Then every
-eviction would be for nothing, and the next one due at once.
+The admission webhook may be running but unreachable, or another webhook may revert its changes. Every eviction would
+then be useless, and the next one would be due immediately.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ OF_THE_OLD: Final = ("nodeName", "ephemeralContainers")
 
 
 def anew(pod: JsonObject) -> JsonObject:
-    """The pod as its controller would ask for it, as far as it can be told from the pod."""
+    """Reconstruct, as far as possible, the pod that this pod's controller would create."""
     metadata = {key: meta.metadata(pod)[key] for key in KEPT if key in meta.metadata(pod)}
     notes = {key: text for key, text in meta.annotations(pod).items() if key not in (OBSERVED, UPDATES)}
     return {
@@ -39,8 +39,10 @@ def anew(pod: JsonObject) -> JsonObject:
 
 
 async def try_anew(pods: Resource, pod: JsonObject) -> JsonObject | None:
-    """The pod that would come in this one's place; None when that cannot be told, for a quota is full, or a webhook
-    takes no dry runs."""
+    """Return the pod that would replace this one, or None if the dry run fails.
+
+    It can fail because a quota is full or a webhook does not support dry runs.
+    """
     try:
         return await pods.create(anew(pod), namespace=meta.namespace(pod), dry_run=True)
     except ApiError as error:

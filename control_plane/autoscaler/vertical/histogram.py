@@ -1,7 +1,7 @@
-"""A histogram that forgets: each sample weighs half as much as one that is a half-life younger. Pure.
+"""An exponentially decaying histogram, in which a sample's weight halves with every half-life of age.
 
-Buckets grow by 5 %, from 0.01 cores to 1,000 and from 10 MB to 1 TB, so that a percentile is at most 5 % too high.
-Source: VPA `pkg/recommender/util/decaying_histogram.go` and `model/aggregations_config.go`.
+Bucket sizes grow by 5 %, from 0.01 to 1,000 cores and from 10 MB to 1 TB, so a percentile is overestimated by about 5
+% at most. Upstream: VPA `pkg/recommender/util/decaying_histogram.go` and `model/aggregations_config.go`.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 MAX_EXPONENT: Final = 100
-"""Weights are counted from a reference time; it moves on before they would grow beyond 2^100."""
+"""Weights are relative to a reference time, which is moved forward before they would exceed 2^100."""
 EPSILON: Final = 1e-9
 MAX_CHECKPOINT_WEIGHT: Final = 10_000
 
@@ -58,11 +58,13 @@ class DecayingHistogram:
         self._put(self.buckets.find(value), weight * self._growth(at_s))
 
     def subtract(self, value: float, weight: float, at_s: float) -> None:
-        """Take back a sample that was added with the same time."""
+        """Remove a sample that was added with the same timestamp."""
         self._put(self.buckets.find(value), -weight * self._growth(at_s))
 
     def percentile(self, share: float) -> float:
-        """The end of the bucket in which `share` of the weight is reached; 0 when there is none."""
+        """Return the end of the bucket at which the cumulative weight reaches `share`, or 0 if there
+        are no samples.
+        """
         if self.is_empty:
             return 0.0
         sum_, last = 0.0, max(self._weights)
@@ -74,7 +76,7 @@ class DecayingHistogram:
         raise AssertionError("unreachable")
 
     def checkpoint(self) -> tuple[dict[int, int], float, float]:
-        """(weights by bucket in ten-thousandths of the greatest, total weight, reference time)."""
+        """Return the bucket weights (scaled so that the largest is 10,000), total weight and reference time."""
         most = max(self._weights.values(), default=0.0)
         if most <= 0:
             return {}, 0.0, self._reference_s
@@ -86,7 +88,7 @@ class DecayingHistogram:
         )
 
     def restore(self, weights: Mapping[int, int], total: float, reference_s: float) -> None:
-        """What `checkpoint` gave. Raises ValueError for what cannot be."""
+        """Load the values that `checkpoint` returned. Raises ValueError if a bucket or weight is out of range."""
         if total < 0 or any(not 0 <= bucket < self.buckets.count or weight < 0 for bucket, weight in weights.items()):
             raise ValueError("a bucket or weight of the checkpoint is out of range")
         sum_ = sum(weights.values())
@@ -102,7 +104,7 @@ class DecayingHistogram:
         return float(2.0 ** ((at_s - self._reference_s) / self.half_life_s))
 
     def _shift(self, at_s: float) -> None:
-        """Count weights from another time: a multiple of the half-life, so that equal times give equal weights."""
+        """Move the reference time to a multiple of the half-life, so that equal times yield equal weights."""
         new_s = math.floor(at_s / self.half_life_s) * self.half_life_s
         factor = 2.0 ** ((self._reference_s - new_s) / self.half_life_s) if self._weights else 0.0
         self._weights = {

@@ -1,6 +1,6 @@
-"""What a new pod gets: the recommended requests of the autoscaler that it belongs to, as a JSON patch. Pure.
+"""Build the patches that apply a VPA's recommended requests to a pod.
 
-Source: VPA `pkg/admission-controller/resource/pod/patch`.
+Upstream: VPA `pkg/admission-controller/resource/pod/patch`.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ ADMITTING: Final = ("Initial", "Recreate", "InPlaceOrRecreate", "InPlace", "Auto
 
 
 def mode_of(autoscaler: JsonObject) -> str:
-    """Recreate where it says nothing or Auto."""
+    """Return the VPA's update mode, treating unset and Auto as Recreate."""
     mode = str((meta.spec(autoscaler).get("updatePolicy") or {}).get("updateMode") or "Recreate")
     return "Recreate" if mode == "Auto" else mode
 
@@ -26,7 +26,7 @@ def mode_of(autoscaler: JsonObject) -> str:
 def changes(
     pod: JsonObject, autoscaler: JsonObject, ranges: Iterable[JsonObject]
 ) -> dict[int, tuple[JsonObject, JsonObject]]:
-    """(requests, limits) that containers should get, by their places in the pod; `ranges` are LimitRanges."""
+    """Return the new (requests, limits) by container index. `ranges` are the namespace's LimitRanges."""
     by_name = {item["containerName"]: item for item in fit(pod, autoscaler, ranges)}
     result: dict[int, tuple[JsonObject, JsonObject]] = {}
     for index, container in enumerate(meta.spec(pod).get("containers") or []):
@@ -41,7 +41,7 @@ def changes(
 
 
 def resize(pod: JsonObject, autoscaler: JsonObject, ranges: Iterable[JsonObject]) -> JsonObject | None:
-    """A strategic merge patch of pods/resize; None when nothing is recommended."""
+    """Return a strategic merge patch for the pod's resize subresource, or None if nothing is recommended."""
     containers = meta.spec(pod).get("containers") or []
     changed = [
         {
@@ -54,9 +54,10 @@ def resize(pod: JsonObject, autoscaler: JsonObject, ranges: Iterable[JsonObject]
 
 
 def patch(pod: JsonObject, autoscaler: JsonObject, ranges: Iterable[JsonObject] = ()) -> list[JsonObject]:
-    """JSON patch operations; empty when the autoscaler only recommends.
+    """Return the JSON patch operations for a new pod, or none if the VPA only recommends.
 
-    Which containers there were is noted even while nothing is recommended: those that others add later are not ours.
+    The container names are annotated even without a recommendation, so that the updater ignores containers injected
+    later.
     """
     if mode_of(autoscaler) not in ADMITTING:
         return []

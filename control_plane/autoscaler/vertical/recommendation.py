@@ -1,6 +1,6 @@
-"""From what was used to what should be requested: target and bounds, within the resource policy. Pure.
+"""Compute the recommended target and bounds from usage history, and cap them to the resource policy.
 
-Source: VPA `pkg/recommender/logic`, `pkg/utils/vpa/capping.go`.
+Upstream: VPA `pkg/recommender/logic`, `pkg/utils/vpa/capping.go`.
 """
 
 from __future__ import annotations
@@ -21,12 +21,12 @@ ALL_CONTAINERS: Final = "*"
 
 
 def read(resource: str, text: object) -> int:
-    """A quantity in thousandths of a core, or in bytes. Raises QuantityError."""
+    """Parse a quantity into millicores or bytes. Raises QuantityError if it is invalid."""
     return quantity.milli(text) if resource == CPU else quantity.value(text)
 
 
 def format_amount(resource: str, amount: int, *like: object) -> str:
-    """As one of `like` has it, where that is the same amount; else in the form of the first, such as 200Mi."""
+    """Format an amount, reusing an equal value from `like`, or else the notation of the first (such as 200Mi)."""
     texts = [text for text in like if text is not None]
     for text in texts:
         if read(resource, text) == amount:
@@ -38,7 +38,7 @@ def format_amount(resource: str, amount: int, *like: object) -> str:
 
 @dataclass(frozen=True)
 class RecommendationSettings:
-    """Upstream's flags and defaults."""
+    """The recommender's tuning parameters, with the defaults of upstream's flags."""
 
     target_percentile: float = 0.9
     lower_percentile: float = 0.5
@@ -57,7 +57,7 @@ class Amounts:
         return {name: format_amount(name, self.of(name)) for name in RESOURCES}
 
     def of(self, resource: str) -> int:
-        """Thousandths of a core, or bytes."""
+        """Return the amount of a resource, in millicores or bytes."""
         return self.cpu_milli if resource == CPU else self.memory_bytes
 
 
@@ -71,7 +71,7 @@ class Recommendation:
 def recommend(
     aggregate: Aggregate, containers: int, settings: RecommendationSettings = RecommendationSettings()
 ) -> Recommendation:
-    """For one container of a pod of `containers`; `aggregate` is not empty."""
+    """Compute the recommendation for one of a pod's `containers` containers. `aggregate` must not be empty."""
     confidence = max(aggregate.confidence, 1e-9)
     share = 1.0 / max(1, containers)
     least = (settings.pod_min_cpu_milli * share, settings.pod_min_memory_mib * (1 << 20) * share)
@@ -82,7 +82,8 @@ def recommend(
         memory = aggregate.memory.percentile(percentile) * factor
         return Amounts(math.ceil(max(cpu, least[0])), math.ceil(max(memory, least[1])))
 
-    # With little to go by the bounds are wide: a twentieth of the truth after a minute, close to it after a week.
+    # With little history the bounds are wide. After a minute they are about 1/6 and 1,400 times their percentiles;
+    # after a week they are close to them.
     return Recommendation(
         amounts(settings.lower_percentile, (1 + 0.001 / confidence) ** -2.0),
         amounts(settings.target_percentile, 1.0),
@@ -91,7 +92,7 @@ def recommend(
 
 
 def policy_of(autoscaler_spec: JsonObject, container: str) -> JsonObject:
-    """The resource policy that holds for a container: its own, or that for all."""
+    """Return the resource policy for a container: its own, or else the `*` policy."""
     policies = (autoscaler_spec.get("resourcePolicy") or {}).get("containerPolicies") or []
     for name in (container, ALL_CONTAINERS):
         for policy in policies:
@@ -101,13 +102,13 @@ def policy_of(autoscaler_spec: JsonObject, container: str) -> JsonObject:
 
 
 def controlled_resources(policy: JsonObject) -> tuple[str, ...]:
-    """Which resources are set."""
+    """Return the resources that the policy lets the VPA set."""
     listed = policy.get("controlledResources")
     return RESOURCES if listed is None else tuple(name for name in RESOURCES if name in listed)
 
 
 def cap(amounts: Amounts, policy: JsonObject) -> JsonObject:
-    """Quantities within minAllowed and maxAllowed; only those resources that are controlled."""
+    """Return the controlled resources as quantities, clamped to minAllowed and maxAllowed."""
     return {name: text for name, text in _bounds(amounts, policy).items() if name in controlled_resources(policy)}
 
 
@@ -127,7 +128,7 @@ def _within(name: str, amount: int, policy: JsonObject) -> str:
 
 
 def container_recommendation(name: str, found: Recommendation, spec: JsonObject) -> JsonObject | None:
-    """The entry of status.recommendation.containerRecommendations; None where the policy switches it off."""
+    """Return a status.recommendation.containerRecommendations entry, or None if the container's mode is Off."""
     policy = policy_of(spec, name)
     if policy.get("mode") == "Off":
         return None
@@ -142,7 +143,7 @@ def container_recommendation(name: str, found: Recommendation, spec: JsonObject)
 
 
 def scaled_limits(resources: JsonObject, new_requests: Mapping[str, str]) -> JsonObject:
-    """Limits that keep their proportion to the requests (controlledValues RequestsAndLimits)."""
+    """Return the limits that keep their ratio to the new requests (controlledValues: RequestsAndLimits)."""
     requests, limits = resources.get("requests") or {}, resources.get("limits") or {}
     result: JsonObject = {}
     for name, text in new_requests.items():
@@ -153,6 +154,6 @@ def scaled_limits(resources: JsonObject, new_requests: Mapping[str, str]) -> Jso
         before = read(name, request)
         if before <= 0:
             continue
-        # Down, so that a limit within a LimitRange stays there.
+        # Round down, so that a limit within a LimitRange stays within it.
         result[name] = format_amount(name, read(name, limit) * read(name, text) // before, limit, text)
     return result

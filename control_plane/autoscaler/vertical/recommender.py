@@ -1,6 +1,7 @@
-"""The recommender: reads what pods use, period by period, and writes what they should request.
+"""The VPA recommender, which periodically samples pod usage and writes recommendations to each VPA's status.
 
-Source: VPA `pkg/recommender/routines`. What it has counted is kept in checkpoints, so that a new leader goes on.
+The history is saved in checkpoints, so that a new leader can continue from it. Upstream: VPA
+`pkg/recommender/routines`.
 """
 
 from __future__ import annotations
@@ -40,9 +41,9 @@ CHECKPOINTS: Final = ResourceName(vpa_crds.GROUP, vpa_crds.VERSION, "verticalpod
 
 COLLECT_S: Final = 600.0
 NAME: Final = "default"
-"""Autoscalers that name another recommender are left to it."""
+"""The name of this recommender. VPAs that name a different one are ignored."""
 UNMEASURED: Final = "MetricsMissing"
-"""The condition of autoscalers of whose pods something is not measured, or makes no sense."""
+"""The condition set on a VPA whose pods have missing or invalid metrics."""
 
 
 def _is_ours(autoscaler: JsonObject) -> bool:
@@ -51,7 +52,7 @@ def _is_ours(autoscaler: JsonObject) -> bool:
 
 
 def _check(spec: JsonObject) -> None:
-    """Raises ValueError naming what cannot be, or what upstream's definition takes and is not served here."""
+    """Raise ValueError if the spec is invalid or uses an upstream feature that is not supported here."""
     policies = (spec.get("resourcePolicy") or {}).get("containerPolicies") or ()
     if any("startupBoost" in each for each in (spec, *policies)):
         raise ValueError("startupBoost is not supported")
@@ -73,7 +74,7 @@ class Recommender(Controller[Config]):
         self._restored: set[str] = set()
         self._collected_s = 0.0
         self._unmeasured: dict[str, str] = {}
-        """Namespaces without metrics, and why."""
+        """The namespaces whose metrics could not be fetched, each with the reason."""
 
     async def reconcile(self, key: str) -> float | None:
         return None
@@ -98,7 +99,7 @@ class Recommender(Controller[Config]):
             try:
                 await self._one(key, autoscaler, measured, seen)
             except ApiError as error:
-                # Another's trouble is no reason to leave the rest without a recommendation.
+                # One VPA's failure must not leave the others without recommendations.
                 log.warning("an autoscaler could not be looked after", autoscaler=key, error=error.message)
         self._model.forget_pods(seen)
         if self.host.clock.monotonic() >= self._collected_s + COLLECT_S:
@@ -106,7 +107,7 @@ class Recommender(Controller[Config]):
             await self._collect()
 
     async def _collect(self) -> None:
-        """Checkpoints of autoscalers that are gone; those that others made have no owner to go with."""
+        """Delete the checkpoints of deleted VPAs. Those written by other recommenders have no owner reference."""
         try:
             for checkpoint in (await self.reader(CHECKPOINTS).list()).items:
                 space = meta.namespace(checkpoint)
@@ -116,7 +117,7 @@ class Recommender(Controller[Config]):
             log.warning("old checkpoints are left for the next time", error=error.message)
 
     async def _measurements(self, autoscalers: dict[str, JsonObject]) -> dict[str, JsonObject]:
-        """PodMetrics by key, of the namespaces that have autoscalers."""
+        """Fetch the PodMetrics, by key, of the namespaces that have VPAs."""
         result: dict[str, JsonObject] = {}
         self._unmeasured.clear()
         for namespace in sorted({meta.namespace(item) for item in autoscalers.values()}):
@@ -163,7 +164,7 @@ class Recommender(Controller[Config]):
             await self._save(autoscaler, name)
 
     def _observe(self, key: str, pods: list[JsonObject], measured: dict[str, JsonObject]) -> str:
-        """Count what is known of the pods; gives what is wrong with what cannot be counted."""
+        """Add the pods' metrics and OOM kills to the model. Return the first problem with their metrics, or ""."""
         problem = ""
         now_s = self.host.clock.now()
         for pod in pods:
@@ -203,7 +204,7 @@ class Recommender(Controller[Config]):
         return conditions.with_condition(current, condition)
 
     async def _restore(self, key: str, autoscaler: JsonObject) -> None:
-        """Take over what an earlier leader counted. Raises ApiError."""
+        """Load the VPA's history from its checkpoints. Raises ApiError if they cannot be listed."""
         found = await self.reader(CHECKPOINTS).list(namespace=meta.namespace(autoscaler))
         for checkpoint in found.items:
             spec = meta.spec(checkpoint)

@@ -1,4 +1,4 @@
-"""Which pods an autoscaler is about: those that the target's selector takes."""
+"""Find the label selector of a VPA's target, which determines the pods that the VPA controls."""
 
 from __future__ import annotations
 
@@ -19,16 +19,18 @@ KNOWN: Final = {
     **dict.fromkeys(("Job", "CronJob"), "batch/v1"),
     "ReplicationController": "v1",
 }
-"""For these the kind alone counts: manifests leave the apiVersion out, or have another (VPA `pkg/target`)."""
+"""Kinds that are resolved by name alone, because manifests often omit the apiVersion or use another (VPA
+`pkg/target`).
+"""
 
 
 def by_age(autoscalers: Iterable[JsonObject]) -> list[JsonObject]:
-    """Oldest first: where several select a pod, the first of them has it."""
+    """Sort VPAs oldest first. If several select a pod, the oldest controls it."""
     return sorted(autoscalers, key=lambda item: (meta.metadata(item).get("creationTimestamp") or "", meta.key(item)))
 
 
 class TargetSelectors:
-    """Selectors as they were a moment ago, for where many are asked for: each new pod is shown to the webhook."""
+    """A short-lived cache of target selectors, because the webhook needs them for every new pod."""
 
     def __init__(self, client: Client, clock: Clock) -> None:
         self._client = client
@@ -36,7 +38,7 @@ class TargetSelectors:
         self._known: dict[tuple[str, int], tuple[float, selectors.Selector]] = {}
 
     async def of(self, autoscaler: JsonObject) -> selectors.Selector:
-        """Raises UnknownKind, which is not remembered."""
+        """Return the VPA's pod selector. Raises UnknownKind, which is not cached, if the target cannot be read."""
         key, now_s = (meta.uid(autoscaler), meta.generation(autoscaler)), self._clock.monotonic()
         found = self._known.get(key)
         if found is not None and now_s < found[0] + REMEMBERED_S:
@@ -49,14 +51,17 @@ class TargetSelectors:
 
 
 def target_of(autoscaler: JsonObject) -> JsonObject:
-    """Its targetRef, with the apiVersion that is served."""
+    """Return the VPA's targetRef, with the served apiVersion filled in for well-known kinds."""
     reference: JsonObject = meta.spec(autoscaler).get("targetRef") or {}
     version = KNOWN.get(str(reference.get("kind")), reference.get("apiVersion"))
     return {**reference, "apiVersion": version} if version else reference
 
 
 async def selector_of(client: Client, autoscaler: JsonObject) -> selectors.Selector:
-    """By the target's own selector, or by its scale where that is all we may see. Raises UnknownKind."""
+    """Return the target's pod selector, from its spec or else from its scale subresource.
+
+    The scale is also used if reading the target itself is forbidden. Raises UnknownKind if neither has a selector.
+    """
     reference = target_of(autoscaler)
     name, space = str(reference.get("name") or ""), meta.namespace(autoscaler)
     resource = await resource_of(client, reference)
@@ -65,7 +70,7 @@ async def selector_of(client: Client, autoscaler: JsonObject) -> selectors.Selec
         spec = meta.spec(await resource.get(name, namespace=space))
         template = spec.get("selector")
         if reference.get("kind") == "CronJob":
-            # Its Jobs have selectors of their own; what their pods share are the template's labels.
+            # Each Job has its own selector, so use the template labels that all their pods share.
             job = (spec.get("jobTemplate") or {}).get("spec") or {}
             template = {"matchLabels": ((job.get("template") or {}).get("metadata") or {}).get("labels") or {}}
         if isinstance(template, dict) and ("matchLabels" in template or "matchExpressions" in template):

@@ -1,6 +1,7 @@
-"""Which pods should be changed, in what order, and how: those whose requests are furthest from the recommendation.
+"""Decide which pods the VPA updates, in what order, and whether in place or by eviction.
 
-Pure. Source: VPA `pkg/updater/priority` and `pkg/updater/restriction`.
+Pods whose requests are furthest from the recommendation come first. Upstream: VPA `pkg/updater/priority` and
+`pkg/updater/restriction`.
 """
 
 from __future__ import annotations
@@ -17,20 +18,20 @@ from argosy.objects.types import JsonObject
 from argosy.scheduling.resources import DEFERRED, RESIZE_IN_PROGRESS, RESIZE_PENDING
 
 LIFETIME_S: Final = 12 * 3600.0
-"""A pod within its bounds is left alone for this long."""
+"""The age below which a pod within its recommended bounds is not updated."""
 SIGNIFICANT_CHANGE: Final = 0.1
 QUICK_OOM_S: Final = 600.0
 DEFERRED_S: Final = 300.0
-"""A resize that its node puts off for longer gives way to an eviction."""
+"""How long a node may defer a resize before the pod is evicted instead."""
 IN_PROGRESS_S: Final = 3600.0
 OBSERVED: Final = "vpaObservedContainers"
-"""The annotation that names the containers which a pod had when it was shown to the webhook."""
+"""The annotation that lists the containers a pod had when the webhook saw it."""
 UPDATES: Final = "vpaUpdates"
-"""The one that says what the webhook changed."""
+"""The annotation that describes what the webhook changed."""
 
 
 class InPlace(Enum):
-    """What is to be done about a pod that is far from its recommendation and may be resized."""
+    """The next action for a pod that needs an update and may be resized in place."""
 
     RESIZE = "resize"
     WAIT = "wait"
@@ -38,9 +39,10 @@ class InPlace(Enum):
 
 
 def in_place(pod: JsonObject, now_s: float, *, disruptable: bool, is_only: bool = False) -> InPlace:
-    """`disruptable`: its workload can do without it for a while (upstream `CanInPlaceUpdate`).
+    """Choose the next action for an in-place update (upstream `CanInPlaceUpdate`).
 
-    `is_only`: the mode InPlace, which waits for as long as it takes; EVICT then means that it can never be.
+    `disruptable` means that the workload can spare the pod for a while. `is_only` is the InPlace mode, which waits
+    indefinitely; there EVICT means that the resize is infeasible.
     """
     pending, progress = conditions.get(pod, RESIZE_PENDING), conditions.get(pod, RESIZE_IN_PROGRESS)
     if meta.status(pod).get("phase") == "Pending" or not disruptable:
@@ -57,7 +59,7 @@ def in_place(pod: JsonObject, now_s: float, *, disruptable: bool, is_only: bool 
 
 
 def is_disruptive(pod: JsonObject) -> bool:
-    """Whether a resize may start a container of the pod anew."""
+    """Return whether a resize may restart one of the pod's containers."""
     containers = meta.spec(pod).get("containers") or ()
     policies = [policy for container in containers for policy in container.get("resizePolicy") or ()]
     return any(policy.get("restartPolicy") == "RestartContainer" for policy in policies)
@@ -73,21 +75,23 @@ def _since(condition: JsonObject, now_s: float) -> float:
 @dataclass(frozen=True)
 class Priority:
     outside: bool
-    """Some request is outside the recommended bounds."""
+    """True if any request is outside the recommended bounds."""
     grows: bool
-    """Some request is below its target."""
+    """True if any request is below its target."""
     change: float
-    """The sum of the requests' relative distances from their targets."""
+    """The sum, over resources, of the relative difference between request and target."""
 
     @property
     def rank(self) -> tuple[bool, float]:
-        """Pods that need more come first."""
+        """The sort key, in descending order. Pods that need more resources come first."""
         return (self.grows, self.change)
 
 
 def priority(pod: JsonObject, recommendations: Sequence[JsonObject]) -> Priority:
-    """`recommendations` are fitted to the pod. Containers that came after the webhook had seen it do not count: a new
-    pod would get them just the same."""
+    """Compute a pod's update priority from `recommendations` that are already capped for it.
+
+    Containers injected after the webhook ran are ignored, because a recreated pod would get them unchanged.
+    """
     observed = meta.annotations(pod).get(OBSERVED)
     by_name = {
         item["containerName"]: item
@@ -102,7 +106,7 @@ def priority(pod: JsonObject, recommendations: Sequence[JsonObject]) -> Priority
         found = by_name.get(container["name"])
         if found is None:
             continue
-        # While it is resized a pod asks for more than it has: what it has counts.
+        # During a resize the spec differs from the actual resources, so use the actual ones.
         in_force = statuses.get(container["name"], {}).get("resources")
         requests = (in_force if in_force is not None else container.get("resources") or {}).get("requests") or {}
         for name in RESOURCES:
@@ -121,7 +125,7 @@ def priority(pod: JsonObject, recommendations: Sequence[JsonObject]) -> Priority
 
 
 def is_permitted(pod: JsonObject, recommendations: Sequence[JsonObject], requirements: Sequence[JsonObject]) -> bool:
-    """Whether, for some container, each of the policy's evictionRequirements holds for one of its resources."""
+    """Return whether some container meets every evictionRequirement, each for at least one of its resources."""
     by_name = {item["containerName"]: item.get("target") or {} for item in recommendations}
 
     def holds(requirement: JsonObject, requests: JsonObject, target: JsonObject) -> bool:
@@ -143,7 +147,7 @@ def is_permitted(pod: JsonObject, recommendations: Sequence[JsonObject], require
 
 
 def should_update(pod: JsonObject, found: Priority, now_s: float, quick_oom_s: float = QUICK_OOM_S) -> bool:
-    """Whether a pod is to be made anew now. `quick_oom_s`: evictAfterOOMSeconds."""
+    """Return whether the pod should be updated now. `quick_oom_s` is evictAfterOOMSeconds."""
     started = meta.status(pod).get("startTime")
     if not started or found.change <= 0:
         return False
@@ -153,7 +157,7 @@ def should_update(pod: JsonObject, found: Priority, now_s: float, quick_oom_s: f
 
 
 def _ran_out_quickly(pod: JsonObject, quick_s: float) -> bool:
-    """A container ran out of memory soon after its start: waiting would only let it do so again."""
+    """Return whether a container was OOM-killed soon after starting, in which case waiting would only repeat it."""
     for status in meta.status(pod).get("containerStatuses") or ():
         ended = (status.get("lastState") or {}).get("terminated") or {}
         if ended.get("reason") != "OOMKilled" or not ended.get("startedAt") or not ended.get("finishedAt"):
@@ -164,10 +168,11 @@ def _ran_out_quickly(pod: JsonObject, quick_s: float) -> bool:
 
 
 def evictable(replicas: int, running: int, evicted: int, tolerance: float = 0.5, least: int = 2) -> int:
-    """How many more pods of one controller may be evicted now.
+    """Return how many more of a workload's pods may be evicted now.
 
-    `replicas` are wanted, `running` are there and not pending; `evicted` went in this round. Fewer than `least`
-    replicas are left alone; of one, none would be left, so it must be allowed by `least`.
+    `replicas` is the desired count, `running` the number available, and `evicted` the number already evicted in this
+    round. Nothing is evicted while fewer than `least` are running, so a single replica is evicted only if `least` is
+    1.
     """
     if running < least:
         return 0
@@ -176,7 +181,7 @@ def evictable(replicas: int, running: int, evicted: int, tolerance: float = 0.5,
 
 
 def amounts(autoscaler: JsonObject) -> dict[tuple[str, str], int]:
-    """What is recommended, by container and resource."""
+    """Return the recommended targets by (container, resource)."""
     recommended = (meta.status(autoscaler).get("recommendation") or {}).get("containerRecommendations") or ()
     return {
         (str(item.get("containerName")), name): _amount(name, text)

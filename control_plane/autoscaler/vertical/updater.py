@@ -1,8 +1,7 @@
-"""The updater: resizes pods whose requests are far from what is recommended, or evicts them, so that new ones get it.
+"""The VPA updater, which resizes or evicts pods whose requests are far from the recommendation.
 
-It goes through the eviction subresource, so PodDisruptionBudgets hold, and leaves most pods of a workload alone at
-any time. InPlaceOrRecreate evicts what cannot be resized, or not in time; InPlace evicts none.
-Source: VPA `pkg/updater`.
+It uses the Eviction API, so PDBs apply, and it disrupts only part of a workload at a time. InPlaceOrRecreate evicts
+pods that cannot be resized, or not in time. InPlace never evicts. Upstream: VPA `pkg/updater`.
 """
 
 from __future__ import annotations
@@ -46,9 +45,9 @@ IN_PLACE = "InPlaceOrRecreate"
 ONLY_IN_PLACE = "InPlace"
 CHANGING = ("Recreate", IN_PLACE, ONLY_IN_PLACE)
 RESIZED = "vpaInPlaceUpdated"
-"""The annotation of pods that were resized here."""
+"""The annotation on pods that the updater has resized in place."""
 HELD = "UpdatesHeld"
-"""The condition of autoscalers whose pods are left as they are, though they may be far from the recommendation."""
+"""The condition set on a VPA whose pods are not being updated, even if they are far from the recommendation."""
 HOLDS = "no pod is evicted or resized, for new ones would not get what is recommended"
 UNCHANGED = "a dry run shows that the admission webhook is not heard, or that its changes do not last"
 
@@ -64,7 +63,7 @@ class Updater(Controller[Config]):
         self._pods = self.informer(PODS)
         self._pods.add_index(LABEL_INDEX, by_labels)
         self._too_much: dict[str, dict[tuple[str, str], int]] = {}
-        """What was recommended when a pod, by uid, could not be resized to it, in the mode that evicts none."""
+        """In InPlace mode, the recommendation that each pod could not be resized to, by pod UID."""
 
     async def reconcile(self, key: str) -> float | None:
         return None
@@ -96,7 +95,7 @@ class Updater(Controller[Config]):
         self._too_much = {uid: found for uid, found in self._too_much.items() if uid in evicted}
 
     async def _say(self, autoscaler: JsonObject, held: tuple[str, str] | None) -> None:
-        """The condition that is there while nothing is done, with (reason, message). Raises ApiError."""
+        """Set the UpdatesHeld condition to `held` (reason, message), or remove it. Raises ApiError on failure."""
         condition = conditions.make(HELD, True, rfc3339(self.host.clock.now()), *held) if held else None
         if (
             held is not None
@@ -115,11 +114,14 @@ class Updater(Controller[Config]):
         await write_conditions(self.writer(AUTOSCALERS), autoscaler, change)
 
     async def _one(self, autoscaler: JsonObject, evicted: set[str]) -> tuple[str, str] | None:
-        """Gives why nothing is done, if so. `evicted` are pods of older autoscalers, by uid; it gets these."""
+        """Update one VPA's pods, and return a (reason, message) if updates are on hold.
+
+        `evicted` holds the UIDs of pods that older VPAs control. They are skipped, and this VPA's pods are added.
+        """
         try:
             selector = await selector_of(self._client, autoscaler)
         except UnknownKind:
-            return None  # The recommender says so.
+            return None  # The recommender reports this error.
         pods = matching(select_pods(self._pods, meta.namespace(autoscaler), selector))
         pods = [pod for pod in pods if meta.uid(pod) not in evicted]
         evicted.update(meta.uid(pod) for pod in pods)
@@ -134,7 +136,7 @@ class Updater(Controller[Config]):
         policy = meta.spec(autoscaler).get("updatePolicy") or {}
         least = int(policy.get("minReplicas") or self.config.vpa_min_replicas)
         ready = {meta.uid(pod) for pod in pods if conditions.is_true(pod, "Ready")}
-        # Nobody misses one that does not serve, such as one that runs out of memory again and again.
+        # Unready pods, such as one in an OOM crash loop, serve no traffic and do not count as disruptions.
         free = {meta.uid(pod) for pod in pods} - ready if len(pods) >= least else set()
         wanted = await self._target_replicas(autoscaler, len(pods))
         left = evictable(wanted, len(ready), 0, self.config.vpa_eviction_tolerance, least)
@@ -148,17 +150,17 @@ class Updater(Controller[Config]):
             chosen = await self._resize_some(autoscaler, chosen, left, free)
         for pod in chosen:
             if left > 0 or meta.uid(pod) in free:
-                # What a budget refuses takes no place: it may let another pod go.
+                # An eviction that a PDB rejects does not use up the allowance, so another pod can be tried.
                 left -= await self._evict(autoscaler, pod) and meta.uid(pod) not in free
         return None
 
     def _may_fit(self, pod: JsonObject, recommended: dict[tuple[str, str], int]) -> bool:
-        """Whether less is recommended, of anything, than what its node did not have."""
+        """Return whether a resize is worth trying: none has failed, or some recommendation has dropped since."""
         before = self._too_much.get(meta.uid(pod))
         return before is None or any(recommended.get(key, amount) < amount for key, amount in before.items())
 
     def _choose(self, autoscaler: JsonObject, pods: list[JsonObject]) -> list[JsonObject]:
-        """Those that are to be changed, the most urgent first."""
+        """Return the pods that need an update, most urgent first."""
         ranges = list(self.informer(LIMIT_RANGES).list(meta.namespace(autoscaler)))
         policy = meta.spec(autoscaler).get("updatePolicy") or {}
         requirements = policy.get("evictionRequirements") or ()
@@ -174,7 +176,7 @@ class Updater(Controller[Config]):
         return [pod for _, pod in chosen]
 
     async def _helps(self, autoscaler: JsonObject, pod: JsonObject) -> bool:
-        """Whether a pod in this one's place would be nearer to what is recommended."""
+        """Return whether a replacement pod would be closer to the recommendation. Assume so if the dry run fails."""
         fresh = await try_anew(self.writer(PODS), pod)
         if fresh is None:
             return True
@@ -185,9 +187,9 @@ class Updater(Controller[Config]):
     async def _resize_some(
         self, autoscaler: JsonObject, pods: list[JsonObject], left: int, free: set[str]
     ) -> list[JsonObject]:
-        """Resize those that can be; gives those that are to be evicted, or would be if the mode did so.
+        """Resize pods in place where possible, and return those that need eviction (even in InPlace mode).
 
-        At most `left` may be away together, beside those that are `free` to go, by uid.
+        At most `left` pods may be disrupted, not counting those whose UID is in `free`.
         """
         evicted: list[JsonObject] = []
         disrupted, is_only = 0, mode_of(autoscaler) == ONLY_IN_PLACE
@@ -197,7 +199,7 @@ class Updater(Controller[Config]):
             spared = not missed or (self.config.in_place_skip_disruption_budget and not is_disruptive(pod))
             step = in_place(pod, now_s, disruptable=disrupted < left or spared, is_only=is_only)
             if step is InPlace.EVICT and meta.uid(pod) in self._too_much:
-                step = InPlace.RESIZE  # Less is recommended now than what its node did not have.
+                step = InPlace.RESIZE  # The recommendation has dropped since the node rejected the resize.
             if step is InPlace.RESIZE and await self._resize(autoscaler, pod):
                 disrupted += not spared
             elif step is not InPlace.WAIT and (is_only or disrupted < left or not missed):
@@ -206,7 +208,7 @@ class Updater(Controller[Config]):
         return evicted
 
     async def _resize(self, autoscaler: JsonObject, pod: JsonObject) -> bool:
-        """False when the pod can only be made anew. Raises ApiError when it may be resized yet."""
+        """Resize a pod. Return False if it can only be recreated; raise ApiError if a retry may succeed."""
         change = resize(pod, autoscaler, self.informer(LIMIT_RANGES).list(meta.namespace(pod)))
         if change is None:
             return False
@@ -228,7 +230,7 @@ class Updater(Controller[Config]):
         return True
 
     async def _patch(self, pod: JsonObject, change: JsonObject, subresource: str = "") -> None:
-        """Raises ApiError."""
+        """Apply a strategic merge patch to the pod. Raises ApiError on failure."""
         await self.writer(PODS).patch(
             meta.name(pod),
             change,
@@ -238,7 +240,7 @@ class Updater(Controller[Config]):
         )
 
     async def _target_replicas(self, autoscaler: JsonObject, there: int) -> int:
-        """The target's replicas; the pods there are where it has none, such as a DaemonSet."""
+        """Return the target's desired replicas, or `there` if it has no such field, as for a DaemonSet."""
         reference = target_of(autoscaler)
         resource = await resource_of(self._client, reference)
         target = await resource.get(str(reference["name"]), namespace=meta.namespace(autoscaler))
@@ -246,7 +248,7 @@ class Updater(Controller[Config]):
         return int(replicas) if isinstance(replicas, int) else there
 
     async def _evict(self, autoscaler: JsonObject, pod: JsonObject) -> bool:
-        """Whether it goes. Raises ApiError."""
+        """Evict a pod. Return False if a PDB blocks that, and raise ApiError on any other failure."""
         eviction = {
             "apiVersion": "policy/v1",
             "kind": "Eviction",

@@ -1,7 +1,7 @@
-"""What the recommender knows: how the containers of each autoscaler's pods use resources; checkpoints of it. Pure.
+"""The recommender's in-memory model of container usage, and its conversion to and from checkpoints.
 
-An aggregate belongs to one autoscaler and one container name; what was counted of each pod's container is kept while
-the pod is there.
+There is one aggregate for each VPA and container name. Per-container sampling state is kept for as long as the pod
+exists.
 """
 
 from __future__ import annotations
@@ -19,20 +19,20 @@ from argosy.objects.types import JsonObject
 CHECKPOINT_VERSION: Final = "v3"
 
 AggregateKey = tuple[str, str]
-"""(NAMESPACE/NAME of the autoscaler, container name)"""
+"""The VPA's `namespace/name` and the container name."""
 RulesOf = Callable[[str], MemoryRules]
-"""By container name."""
+"""Returns the memory settings for a container name."""
 
 
 @dataclass
 class UsageModel:
     aggregates: dict[AggregateKey, Aggregate] = field(default_factory=dict)
     _containers: dict[tuple[str, str], Container] = field(default_factory=dict)
-    """By (pod uid, container name)."""
+    """The sampling state by (pod UID, container name)."""
     _ended: dict[tuple[str, str], str] = field(default_factory=dict)
-    """When each container's last known end was, so that it counts once."""
+    """The time of each container's last recorded OOM kill, so that it counts only once."""
     _rules: dict[str, RulesOf] = field(default_factory=dict)
-    """By autoscaler."""
+    """The memory settings of each VPA, by key."""
 
     def aggregate(self, autoscaler: str, container: str) -> Aggregate:
         key = (autoscaler, container)
@@ -42,9 +42,9 @@ class UsageModel:
         return self.aggregates[key]
 
     def follow(self, autoscaler: str, rules: RulesOf, now_s: float) -> None:
-        """Count by these rules from now on, and forget containers that were not measured for their whole window.
+        """Apply these settings to a VPA, and drop containers that have had no sample for their whole window.
 
-        Raises ValueError for rules that cannot be.
+        Raises ValueError if the settings are invalid.
         """
         self._rules[autoscaler] = rules
         for key, found in list(self.aggregates.items()):
@@ -55,7 +55,7 @@ class UsageModel:
                 del self.aggregates[key]
 
     def containers_of(self, autoscaler: str) -> list[str]:
-        """Names of the containers with samples."""
+        """Return the names of the VPA's containers that have samples."""
         return sorted(
             name for (key, name), found in self.aggregates.items() if key == autoscaler and not found.is_empty
         )
@@ -69,7 +69,7 @@ class UsageModel:
         self._ended = {key: found for key, found in self._ended.items() if key[0] in uids}
 
     def observe(self, autoscaler: str, pod: JsonObject, measured: JsonObject) -> None:
-        """Count a PodMetrics that `complaint` has nothing against."""
+        """Add the samples of a PodMetrics that `complaint` has accepted."""
         at_s = parse_rfc3339(str(measured.get("timestamp")))
         requested = {item["name"]: _request(item, "cpu") for item in meta.spec(pod).get("containers") or ()}
         for item in measured.get("containers") or ():
@@ -83,7 +83,7 @@ class UsageModel:
                 state.add_memory(to, memory, at_s)
 
     def observe_ends(self, autoscaler: str, pod: JsonObject) -> None:
-        """Count containers that were killed for want of memory, each end once."""
+        """Record the pod's OOM kills, each only once."""
         requested = {item["name"]: _request(item, "memory") for item in meta.spec(pod).get("containers") or ()}
         for status in meta.status(pod).get("containerStatuses") or ():
             for place in (status.get("state"), status.get("lastState")):
@@ -98,9 +98,9 @@ class UsageModel:
 
 
 def complaint(measured: JsonObject, now_s: float, max_age_s: float) -> str:
-    """What is wrong with a PodMetrics; empty when it can be counted.
+    """Return why a PodMetrics is unusable, or "" if it is valid.
 
-    One from the future would outweigh all that comes after it: the past is forgotten by half-lives.
+    Future timestamps are rejected because, with decaying weights, such a sample would outweigh all later ones.
     """
     at = str(measured.get("timestamp"))
     try:
@@ -124,7 +124,7 @@ def complaint(measured: JsonObject, now_s: float, max_age_s: float) -> str:
 
 
 def _request(container: JsonObject, resource: str) -> float:
-    """Cores or bytes; the limit where there is no request, 0 where there is neither."""
+    """Return a container's request in cores or bytes, falling back to its limit and then to 0."""
     resources = container.get("resources") or {}
     text = (resources.get("requests") or {}).get(resource, (resources.get("limits") or {}).get(resource))
     if text is None:
@@ -133,7 +133,7 @@ def _request(container: JsonObject, resource: str) -> float:
 
 
 def checkpoint_name(autoscaler: str, container: str) -> str:
-    """`autoscaler` is its name alone."""
+    """Return a checkpoint's name. `autoscaler` is the VPA's name without its namespace."""
     return f"{autoscaler}-{container}"
 
 
@@ -150,7 +150,10 @@ def checkpoint_status(aggregate: Aggregate, now_s: float) -> JsonObject:
 
 
 def restore(aggregate: Aggregate, status: JsonObject) -> None:
-    """Raises ValueError, KeyError, TypeError or AttributeError for what is no checkpoint; give it a new aggregate."""
+    """Load a checkpoint's status into `aggregate`, which should be new because a failure leaves it partly filled.
+
+    Raises ValueError, KeyError, TypeError or AttributeError if the status is malformed.
+    """
     _load(aggregate.cpu, status["cpuHistogram"])
     _load(aggregate.memory, status["memoryHistogram"])
     aggregate.first_s = parse_rfc3339(status["firstSampleStart"])
@@ -170,7 +173,7 @@ def _load(histogram: DecayingHistogram, saved: JsonObject) -> None:
 
 
 def matching(pods: Iterable[JsonObject]) -> list[JsonObject]:
-    """Those that run or will."""
+    """Return the pods that are neither being deleted nor finished."""
     return [
         pod
         for pod in pods

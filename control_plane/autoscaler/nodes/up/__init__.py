@@ -1,1 +1,1 @@
-"""More nodes: how many each group would need, which group is taken, and asking for them."""
+"""Node scale-up: estimate how many nodes each group would need, choose a group, and request the nodes."""

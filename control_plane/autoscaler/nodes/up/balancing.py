@@ -1,6 +1,6 @@
-"""`--balance-similar-node-groups`: which groups are alike but for where they are, and how new nodes are shared out.
+"""Implement `--balance-similar-node-groups`: find groups that differ only in location, and spread nodes over them.
 
-Pure. Upstream: processors/nodegroupset.
+Upstream: processors/nodegroupset.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _IGNORED: Final = frozenset(
         *("beta.kubernetes.io/fluentd-ds-ready", "kops.k8s.io/instancegroup", "argosy.dev/node-group"),
     )
 )
-"""Labels that say where a node is, or of which group."""
+"""Labels that identify a node's location or group, and are therefore ignored in comparisons."""
 _IGNORED_BY_CLOUD: Final = {
     "aws": (
         *("alpha.eksctl.io/instance-id", "alpha.eksctl.io/nodegroup-name", "eks.amazonaws.com/nodegroup"),
@@ -41,7 +41,7 @@ _IGNORED_BY_CLOUD: Final = {
 
 @dataclass(frozen=True)
 class Shape:
-    """What of a new node is compared."""
+    """The properties of a new node that are compared between groups."""
 
     labels: Mapping[str, str]
     capacity: Mapping[str, int]
@@ -69,7 +69,7 @@ def are_similar(one: Shape, other: Shape, settings: Settings) -> bool:
     ignored = _IGNORED.union(_IGNORED_BY_CLOUD.get(cloud, ()), settings.balancing_ignore_label)
     return (
         all(map(share, {*one.labels, *other.labels} - ignored))
-        # Machines of one type differ a little in memory, and in nothing else.
+        # Machines of the same type may differ slightly in memory capacity, but in nothing else.
         and _are_close(one.capacity, other.capacity, 0.0, memory=settings.memory_difference_ratio)
         and _are_close(one.allocatable, other.allocatable, settings.max_allocatable_difference_ratio)
         and _are_close(one.free, other.free, settings.max_free_difference_ratio)
@@ -77,13 +77,13 @@ def are_similar(one: Shape, other: Shape, settings: Settings) -> bool:
 
 
 def _are_close(one: Mapping[str, int], other: Mapping[str, int], ratio: float, **ratios: float) -> bool:
-    """A resource that is left out is one of which there is none, as templates leave out `hugepages-2Mi: 0`."""
+    """Return whether all amounts are within the ratio. A missing one is 0, as templates omit `hugepages-2Mi: 0`."""
     pairs = ((name, one.get(name, 0), other.get(name, 0)) for name in {*one, *other})
     return all(abs(a - b) <= max(a, b, 0) * ratios.get(name, ratio) for name, a, b in pairs)
 
 
 def share_out(groups: Sequence[Group], count: int) -> dict[str, int]:
-    """New nodes by group: each goes to the smallest that has room, the earlier among equals."""
+    """Distribute `count` nodes, giving each to the smallest group with room. Ties go to the earlier group."""
     added: Counter[str] = Counter()
 
     def size(group: Group) -> int:

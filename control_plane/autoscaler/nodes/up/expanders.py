@@ -1,7 +1,7 @@
-"""`--expander`: which group grows when several could. Each expander keeps the options that it likes best, and hands
-them to the next; chance decides among those that remain. Upstream: expander/.
+"""Implement `--expander`, which chooses the group to scale up when several could be. Upstream: expander/.
 
-One that cannot judge keeps them all and says why in an event: pods are not to wait for it.
+Each expander keeps its best options and passes them to the next, and remaining ties are broken at random. An expander
+that cannot rank the options keeps them all and emits an event, so that pods do not wait on it.
 """
 
 from __future__ import annotations
@@ -14,11 +14,11 @@ from argosy.host import Rng
 from argosy.scheduling import resources
 
 Expander = Callable[[Sequence[Option]], Awaitable[Sequence[Option]]]
-"""Gives at least one of them."""
+"""Narrows down the options, always keeping at least one."""
 
 
 def waste(option: Option) -> float:
-    """The shares of its nodes' cpu and memory that the pods would leave unused, added up."""
+    """Return the sum of the fractions of CPU and memory that the pods would leave unused on the new nodes."""
     room, total = resources.allocatable(option.template), 0.0
     for name in (resources.CPU, resources.MEMORY):
         there = room.get(name, 0) * option.nodes
@@ -33,7 +33,7 @@ COSTS: Final[dict[str, Callable[[Option], float]]] = {
     "least-nodes": lambda option: option.nodes,
     "least-waste": waste,
 }
-"""Of those expanders that ask nobody."""
+"""The cost functions of the expanders that need no I/O."""
 
 
 def cheapest(costs: Sequence[tuple[Option, float]]) -> list[Option]:
@@ -42,7 +42,7 @@ def cheapest(costs: Sequence[tuple[Option, float]]) -> list[Option]:
 
 
 async def choose(options: Sequence[Option], names: Sequence[str], asking: Mapping[str, Expander], rng: Rng) -> Option:
-    """`asking`: the expanders that are not in `COSTS`."""
+    """Apply the named expanders in order and pick one option. `asking` has the expanders that are not in `COSTS`."""
     for name in names:
         if len(options) == 1:
             break

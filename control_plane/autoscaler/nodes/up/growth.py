@@ -1,4 +1,4 @@
-"""Asks the provider for nodes: for pods that fit nowhere, and for groups below their minimum. Tells the pods."""
+"""Carry out scale-up: request nodes for unschedulable pods and for groups below their minimum, and emit events."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from argosy.resource_names import CONFIG_MAPS, DAEMON_SETS
 
 class Growth:
     def __init__(self, owner: Controller[Config], provider: NodeProvider, registry: ClusterStateRegistry) -> None:
-        """It reads, writes and tells as `owner`."""
+        """Use the informers, writers and event recorder of the `owner` controller."""
         self._owner = owner
         self._settings = owner.config
         self._events = owner.events
@@ -33,11 +33,13 @@ class Growth:
         self._provider = provider
         self._registry = registry
         self._templates: dict[str, JsonObject] = {}
-        """By group, what a new node will be like. One that it really had says more than the provider."""
+        """The template for each group's new nodes. A real node of the group takes precedence over the provider's
+        template.
+        """
         self._seen: dict[str, JsonObject] = {}
 
     async def grow(self, look: Look) -> list[str]:
-        """The groups that were asked for nodes."""
+        """Scale up where needed, and return the names of the groups that were scaled up."""
         self._find_templates(look.states)
         if look.pods:
             daemon_sets = list(self._owner.informer(DAEMON_SETS).list())
@@ -57,10 +59,10 @@ class Growth:
         }
 
     def _left_over(self, look: Look, daemon_sets: Sequence[JsonObject], simulation: Simulation) -> list[PodInfo]:
-        """Pods that nodes on their way will not take either."""
+        """Return the pods that fit on neither the existing nodes nor the upcoming ones."""
         pods = []
         for info in look.pods:
-            # Those that wait for others to be evicted have their place.
+            # A pod that is waiting for preemption already has a nominated node.
             nominated = str(meta.status(info.pod).get("nominatedNodeName") or "")
             if nominated in simulation:
                 simulation.put(info, nominated)
@@ -87,7 +89,7 @@ class Growth:
         grown: dict[str, str] = {}
         added: list[JsonObject] = []
         for name, share in balancing.share_out([option.group, *option.similar], option.nodes).items():
-            # Groups that are similar by a label alone may have larger nodes than the one that was counted with.
+            # Recheck the limits: groups that are similar only by label may have larger nodes than the estimate used.
             candidate = self._candidates(look, added)[0].get(name) if added else candidates[name]
             if candidate is None:
                 continue
@@ -108,7 +110,10 @@ class Growth:
         return await expanders.choose(options, self._settings.expander, asking, self._owner.host.rng)
 
     def _candidates(self, look: Look, added: Sequence[JsonObject]) -> tuple[dict[str, Candidate], list[str]]:
-        """Groups that may grow, and why each of the others may not. `added`: nodes asked for since the look."""
+        """Return the groups that can be scaled up, and a reason for each that cannot.
+
+        `added` holds the nodes already requested in this scan.
+        """
         coming = {name: max(0, state.upcoming - len(state.starting)) for name, state in look.states.items()}
         there = [*look.nodes, *look.going, *added]
         node_room = (self._settings.max_nodes_total or MAX_SIZE) - len(there) - sum(coming.values())

@@ -1,5 +1,8 @@
-"""The expander `price`: what the new nodes cost against what their pods would on machines that fit them exactly,
-made worse for nodes whose size does not suit the cluster's. Source: upstream's proposals/pricing.md."""
+"""The `price` expander, which prefers the most cost-effective node group. Upstream: proposals/pricing.md.
+
+It compares the price of the new nodes with that of machines that would fit the pods exactly, and penalizes nodes
+whose size does not suit the size of the cluster.
+"""
 
 from __future__ import annotations
 
@@ -21,15 +24,15 @@ SMALL_POD: Final[JsonObject] = {
     "metadata": {"name": "stabilize", "namespace": "default"},
     "spec": {"containers": [{"resources": {"requests": {"cpu": "500m", "memory": "500Mi"}}}]},
 }
-"""Its price is added to both sides, so that pods that ask for next to nothing do not decide."""
+"""Its price is added to both sides of the ratio, so that pods with tiny requests do not skew the result."""
 DOUBLING_ABOVE: Final = (2, 6, 20, 60, 200)
-"""Numbers of nodes. One core suits the smallest clusters, and twice as many those above each of these."""
+"""Cluster sizes, in nodes, above which the preferred node size doubles. It starts at one core."""
 GPU_UNFITNESS: Final = 1000.0
-"""GPUs are for pods that no other node takes."""
+"""The penalty that reserves GPU nodes for pods that fit nowhere else."""
 
 
 def unfitness(option: Option, cluster_nodes: int) -> float:
-    """1 for nodes of the size that suits; it matters the less, the more nodes come at once."""
+    """Return the node size penalty: 1 for the preferred size, and closer to 1 the more nodes are added at once."""
     if gpus.resource(option.template) or option.group.gpu_label in meta.labels(option.template):
         return GPU_UNFITNESS
     suiting = 1000 << bisect.bisect_left(DOUBLING_ABOVE, cluster_nodes)
@@ -38,7 +41,7 @@ def unfitness(option: Option, cluster_nodes: int) -> float:
 
 
 class Price:
-    """An `Expander`, for one choice."""
+    """The price `Expander`. Each instance is used for a single decision."""
 
     def __init__(self, prices: Prices, cluster_nodes: int, events: EventRecorder, log_object: JsonObject) -> None:
         self._prices = prices

@@ -1,4 +1,4 @@
-"""The expander `priority`: a ConfigMap ranks groups by regular expressions for their names, and the highest wins."""
+"""The `priority` expander. A ConfigMap assigns priorities to groups by name pattern, and the highest wins."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ KEY: Final = "priorities"
 
 
 def parse(text: str) -> list[tuple[int, Pattern]]:
-    """Each expression, as Go reads it, with its priority. Raises ValueError."""
+    """Parse the ConfigMap's YAML into (priority, Go regexp) pairs. Raises ValueError if it is invalid."""
     try:
-        # All as text: a group may be called `on` or `007`.
+        # Load all values as strings, because a group may be named `on` or `007`.
         loaded = yaml_io.load(text, as_written=True)
     except yaml_io.YamlError as error:
         raise ValueError(f"`{KEY}` is not valid YAML: {error}") from None
@@ -43,7 +43,7 @@ def parse(text: str) -> list[tuple[int, Pattern]]:
 
 
 class Priority:
-    """An `Expander`. The ConfigMap is read when there is a choice to make, so a change holds at once."""
+    """The priority `Expander`. It reads the ConfigMap for each decision, so changes apply immediately."""
 
     def __init__(self, config_maps: Resource, events: EventRecorder, log_object: JsonObject) -> None:
         self._config_maps = config_maps

@@ -1,7 +1,7 @@
-"""How many nodes each group would need for the pods that fit nowhere. Pure.
+"""Estimate how many nodes each group would need for the unschedulable pods.
 
-Each group is tried by binpacking: pods, large ones first, are put on new nodes like the group's template until it is
-full (upstream: core/scaleup/orchestrator, estimator). Which of them is taken is the matter of `expanders`.
+The estimate uses bin packing: pods are placed, largest first, on new nodes built from the group's template until the
+group is full. `expanders` then chooses among the groups. Upstream: core/scaleup/orchestrator, estimator.
 """
 
 from __future__ import annotations
@@ -23,7 +23,8 @@ from argosy.scheduling import resources
 
 DELAY: Final = "cluster-autoscaler.kubernetes.io/pod-scale-up-delay"
 MAX_PODS: Final = 1000
-"""Pods looked at in one go, so that it takes no longer than a lease lasts; the others' turn is the next."""
+"""The most pods considered in one scan, so that it does not outlast the leader lease. The rest wait for a later scan.
+"""
 MAX_REACHED: Final = "max node group size reached"
 BACKOFF: Final = "in backoff after failed scale-up"
 NOT_READY: Final = "not ready for scale-up"
@@ -33,12 +34,12 @@ TOTAL_REACHED: Final = "max total nodes in cluster reached"
 
 @dataclass(frozen=True)
 class Candidate:
-    """A group that may grow."""
+    """A node group that can be scaled up."""
 
     group: Group
     template: JsonObject
     cluster_room: int
-    """How many such nodes the cluster may get now."""
+    """How many more nodes of this type the cluster-wide limits allow."""
 
     @property
     def room(self) -> int:
@@ -47,23 +48,23 @@ class Candidate:
 
 @dataclass(frozen=True)
 class Option:
-    """What a group could do."""
+    """A possible scale-up: the number of nodes to add to a group, and the pods that they would run."""
 
     group: Group
     template: JsonObject
     nodes: int
     pods: tuple[PodInfo, ...]
     similar: tuple[Group, ...] = ()
-    """Those that the nodes are shared with."""
+    """The similar groups across which the new nodes are balanced."""
 
 
 @dataclass
 class ScaleUpPlan:
     options: list[Option] = field(default_factory=list)
     reasons: dict[str, Counter[str]] = field(default_factory=dict)
-    """By the uid of pods that no group helps: reasons, each with the number of groups."""
+    """For each pod that no group helps, by UID: the reasons, each with the number of groups that it applies to."""
     helped: dict[str, None] = field(default_factory=dict)
-    """Pods, by uid, that some group would help."""
+    """The UIDs of the pods that at least one group would help."""
 
     def refusal(self, uid: str) -> str:
         counts = self.reasons.get(uid, Counter())
@@ -71,7 +72,7 @@ class ScaleUpPlan:
 
 
 def is_unschedulable(pod: JsonObject) -> bool:
-    """The scheduler has looked and found no node."""
+    """Return whether the scheduler has tried the pod and marked it Unschedulable."""
     if meta.spec(pod).get("nodeName") or meta.is_deleting(pod):
         return False
     for condition in meta.status(pod).get("conditions") or ():
@@ -83,14 +84,14 @@ def is_unschedulable(pod: JsonObject) -> bool:
 def wanting(
     pods: Iterable[JsonObject], now_s: float, created_s: Mapping[str, float], settings: Settings
 ) -> list[PodInfo]:
-    """Pods that may bring a node, in a steady order. `created_s`: when, by uid."""
+    """Return the pods that may trigger a scale-up, in a stable order. `created_s` has creation times by UID."""
     schedulers = settings.allowed_scheduler_names
     found = [
         PodInfo.of(pod)
         for pod in pods
         if is_unschedulable(pod)
         and int(meta.spec(pod).get("priority") or 0) >= settings.expendable_pods_priority_cutoff
-        # A daemon set's pod is for a node that there is: no other helps it.
+        # A DaemonSet pod is tied to an existing node, so a new node cannot help it.
         and not is_daemon(pod)
         and (not schedulers or (meta.spec(pod).get("schedulerName") or "default-scheduler") in schedulers)
         and now_s - created_s.get(meta.uid(pod), now_s) >= max(settings.new_pod_scale_up_delay, delay_s(pod) or 0.0)
@@ -99,7 +100,7 @@ def wanting(
 
 
 def delay_s(pod: JsonObject) -> float | None:
-    """How old it must be to bring a node, by its annotation; None for what is no duration."""
+    """Return the pod's scale-up delay annotation in seconds: 0 if unset, and None if it is not a duration."""
     try:
         return durations.parse_go(meta.annotations(pod).get(DELAY, "0"))
     except ValueError:
@@ -107,7 +108,7 @@ def delay_s(pod: JsonObject) -> float | None:
 
 
 def left_over(pods: Sequence[PodInfo], simulation: Simulation) -> list[PodInfo]:
-    """Pods without a place on the nodes of the simulation; the others take theirs."""
+    """Place the pods in the simulation, and return those that do not fit."""
     homeless: dict[object, None] = {}
     found = []
     for info in pods:
@@ -126,7 +127,10 @@ def plan(
     simulation: Simulation,
     settings: Settings,
 ) -> ScaleUpPlan:
-    """`refusals`: why each of the other groups may not grow. The simulation is as before when it is done."""
+    """Estimate a scale-up option for each candidate, leaving the simulation unchanged.
+
+    `refusals` has a reason for each group that is not a candidate.
+    """
     result = ScaleUpPlan(reasons={info.uid: Counter(refusals) for info in pods})
     alike_groups = _similar(pods, candidates, daemon_sets, simulation, settings)
     for candidate in candidates:
@@ -150,7 +154,7 @@ def _similar(
     simulation: Simulation,
     settings: Settings,
 ) -> dict[str, list[Candidate]]:
-    """By group, the others whose nodes are like its own and would take every pod that those take."""
+    """Return, for each group, the other groups with similar nodes that fit every pod that its own nodes fit."""
     if not settings.balance_similar_node_groups:
         return {}
     kinds = list({alike(info): info for info in pods}.values())
@@ -183,7 +187,7 @@ def estimate(
     most: int,
     result: ScaleUpPlan,
 ) -> Option | None:
-    """How many nodes like `template` the pods need, `most` at most; None when none of them fits one."""
+    """Estimate how many nodes like `template` the pods need, up to `most`. Return None if no pod fits one."""
     node = fresh_node(template, _name(group, 0))
     room = resources.allocatable(node)
     names: dict[str, None] = {}
@@ -207,7 +211,7 @@ def estimate(
             result.helped[info.uid] = None
             continue
         if len(names) >= most:
-            # Full, not unfit: its turn comes when these nodes are there.
+            # The limit is reached, but the pod may well fit. It is reconsidered once these nodes exist.
             result.helped[info.uid] = None
             continue
         name = add()
@@ -238,7 +242,7 @@ def _name(group: Group, number: int) -> str:
 
 
 def alike(info: PodInfo) -> object:
-    """Pods of one controller with one specification are one question."""
+    """Return a key shared by pods with the same controller and spec, which need to be simulated only once."""
     owner = meta.controller_of(info.pod)
     if owner is None:
         return info.uid
