@@ -48,7 +48,7 @@ SWEEP_S = 0.25
 TIMER_S = 0.001
 """How much too early a timer may fire."""
 LEADERLESS_BEATS = 20
-"""Streams that require a leader end after this many heartbeats without one. An election takes half as long."""
+"""Streams that require a leader end after this many heartbeats without one. An election takes about half."""
 
 
 class Member:

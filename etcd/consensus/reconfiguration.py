@@ -172,7 +172,7 @@ class Reconfiguration:
         elif change.kind == ADD:
             if not change.is_learner and not (len(started) == len(voters) == 1):
                 _require(len(started), len(voters) + 1)
-            # The new one is not there yet: a majority of the larger group must be without it.
+            # The new member is not running yet, so the healthy voters alone must be a majority of the new size.
             if len(voters) > 1 and self._healthy() < (len(voters) + 1) // 2 + 1:
                 raise errors.unhealthy()
         elif change.kind == REMOVE and not table.get(change.id).is_learner:

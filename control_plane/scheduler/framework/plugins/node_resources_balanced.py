@@ -33,7 +33,7 @@ class NodeResourcesBalancedAllocation:
 
 
 def _balance(snapshot: Snapshot, rows: Rows, resources: Sequence[str], more: Mapping[str, int]) -> Ints:
-    """Return 100 minus the standard deviation of the used percentages of each node's resources, plus `more`."""
+    """Return 100 minus the standard deviation of each node's usage percentages, with `more` added to usage."""
     shares, there = [], []
     for resource in resources:
         allocatable = snapshot.allocatable(resource)[rows]
