@@ -1,4 +1,4 @@
-"""`python -m argosy.control_plane.dns`: the cluster's DNS server."""
+"""The entry point of the cluster DNS server: `python -m argosy.control_plane.dns`."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
-"""What the DNS server counts and times, by CoreDNS' names, so that its dashboards and alerts work here.
+"""The DNS server's Prometheus metrics, named as in CoreDNS so that its dashboards and alerts work.
 
-Names, labels and buckets are those of CoreDNS 1.14: plugin/metrics, plugin/forward, plugin/cache, plugin/pkg/proxy
-and plugin/kubernetes/object. A question adds to a few numbers; text is made when somebody asks. The values of all
-labels come from closed sets or the Corefile, so that no client can fill the memory.
+Names, labels and buckets follow CoreDNS 1.14: plugin/metrics, plugin/forward, plugin/cache, plugin/pkg/proxy and
+plugin/kubernetes/object. A query only increments a few counters, and the text is rendered on each scrape. All label
+values come from fixed sets or the Corefile, so clients cannot exhaust memory with new series.
 """
 
 from __future__ import annotations
@@ -31,9 +31,9 @@ TYPES: Final = frozenset(
         *("PTR", "RRSIG", "SOA", "SRV", "SVCB", "TXT"),
     )
 )
-"""With a figure of their own; all others are `other`."""
+"""The query types that get their own label value. All others are counted as `other`."""
 DROPPED: Final = "dropped"
-"""In place of a zone, for what is no question, or for no server block."""
+"""The zone label for malformed queries and for those that match no server block."""
 
 
 class DnsMetrics:
@@ -49,14 +49,14 @@ class DnsMetrics:
         self._upstream = Histogram(TIME_BOUNDS, ("to", "rcode"))
         self._programming = Histogram(PROGRAMMING_BOUNDS, ("service_kind",))
         self.panics = 0
-        """Questions that met a fault of the server's own."""
+        """The number of queries that hit an internal error."""
         self.rejected = 0
-        """Questions that too many others kept from other resolvers."""
+        """The number of queries that were not forwarded because too many were in flight."""
         self.failed_reloads = 0
         self.cache_requests = 0
         self.cache_hits = {"success": 0, "denial": 0}
         self.caches: list[Callable[[], dict[str, int]]] = []
-        """Each tells how many successes and denials it has."""
+        """One callback per cache, which returns its numbers of success and denial entries."""
 
     def answered(self, exchange: Exchange, reply: bytes) -> None:
         question = exchange.question
@@ -74,12 +74,14 @@ class DnsMetrics:
         self._seconds.observe(self._clock.monotonic() - exchange.begun_s, zone)
 
     def resolved(self, server: str, answer: bytes, begun_s: float) -> None:
-        """Another resolver answered."""
+        """Record the latency of a response from an upstream resolver."""
         self._upstream.observe(self._clock.monotonic() - begun_s, server, rcode(answer))
 
     def programmed(self, changed: JsonObject) -> None:
-        """An endpoint slice's change is in the answers. What changed before the start waited for the server, not for
-        its records."""
+        """Record the DNS programming latency of an EndpointSlice change that has just taken effect.
+
+        Changes from before the server started are skipped, because their delay is downtime and not programming time.
+        """
         text = meta.annotations(changed).get(TRIGGER_ANNOTATION)
         with contextlib.suppress(ValueError):
             at = parse_rfc3339(text) if text else 0.0
@@ -87,7 +89,7 @@ class DnsMetrics:
                 self._programming.observe(max(0.0, self._clock.now() - at), "headless_with_selector")
 
     def families(self, server: str) -> list[Lines]:
-        """`server` is what it listens on, as `dns://IP:PORT`."""
+        """Return all metric families. `server` is the listen address, as `dns://IP:PORT`."""
         same = {"server": server, "view": ""}
         requests = {(*same.values(), *labels): count for labels, count in self._requests.items()}
         secured = {(*same.values(), zone): count for zone, count in self._secured.items()}
@@ -126,7 +128,7 @@ class DnsMetrics:
         ]
 
     def _cache_families(self, server: str) -> list[Lines]:
-        """Of all server blocks together."""
+        """Return the cache metrics, summed over all server blocks."""
         same, labels = (server, ".", ""), ("server", "zones", "view")
         hits = {(*same, kind): count for kind, count in self.cache_hits.items()}
         entries = {(*same, kind): sum(sizes()[kind] for sizes in self.caches) for kind in self.cache_hits}

@@ -1,4 +1,4 @@
-"""One question on its way to its answer: what the server and its metrics know of it."""
+"""The per-query context that the server, the plugins and the metrics share."""
 
 from __future__ import annotations
 
@@ -10,20 +10,20 @@ from argosy.control_plane.dns.wire import Question
 @dataclass(slots=True)
 class Exchange:
     data: bytes
-    """As it came."""
+    """The query as received, in wire format."""
     udp: bool
     peer: str
-    """The client's address."""
+    """The client's IP address."""
     port: int
     begun_s: float
-    """On the monotonic clock."""
+    """The time when the query arrived, on the monotonic clock."""
     question: Question | None = None
-    """None for what is none."""
+    """The parsed query, or None if the message is not a valid query."""
     zone: str = ""
-    """Of the server block that took it."""
+    """The zone of the server block that handles the query."""
     recursion: bool = False
-    """The server asks others, and says so in its answers."""
+    """True if the server forwards queries, in which case its responses set the RA flag."""
     plugin: str = ""
-    """The one that answered; empty when it is no more than a refusal."""
+    """The plugin that produced the response, or empty for a bare error response."""
     depth: int = 0
-    """How many look-ups of the server's own led to it."""
+    """The number of nested internal lookups that led to this query."""

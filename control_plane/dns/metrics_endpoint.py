@@ -1,7 +1,7 @@
-"""Where the DNS server tells Prometheus what it counted: like CoreDNS in plain HTTP, to whoever may ask for names.
+"""Serve the DNS server's `/metrics` as CoreDNS does: over plain HTTP, to any client that can send it queries.
 
-There are no `/health` on 8080 and `/ready` on 8181: they are for the probes of CoreDNS' pods, and this is no pod. In
-a machine's own network those ports are often somebody else's.
+CoreDNS's `/health` (port 8080) and `/ready` (8181) are not served. They exist for pod probes, this server is not a
+pod, and on a host network those ports are often taken.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from argosy.daemon.status_server import NOT_FOUND, StatusRequest, StatusResponse
 
 
 def status_servers(address: str, dns: Dns, calls: ApiCalls) -> list[StatusServer]:
-    """None for an empty address."""
+    """Return the metrics server in a list, which is empty if `address` is."""
 
     async def answer(request: StatusRequest) -> StatusResponse:
         if request.path != "/metrics":

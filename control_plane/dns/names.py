@@ -1,4 +1,4 @@
-"""Names as the index has them: lower case, without the last dot. Pure."""
+"""Helpers for DNS names in the form that the zone index uses: lowercase, without the trailing dot."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ def normal(name: str) -> str:
 
 
 def checked(name: str) -> str:
-    """`normal` of what somebody wrote, with other scripts as they travel (IDNA). Raises ValueError."""
+    """Normalize and IDNA-encode a user-written name. Raises ValueError if it is invalid or too long."""
     found = normal(name).encode("idna").decode("ascii")
     if len(found) > 253:
         raise ValueError("a name has at most 253 characters")
@@ -19,7 +19,7 @@ def checked(name: str) -> str:
 
 
 def closest(name: str, zones: Collection[str]) -> str | None:
-    """The longest of the zones that has the name; the root is empty."""
+    """Return the longest zone that contains the name, or None. The root zone is the empty string."""
     while name not in zones:
         if not name:
             return None
@@ -32,20 +32,20 @@ def within(name: str, zones: Collection[str]) -> bool:
 
 
 def reverse(ip: str) -> str:
-    """The PTR name of an address: `10.0.96.10.in-addr.arpa`. Raises ValueError."""
+    """Return an IP's PTR name, such as `10.0.96.10.in-addr.arpa`. Raises ValueError if the IP is invalid."""
     return ipaddress.ip_address(ip).reverse_pointer
 
 
 def address_label(ip: str) -> str:
-    """An address as a label: `10-244-1-7`; IPv6 with dashes for colons, and a 0 where it would end in one."""
+    """Convert an IP to a DNS label such as `10-244-1-7`. An IPv6 label that would end in a dash gets a 0."""
     label = ip.replace(".", "-").replace(":", "-")
     return f"{label}0" if label.endswith("-") else label
 
 
 def label_address(label: str) -> str:
-    """The address that a pod's label means; empty for none."""
+    """Return the IP that a pod's DNS label encodes, or "" if it encodes none."""
     if "%" in label:
-        return ""  # it would pass for an address with a zone
+        return ""  # It would parse as an IPv6 address with a zone ID.
     for candidate in (label.replace("-", "."), label.replace("-", ":")):
         try:
             return str(ipaddress.ip_address(candidate))

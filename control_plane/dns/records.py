@@ -1,9 +1,11 @@
-"""What the cluster's DNS says: pure, from services and endpoint slices to records.
+"""Derive the cluster's DNS records from Services and EndpointSlices.
 
-Follows the Kubernetes DNS specification 1.1 (github.com/kubernetes/dns, docs/specification.md) as CoreDNS serves it:
-`SERVICE.NAMESPACE.svc.DOMAIN` is the cluster IP, or each endpoint of a headless service; endpoints have names of
-their own; named ports have SRV records; addresses have PTR records; `1-2-3-4.NAMESPACE.pod.DOMAIN` is that address.
-The index in `zone.py` keeps these by name and answers from it.
+This follows the Kubernetes DNS specification 1.1 (github.com/kubernetes/dns, docs/specification.md) as CoreDNS
+implements it. `SERVICE.NAMESPACE.svc.DOMAIN` resolves to the cluster IP, or to each endpoint of a headless Service.
+Such endpoints also have their own names, named ports have SRV records, and addresses have PTR records.
+
+`zone.py` indexes these records by name and answers queries. It also resolves `1-2-3-4.NAMESPACE.pod.DOMAIN` to that
+address.
 """
 
 from __future__ import annotations
@@ -22,7 +24,7 @@ Type = Literal["A", "AAAA", "CNAME", "SRV", "PTR"]
 
 @dataclass(frozen=True)
 class Record:
-    """`value` is an address, a name, or for SRV the target's name with `port`."""
+    """One DNS record. `value` is an IP address or a target name, and `port` is used only for SRV."""
 
     name: str
     type: Type
@@ -44,9 +46,9 @@ def headless(service: JsonObject) -> bool:
 
 
 def service_records(service: JsonObject, slices: Iterable[JsonObject], domain: str) -> tuple[Record, ...]:
-    """Everything that one service puts into DNS, each record once, in a stable order.
+    """Return all of a Service's DNS records, without duplicates and in a stable order.
 
-    `slices` are its EndpointSlices; only headless services need them.
+    `slices` are its EndpointSlices, which only headless Services need.
     """
     spec = service.get("spec") or {}
     base = service_domain(service, domain)
@@ -86,7 +88,7 @@ def _headless(service: JsonObject, slices: Iterable[JsonObject], base: str) -> I
 
 
 def _endpoint(ip: str, endpoint: JsonObject, ports: Sequence[JsonObject], base: str) -> Iterator[Record]:
-    """An endpoint's own name is its hostname where the pod asked for one, else made of its address."""
+    """Yield an endpoint's records. Its name is the pod's hostname if one is set, or else derived from its IP."""
     hostname = str(endpoint.get("hostname") or "")
     name = f"{names.normal(hostname) if hostname else names.address_label(ip)}.{base}"
     yield address_record(base, ip)
@@ -100,7 +102,7 @@ def _endpoint(ip: str, endpoint: JsonObject, ports: Sequence[JsonObject], base: 
 
 
 def _srv(port: JsonObject, base: str, target: str) -> Iterator[Record]:
-    """A service's name has all of its ports, with and without names, as CoreDNS lists them."""
+    """Yield a port's SRV records. As in CoreDNS, the Service's own name lists all ports, named or not."""
     yield Record(base, "SRV", target, port["port"])
     if port.get("name"):
         protocol = str(port.get("protocol") or "TCP").lower()

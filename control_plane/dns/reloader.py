@@ -1,4 +1,4 @@
-"""Follows the ConfigMaps `coredns` and `coredns-custom`: a change holds at once, a faulty one not at all."""
+"""Watch the `coredns` and `coredns-custom` ConfigMaps, applying valid changes at once and rejecting invalid ones."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class Reloader:
         self._files: dict[str, str] | None = None
         self._changed = asyncio.Event()
         self.loaded = asyncio.Event()
-        """What the ConfigMaps had at the start was looked at."""
+        """Set once the initial configuration has been processed."""
         self.chains = Chains(config_maps.cluster_only(around.zone.domain), around)
 
     async def run(self) -> None:
@@ -57,9 +57,13 @@ class Reloader:
                 await self._changed.wait()
 
     async def _begin_if_refused(self) -> None:
-        """During an upgrade the API server may still be one that has no role for these ConfigMaps, nor a Corefile."""
+        """Start with the default Corefile if reading the ConfigMap is forbidden.
+
+        During an upgrade, the API server may still be a version that has neither a Role for these ConfigMaps nor a
+        Corefile.
+        """
         await self._informers[config_maps.NAME].wait_forbidden()
-        # One that has just started may only not have made the role yet.
+        # An API server that has just started may simply not have created the Role yet.
         await asyncio.sleep(PATIENCE_S)
         log.warning("the Corefile may not be read; the default holds until it may")
         self._load()

@@ -1,8 +1,9 @@
-"""The cluster's DNS server: UDP and TCP on one port, answers from the index, follows the API by informers.
+"""The cluster DNS server. It serves UDP and TCP on one port from an index that informers keep up to date.
 
     await Dns(Config(listen="10.77.2.1:53", ...), host, client).run()
 
-Nodes reach it as the Service kube-dns (10.96.0.10). What is done with a question the Corefile says (`reloader.py`).
+Nodes reach it through the kube-dns Service (10.96.0.10). The Corefile determines how each query is handled
+(`reloader.py`).
 """
 
 from __future__ import annotations
@@ -38,14 +39,14 @@ Refresh = Callable[[str, "JsonObject | None"], None]
 
 
 class Dns:
-    """`run` serves until cancelled. Raises OSError when the address cannot be bound."""
+    """The DNS server. `run` serves until cancelled, and raises OSError if the address cannot be bound."""
 
     def __init__(self, config: Config, host: Host, client: Client) -> None:
         self._config = config
         self._host = host
         self.listening = asyncio.Event()
         self.address: tuple[str, int] = ("", 0)
-        """As bound, once `listening` is set."""
+        """The bound address, which is valid once `listening` is set."""
         self.metrics = DnsMetrics(host.clock)
         slim = meta.without_managed_fields
         self._services = Informer(client.services, host, transform=slim)
@@ -55,7 +56,7 @@ class Dns:
         self.zone = Zone(config.cluster_domain, lambda name: self._namespaces.get(name) is not None)
         self._tcp_connections = 0
         self._tasks: set[asyncio.Task[None]] = set()
-        """Only those last that wait for another resolver, and `Upstream` bounds them."""
+        """The queries in progress. Only forwarded ones take long, and `Upstream` limits their number."""
         upstream = Upstream(host, self.metrics.resolved, self._behind)
         resolvers = [parse_server(text) for text in config.upstream]
         around = Surroundings(host, self.zone, self.metrics, upstream, resolvers, self._look_up, self._spawn)
@@ -63,7 +64,7 @@ class Dns:
 
     @property
     def name(self) -> str:
-        """As CoreDNS names a server that is bound to one address."""
+        """The server's name for metrics, in the form CoreDNS uses for a server bound to one address."""
         host, port = self.address
         return f"dns://[{host}]:{port}" if ":" in host else f"dns://{host}:{port}"
 
@@ -80,8 +81,10 @@ class Dns:
             await self._serve()
 
     def _refresh(self, key: str, changed: JsonObject | None) -> None:
-        """Bring one service's records up to date; what it says wrongly does not stop the others. `changed` is why;
-        None: something is gone."""
+        """Update one Service's records. A malformed Service is logged and left out, without affecting others.
+
+        `changed` is the object that caused the update, or None if one was removed.
+        """
         service = self._services.get(key) if key else None
         found: tuple[records.Record, ...] = ()
         if service is not None:
@@ -118,7 +121,7 @@ class Dns:
         task.add_done_callback(self._tasks.discard)
 
     def _behind(self, server: Server, protocol: str) -> list[Server]:
-        """Never this server itself: the question would go round in circles."""
+        """Return the addresses to dial for a resolver, excluding this server so that queries cannot loop."""
         return [target for target in self._addresses.behind(server, protocol) if target[:2] != self.address]
 
     def datagram(self, data: bytes, address: tuple[str, int], transport: asyncio.DatagramTransport) -> None:
@@ -130,7 +133,7 @@ class Dns:
         self._spawn(answer())
 
     async def _answer(self, data: bytes, peer: tuple[str, int], *, udp: bool) -> bytes:
-        """Empty: say nothing."""
+        """Return the response to a query, or empty bytes if none should be sent."""
         exchange = Exchange(data, udp, peer[0], peer[1], self._host.clock.monotonic())
         try:
             question = wire.parse(data)
@@ -153,7 +156,7 @@ class Dns:
         return await self._reloader.chains(own, question.about(name, question.type))
 
     def _failed(self, exchange: Exchange) -> bytes:
-        """A fault of ours. The client is told, so that it need not wait."""
+        """Log an internal error and return SERVFAIL, so that the client does not wait for a timeout."""
         log.exception("question could not be answered", peer=exchange.peer)
         self.metrics.panics += 1
         exchange.plugin = ""

@@ -1,5 +1,7 @@
-"""From a Service's address to its endpoints: resolvers in the cluster are named by the former, but no proxy leads
-this process there."""
+"""Map a Service's cluster IP to its endpoints, for forwarding to resolvers that run in the cluster.
+
+Corefiles name such resolvers by cluster IP, but this process has no kube-proxy to route those addresses.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +25,7 @@ class ServiceAddresses:
         slices.add_index(BY_SERVICE, by_service)
 
     def behind(self, server: Server, protocol: str) -> list[Server]:
-        """Itself, if it is no Service."""
+        """Return the ready endpoints behind a resolver's address, or the resolver itself if it is not a Service."""
         services = self._services.by_index(BY_ADDRESS, server.host)
         if not services:
             return [server]

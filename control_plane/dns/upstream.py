@@ -1,7 +1,7 @@
-"""Asking other resolvers, within bounds.
+"""Send queries to upstream resolvers, with limits on time and concurrency.
 
-A question goes to one after the other until one answers. One that did not is asked last for a while, so that a dead
-one costs its time only once.
+Resolvers are tried in turn until one responds. One that failed is tried last for a while, so that a dead resolver
+does not delay every query.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ log = logs.get("dns.upstream")
 PORT: Final = 53
 TIMEOUT_S: Final = 2.0
 TOTAL_S: Final = 4.5
-"""For all of them: clients ask again after 5 s."""
+"""The time limit for trying all resolvers. Clients retry after 5 s."""
 SHUNNED_S: Final = 30.0
 MAX_PENDING: Final = 512
 MAX_ANSWER_BYTES: Final = 65_535
@@ -33,20 +33,20 @@ class Server(NamedTuple):
     host: str
     port: int
     tls_name: str = ""
-    """What its certificate has to say; empty: plain DNS."""
+    """The name to verify in the server's certificate, or empty for plain DNS."""
 
     def __str__(self) -> str:
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 
 
 Told = Callable[[str, bytes, float], None]
-"""The server's address, its answer, and when it was asked, on the monotonic clock."""
+"""A callback that receives the server's address, its response, and the monotonic time when the query was sent."""
 Behind = Callable[[Server, str], list[Server]]
-"""Whom to dial for a server, by `UDP` or `TCP`."""
+"""Returns the addresses to dial for a server and a protocol (`UDP` or `TCP`)."""
 
 
 class Busy(Exception):
-    """Too many questions are under way."""
+    """Too many upstream queries are in flight."""
 
 
 class _Exchange(asyncio.DatagramProtocol):
@@ -68,7 +68,7 @@ class _Exchange(asyncio.DatagramProtocol):
 
 class Upstream:
     def __init__(self, host: Host, told: Told, behind: Behind) -> None:
-        """`told` is called with every answer."""
+        """Create the client. `told` is called with every response."""
         self._clock, self._rng = host.clock, host.rng
         self._told, self._behind = told, behind
         self._pending = 0
@@ -77,7 +77,10 @@ class Upstream:
     async def ask(
         self, query: bytes, servers: Sequence[Server], *, udp: bool, failover: Collection[str] = ()
     ) -> bytes | None:
-        """The first answer whose code is not in `failover`, else the last; None when there is none. Raises Busy."""
+        """Return the first response whose code is not in `failover`, or else the last one, or None if none came.
+
+        Raises Busy if too many queries are in flight.
+        """
         if self._pending >= MAX_PENDING:
             raise Busy
         self._pending += 1
@@ -102,7 +105,7 @@ class Upstream:
         return answer
 
     async def _ask(self, query: bytes, server: Server, target: Server, *, udp: bool) -> bytes | None:
-        # Not by the client's id: who knows it could forge an answer that the cache gives to everybody.
+        # Use a random query ID. A client that knew the ID could forge a response and poison the shared cache.
         own = self._rng.token(2) + query[2:]
         begun_s = self._clock.monotonic()
         try:
@@ -147,7 +150,7 @@ def _tls() -> ssl.SSLContext:
 
 
 def parse_server(text: str, port: int = PORT) -> Server:
-    """`IP`, `IP:PORT` or `[IP]:PORT`. Raises ValueError."""
+    """Parse `IP`, `IP:PORT` or `[IP]:PORT`. Raises ValueError if it is invalid."""
     host, colon, digits = text.rpartition(":")
     if colon and (":" not in host or host.endswith("]")):
         text, port = host, int(digits)

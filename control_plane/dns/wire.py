@@ -1,7 +1,7 @@
-"""A question's bytes to an answer's bytes, by dnspython. No I/O.
+"""Parse DNS queries and build responses in wire format, using dnspython.
 
-What is malformed gets FORMERR where its id can be read and nothing otherwise. Answers pass the plug-ins as bytes, so
-that another resolver's stays as it is unless somebody has to change it.
+A malformed query gets FORMERR if its header can be read, and no response otherwise. Responses pass through the
+plugins as bytes, so an upstream response stays untouched unless a plugin needs to change it.
 """
 
 from __future__ import annotations
@@ -33,14 +33,16 @@ from argosy.host import Rng
 TTL_S: Final = 5
 PLAIN_UDP_BYTES: Final = 512
 MAX_UDP_BYTES: Final = 1232
-"""Answers larger than a client says it takes (EDNS, RFC 6891) are cut and asked again over TCP."""
+"""The largest UDP response. One larger than this, or than the client's EDNS size (RFC 6891), is truncated so that the
+client retries over TCP.
+"""
 DO_BIT: Final = 0x8000
-"""Of what is the TTL in other records."""
+"""The DNSSEC OK bit, within the TTL field of an OPT record."""
 RCODES: Final = (
     *("NOERROR", "FORMERR", "SERVFAIL", "NXDOMAIN", "NOTIMP", "REFUSED", "YXDOMAIN", "YXRRSET", "NXRRSET"),
     *("NOTAUTH", "NOTZONE", *(f"RCODE{number}" for number in range(11, 16))),
 )
-"""By number; a message's header has four bits for it."""
+"""The response code names, indexed by the four-bit number in the header."""
 
 
 class Question:
@@ -51,15 +53,15 @@ class Question:
         self.data = data
         query = message.questions[0]
         self.name = query.name
-        """In the client's own upper and lower case."""
+        """The queried name, in the letter case that the client used."""
         self.normal = names.normal(query.name.to_text())
         self.type = type_name(query.type)
         self.class_ = "IN" if query.class_ == IN else dns.rdataclass.RdataClass.to_text(query.class_)
         self.udp_bytes = PLAIN_UDP_BYTES
         self.edns = False
-        """The client speaks EDNS, and is answered in it."""
+        """True if the query uses EDNS, in which case the response does too."""
         self.wants_dnssec = False
-        """Its DO bit (RFC 3225)."""
+        """The query's DO bit (RFC 3225)."""
         for extra in message.additional:
             if extra.type == RdataType.OPT:
                 self.edns = True
@@ -96,7 +98,7 @@ def answer_count(message: bytes) -> int:
 
 
 def outcome(message: bytes) -> str:
-    """`success`, `denial` or `error`, as CoreDNS tells answers apart."""
+    """Classify a response as CoreDNS does: `success`, `denial` or `error`."""
     if rcode(message) not in ("NOERROR", "NXDOMAIN"):
         return "error"
     return "success" if rcode(message) == "NOERROR" and answer_count(message) else "denial"
@@ -110,7 +112,7 @@ def read(data: bytes) -> Message | None:
 
 
 def parse(data: bytes) -> Question | bytes:
-    """The question, or the bytes to answer at once (empty: say nothing)."""
+    """Parse a query. If it is invalid, return the error response instead, or empty bytes to send nothing."""
     message = read(data)
     if message is None:
         return b"" if len(data) < 12 or data[2] & 0x80 else _header(data, "FORMERR")
@@ -128,8 +130,10 @@ def _header(data: bytes, code: str) -> bytes:
 
 
 def complete(question: Question, chain: bytes, further: bytes) -> bytes:
-    """An answer that ends in a CNAME, and after it the answer about that one's name, with its response code. Where
-    nobody may be asked for that, the CNAME is all."""
+    """Append `further`, the response for a CNAME's target, to the response `chain`, and take its response code.
+
+    If the lookup of the target was refused, return only the CNAME chain.
+    """
     if rcode(further) == "REFUSED":
         return chain
     told = read(further)
@@ -158,7 +162,7 @@ def render(question: Question, found: Answer, zone: Zone, rng: Rng, ttl_s: int, 
     elif found.outcome is Outcome.ANSWER:
         services = sum(record.type == "SRV" for record in found.records)
         for record in _rotate(found.records, rng):
-            # The name is given back in the case it was asked in: resolvers use that against forgery.
+            # Echo the name in the query's letter case, which resolvers check to detect forged responses.
             owner = question.name if record.name == question.normal else _name(record.name)
             reply.answer.append(resource_record(record, ttl_s, owner, services))
         if found.text:
@@ -173,24 +177,24 @@ def render(question: Question, found: Answer, zone: Zone, rng: Rng, ttl_s: int, 
 
 
 def extend(reply: Message, question: Question) -> None:
-    """EDNS is answered by EDNS (RFC 6891, section 6.1.1)."""
+    """Add an OPT record to the response if the query used EDNS (RFC 6891, section 6.1.1)."""
     if question.edns:
         flags = DO_BIT if question.wants_dnssec else 0
         reply.additional.append(ResourceRecord(dns.name.root, RdataType.OPT, flags, b"", MAX_UDP_BYTES))
 
 
 def refuse(question: Question, code: str) -> bytes:
-    """`code` as REFUSED or SERVFAIL."""
+    """Return an error response with a code such as REFUSED or SERVFAIL."""
     reply = reply_to(question, recursion=False, authoritative=False)
     reply.rcode = RCODES.index(code)
     return reply.pack()
 
 
 def cut(data: bytes, question: Question) -> bytes:
-    """An answer that fits a datagram; one that does not fit as a whole is marked truncated.
+    """Shrink a response to fit the client's UDP size, setting the TC flag unless only additional records go.
 
-    The question and as many records as there is room for stay: resolvers that do not ask again over TCP live on them,
-    and take no answer without its question.
+    The question and as many answers as fit are kept, because resolvers that do not retry over TCP depend on them and
+    reject a response without its question.
     """
     if len(data) <= question.udp_bytes:
         return data
@@ -228,7 +232,7 @@ def _name(text: str) -> Name:
 
 
 def _rotate(found: Sequence[Record], rng: Rng) -> list[Record]:
-    """Addresses start at a random one, so that clients which take the first spread; a CNAME stays in front."""
+    """Rotate records randomly, to spread out clients that use the first one. CNAMEs stay in front."""
     aliases = [record for record in found if record.type == "CNAME"]
     others = [record for record in found if record.type != "CNAME"]
     if len(others) > 1:
@@ -238,7 +242,7 @@ def _rotate(found: Sequence[Record], rng: Rng) -> list[Record]:
 
 
 def resource_record(record: Record, ttl_s: int, owner: Name, services: int = 1) -> ResourceRecord:
-    """`services` SRV records share a weight of 100."""
+    """Convert a Record to a ResourceRecord. `services` is the number of SRV records that share a weight of 100."""
     kind = RdataType[record.type]
     data: Rdata | bytes
     match record.type:

@@ -1,8 +1,8 @@
-"""The index from names to records, kept per change, and the answer to a question. No I/O.
+"""The in-memory index of the cluster's DNS records, which is updated incrementally and answers queries.
 
-A name is known when it has records or when a known name ends with it (an empty non-terminal); what is known but has
-no record of the asked type is NODATA, what is not known is NXDOMAIN. Both come with the zone's SOA, so that resolvers
-may remember them (RFC 2308).
+A name exists if it has records or is the suffix of a name that does (an empty non-terminal). An existing name without
+records of the queried type is NODATA, and any other name is NXDOMAIN. Both responses carry the zone's SOA, so that
+resolvers can cache them (RFC 2308).
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from argosy.control_plane.dns.records import Record, address_record
 CNAME_DEPTH: Final = 8
 REVERSE_ZONES: Final = ("in-addr.arpa", "ip6.arpa")
 VERSION: Final = "1.1.0"
-"""Of the DNS specification; `dns-version.DOMAIN` says it as TXT."""
+"""The version of the Kubernetes DNS specification, served as the TXT record of `dns-version.DOMAIN`."""
 
 
 class Outcome(Enum):
@@ -33,19 +33,19 @@ class Answer:
     outcome: Outcome
     records: Sequence[Record] = ()
     additional: Sequence[Record] = ()
-    """Addresses of what SRV records name."""
+    """The address records of the SRV targets."""
     text: str = ""
     """A TXT record's content."""
     further: str = ""
-    """The name outside of the cluster that the last CNAME leads to: its records complete the answer."""
+    """The external name that the last CNAME points to, whose records must be looked up to complete the answer."""
 
 
 @dataclass
 class _Entry:
     records: dict[Record, int] = field(default_factory=dict)
-    """With how many owners put it there."""
+    """The records, each with the number of owners that added it."""
     below: int = 0
-    """How many records have this name as a proper suffix."""
+    """The number of records whose name has this name as a proper suffix."""
 
 
 class Zone:
@@ -65,7 +65,7 @@ class Zone:
         return sum(len(entry.records) for entry in self._entries.values())
 
     def set(self, owner: str, records: Iterable[Record]) -> bool:
-        """What `owner` (`namespace/name` of a service) says from now on; whether that is a change."""
+        """Replace the records of `owner` (a Service's `namespace/name`), and return whether they changed."""
         new = tuple(records)
         old = self._owned.get(owner, ())
         if new == old:
@@ -85,7 +85,7 @@ class Zone:
         return name == self.domain or name.endswith("." + self.domain)
 
     def ask(self, name: str, kind: str) -> Answer:
-        """`kind` is a record type's name, or `ANY`."""
+        """Look up a name. `kind` is a record type such as `A`, or `ANY`."""
         name = names.normal(name)
         if not self.ours(name):
             entry = self._entries.get(name)
@@ -113,8 +113,10 @@ class Zone:
         return Answer(Outcome.ANSWER, records, list(additional))
 
     def _follow(self, chain: list[Record], kind: str) -> Answer:
-        """A CNAME is answered with what it leads to. One that leads nowhere, in circles or too far is no data, as
-        CoreDNS has it."""
+        """Follow a CNAME chain and return it together with the target's records.
+
+        As in CoreDNS, a chain that dangles, loops or is too long yields NODATA.
+        """
         while True:
             target = chain[-1].value
             if not self.ours(target):

@@ -1,7 +1,8 @@
-"""The vertical autoscaler's kinds: CustomResourceDefinitions of autoscaling.k8s.io/v1. Pure.
+"""The CRDs of the vertical pod autoscaler, autoscaling.k8s.io/v1.
 
-Fields and columns are upstream's (vertical-pod-autoscaler `deploy/vpa-v1-crd-gen.yaml`), so that its manifests apply.
-What is not served (startupBoost) is not in the schema, and so refused by name.
+Fields and printer columns follow upstream (vertical-pod-autoscaler `deploy/vpa-v1-crd-gen.yaml`), so that its
+manifests apply unchanged. The unsupported startupBoost is left out of the schema, so it is reported as an unknown
+field.
 """
 
 from __future__ import annotations
@@ -93,7 +94,7 @@ _HISTOGRAM: Final = _object(
 
 
 def _definition(kind: str, short: str, schema: JsonObject, columns: Iterable[JsonObject]) -> JsonObject:
-    # autoscaling.k8s.io is one of Kubernetes' own groups, which need a word of approval.
+    # A CRD in a Kubernetes-owned group such as autoscaling.k8s.io must carry an approval annotation.
     approval = {"api-approved.kubernetes.io": "https://github.com/kubernetes/kubernetes/pull/63797"}
     return definition(GROUP, VERSION, kind, (short,), schema, columns, metadata={"annotations": approval})
 

@@ -1,5 +1,7 @@
-"""What several directives take: zones, numbers, durations, response codes, regular expressions. All raise
-CorefileError."""
+"""Parse the argument types common to Corefile directives: zones, numbers, durations, response codes and regexps.
+
+Every function raises CorefileError if an argument is invalid.
+"""
 
 from __future__ import annotations
 
@@ -14,13 +16,13 @@ from argosy.control_plane.dns.wire import RCODES
 from argosy.objects import durations
 
 Zones = tuple[str, ...]
-"""As `names.normal` has them, so that the root is empty."""
+"""Zone names in the form of `names.normal`, in which the root is the empty string."""
 ALL: Final[Zones] = ("",)
 MAX_TTL_S: Final = (1 << 31) - 1
 
 
 def counted(item: Directive, least: int, most: int | None = None) -> tuple[str, ...]:
-    """Its arguments, of which there have to be so many."""
+    """Return a directive's arguments, checking that there are exactly `least`, or `least` to `most`."""
     most = least if most is None else most
     if not least <= len(item.arguments) <= most:
         wanted = str(least) if least == most else f"{least} to {most}"
@@ -37,7 +39,7 @@ def zones(item: Directive, words: Sequence[str], otherwise: Zones = ALL) -> Zone
 
 
 def _zones(item: Directive, word: str) -> list[str]:
-    """A range of addresses stands for its reverse zones."""
+    """Parse one zone argument. A CIDR expands to its reverse zones."""
     if "/" not in word:
         return [names.normal(word.removesuffix(":53"))]
     try:

@@ -1,4 +1,4 @@
-"""The ConfigMaps that configure DNS, and the Corefile that a cluster begins with. Pure."""
+"""The ConfigMaps that configure cluster DNS, and the default Corefile."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from argosy.objects.types import JsonObject
 NAMESPACE: Final = "kube-system"
 NAME: Final = "coredns"
 CUSTOM: Final = "coredns-custom"
-"""Where k3s and AKS take additions, so that nobody has to edit the Corefile."""
+"""The ConfigMap in which k3s and AKS accept additions, so that users need not edit the Corefile."""
 FOLDERS: Final = {NAME: FOLDER, CUSTOM: f"{FOLDER}/custom"}
 
-# Laid out as kubeadm's, whose lines people's scripts look for.
+# The layout matches kubeadm's Corefile, because users' scripts search for its lines.
 _DEFAULT: Final = """\
 .:53 {
     errors
@@ -49,13 +49,16 @@ def default(domain: str) -> JsonObject:
 
 
 def cluster_only(domain: str) -> dict[str, str]:
-    """For a server that begins with a faulty Corefile: names that were meant for a resolver of their own, or to be
-    blocked, must not go to the usual one."""
+    """Return a Corefile that serves only cluster names, for a server that starts with an invalid one.
+
+    It does not forward, so names that were meant for a special resolver, or to be blocked, do not reach the default
+    one.
+    """
     return {MAIN: _CLUSTER_ONLY.replace("DOMAIN", domain)}
 
 
 def files(found: dict[str, JsonObject]) -> dict[str, str]:
-    """The texts of ConfigMaps by name, by the paths that they would have in a pod of CoreDNS."""
+    """Map the keys of the ConfigMaps in `found` to their text, by the paths they would have in a CoreDNS pod."""
     return {
         f"{FOLDERS[name]}/{key}": text for name, obj in found.items() for key, text in (obj.get("data") or {}).items()
     }

@@ -1,7 +1,7 @@
-"""A Corefile's text to its server blocks and their directives, with `import` resolved. Pure.
+"""Parse a Corefile into server blocks and directives, resolving `import`.
 
-The form is Caddy's: words apart by white space, `"quoted words"`, `#` comments, a directive a line, and blocks
-between a `{` and a `}` that stand alone.
+The syntax is Caddy's: whitespace-separated words, `"quoted words"`, `#` comments, one directive per line, and blocks
+delimited by a standalone `{` and `}`.
 """
 
 from __future__ import annotations
@@ -14,12 +14,12 @@ from dataclasses import dataclass
 from typing import Final
 
 FOLDER: Final = "/etc/coredns"
-"""Where CoreDNS' pods have the keys of their ConfigMap."""
+"""The directory in which CoreDNS pods mount their ConfigMap."""
 MAIN: Final = f"{FOLDER}/Corefile"
 MAX_DEPTH: Final = 8
-"""Of blocks and imports within each other."""
+"""The maximum nesting depth of blocks and imports."""
 MAX_DIRECTIVES: Final = 100_000
-"""With all imports, which could multiply each other."""
+"""The maximum number of directives after imports, which can multiply them."""
 MAX_CHARS: Final = 4 << 20
 """The size of all directives after imports, which could repeat one long line."""
 MAX_PATTERNS: Final = 100
@@ -30,17 +30,17 @@ _VARIABLE: Final = re.compile(r"\{[$%]\w+%?\}")
 
 
 class CorefileError(Exception):
-    """Says where, and what is wrong or not supported."""
+    """A Corefile is invalid or uses an unsupported feature. The message includes the location."""
 
 
 @dataclass(frozen=True)
 class Directive:
-    """One line, with the block that it opens. Of a server block, the words are its zones."""
+    """One Corefile line, with the block that it opens. For a server block, the words are its zones."""
 
     words: tuple[str, ...]
     block: tuple[Directive, ...] | None
     where: str
-    """`FILE:LINE`"""
+    """The source location, as `FILE:LINE`."""
 
     @property
     def name(self) -> str:
@@ -59,12 +59,12 @@ class Directive:
 
 
 def path_of(name: str) -> str:
-    """Of a file that a Corefile names."""
+    """Return the absolute path of a file that a Corefile refers to."""
     return posixpath.normpath(posixpath.join(FOLDER, name))
 
 
 def parse(files: Mapping[str, str]) -> tuple[Directive, ...]:
-    """The server blocks of `files[MAIN]`. Raises CorefileError."""
+    """Return the server blocks of `files[MAIN]`. Raises CorefileError if the syntax is invalid."""
     servers = _Imports(files).expand(_read(MAIN, files[MAIN]), 0)
     for server in servers:
         if server.block is None:
@@ -78,7 +78,7 @@ def _read(path: str, text: str) -> tuple[Directive, ...]:
 
 
 _Token = tuple[str, str, int]
-"""Its kind (`word`, a brace or `end` of a line), its text and its line."""
+"""A token's kind (`word`, a brace, or `end` for a line end), its text and its line number."""
 
 
 def _tokens(name: str, text: str) -> Iterator[_Token]:
@@ -100,7 +100,7 @@ def _tokens(name: str, text: str) -> Iterator[_Token]:
 
 
 def _block(tokens: Iterator[_Token], name: str, depth: int, opened: int = 0) -> tuple[Directive, ...]:
-    """Up to the `}` of the `{` in line `opened`, or without one to the end."""
+    """Parse directives up to the `}` that closes the block begun in line `opened`, or to the end if that is 0."""
     found: list[Directive] = []
     words: list[str] = []
     where = ""

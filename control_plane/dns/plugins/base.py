@@ -1,4 +1,7 @@
-"""What a plug-in is: made of its directives and of the one behind it, it answers questions."""
+"""The plugin interface.
+
+A plugin is built from its directives and the next plugin in the chain, and handles queries.
+"""
 
 from __future__ import annotations
 
@@ -16,32 +19,32 @@ from argosy.control_plane.dns.zone import Zone
 from argosy.host import Host
 
 Handler = Callable[[Exchange, Question], Awaitable[bytes]]
-"""Gives the answer. The question is the exchange's, or what was made of it on the way."""
+"""Returns the response in wire format. The question is the exchange's own, or a rewritten version of it."""
 
 
 @dataclass(frozen=True)
 class Surroundings:
-    """What outlives a Corefile."""
+    """The server state that plugins use, which survives Corefile reloads."""
 
     host: Host
     zone: Zone
     metrics: DnsMetrics
     upstream: Upstream
     resolvers: Sequence[Server]
-    """What `/etc/resolv.conf` stands for."""
+    """The resolvers that `/etc/resolv.conf` means in a Corefile."""
     look_up: Callable[[Exchange, Question, str], Awaitable[bytes]]
-    """Asks the whole server for the question's type of another name."""
+    """Resolves another name, with the question's type, through all server blocks."""
     spawn: Callable[[Coroutine[Any, Any, None]], None]
-    """For work that no client waits for."""
+    """Starts a background task that no client waits for."""
 
 
 @dataclass(frozen=True)
 class Setup:
-    """For one plug-in in one server block."""
+    """The inputs for building one plugin in one server block."""
 
     directives: Sequence[Directive]
     zones: Zones
-    """The block's."""
+    """The zones of the server block."""
     following: Handler
     files: Mapping[str, str]
     around: Surroundings

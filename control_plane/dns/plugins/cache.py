@@ -1,4 +1,4 @@
-"""`cache`: answers are kept as long as their TTL says, within limits; the least recently used one goes first."""
+"""The `cache` plugin, an LRU cache that keeps responses for their TTL, within configured bounds."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from argosy.control_plane.dns.plugins.base import Setup
 CAPACITY: Final = 9984
 MAX_CAPACITY: Final = 100_000
 MAX_KEPT_BYTES: Final = 4096
-"""Of an answer: so the capacity bounds memory, too."""
+"""The largest response that is cached, so that the capacity also bounds memory use."""
 FAILURES: Final = ("SERVFAIL", "NOTIMP")
 
 _Key = tuple[str, str, str, bool, bool]
@@ -32,13 +32,13 @@ class _Entry:
     ttl_s: float
     used_s: float
     uses: int = 0
-    """In a row, without a long gap."""
+    """The number of consecutive hits without a long gap, which decides on prefetching."""
     is_refreshing: bool = False
 
 
 @dataclass
 class _Store:
-    """Of successes, or of denials."""
+    """One half of the cache: either the successes or the denials."""
 
     name: str
     most_s: int
@@ -135,7 +135,7 @@ class Cache:
         for other in self._stores.values():
             known = other.entries.get(key)
             if is_failure and known is not None and now_s < known.stored_s + known.ttl_s + self._stale_s:
-                return data  # what is known serves better
+                return data  # Keep the cached response, which is more useful than a failure.
             other.entries.pop(key, None)
         reply = None if names.within(question.normal, store.disabled) else wire.read(data)
         if reply is None or reply.questions != question.message.questions:
@@ -154,7 +154,7 @@ def _key(question: wire.Question) -> _Key:
 
 
 def _ttl_s(reply: Message, store: _Store) -> int:
-    """0 for a denial without SOA, which says for how long (RFC 2308, section 5)."""
+    """Return how long to cache a response. A denial needs an SOA for that, or gets 0 (RFC 2308, section 5)."""
     negative = [record.data.minimum for record in reply.authority if isinstance(record.data, SOA)]
     if store.name == "denial" and not negative:
         return 0
@@ -163,7 +163,7 @@ def _ttl_s(reply: Message, store: _Store) -> int:
 
 
 def _answer(question: wire.Question, data: bytes, ttl_s: float) -> bytes:
-    """For this client: with its id, its spelling of the name, and without another one's EDNS options."""
+    """Adapt a cached response to this client's query ID and name case, dropping another client's EDNS options."""
     reply = Message.parse(data)
     reply.id, reply.questions = question.message.id, question.message.questions
     reply.copy_flags(RD, question.message.flags)

@@ -1,4 +1,4 @@
-"""From a Corefile to a chain of plug-ins for each of its zones."""
+"""Build a plugin chain for each zone of a Corefile, and route queries to the right chain."""
 
 from __future__ import annotations
 
@@ -29,20 +29,21 @@ PLUGINS: Final[Mapping[str, Callable[[Setup], Handler]]] = {
     "kubernetes": Kubernetes,
     "forward": forward,
 }
-"""In the order of CoreDNS' plugin.cfg, which holds whatever their order in a Corefile is."""
+"""The supported plugins. They run in this order, that of CoreDNS's plugin.cfg, whatever their order in a Corefile."""
 ALWAYS: Final = ("errors", "health", "ready", "prometheus", "reload", "loop")
-"""What the server does without being told, or what only a pod needs."""
+"""Directives that are accepted and ignored, because the server always does what they enable or only a pod needs them.
+"""
 
 
 class Chains:
-    """Raises CorefileError."""
+    """The plugin chains of one Corefile. The constructor raises CorefileError if it is invalid."""
 
     def __init__(self, files: Mapping[str, str], around: Surroundings) -> None:
         if syntax.MAIN not in files:
             raise CorefileError("there is no key Corefile")
         self._chains: dict[str, Handler] = {}
         self.recursion = False
-        """The Corefile has a `forward`."""
+        """True if the Corefile has a `forward` directive."""
         for server in syntax.parse(files):
             zones = _zones(server)
             chain = _chain(server, zones, files, around)

@@ -1,4 +1,4 @@
-"""`forward`: names go to other resolvers. With a server block of its own, that is a stub domain."""
+"""The `forward` plugin, which sends queries to upstream resolvers. In its own server block it forms a stub domain."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _OPTIONS: Final = (
 
 
 def forward(setup: Setup) -> Handler:
-    """The first one whose zone has the name is asked."""
+    """Chain the `forward` directives, so that the first one whose zone matches handles a query."""
     handler = setup.following
     for position, item in enumerate(reversed(setup.directives)):
         handler = _Forward(item, setup.around, handler, is_last=position == 0)
@@ -63,7 +63,7 @@ class _Forward:
             case ("tls", _, *_):
                 raise option.error("files of certificates are not supported: the machine's authorities are trusted")
             case ("tls",) | ("max_fails" | "health_check" | "expire", _, *_):
-                pass  # no connection is kept, and `Upstream` tells who is ill by the questions themselves
+                pass  # Ignored: no connections are kept, and `Upstream` detects unhealthy servers from real queries.
             case _:
                 raise arguments.unsupported(option, _OPTIONS)
 
@@ -98,7 +98,7 @@ class _Forward:
         return reply
 
     async def _ask(self, exchange: Exchange, question: wire.Question) -> bytes | None:
-        """Raises Busy."""
+        """Query the upstreams in policy order; None if none responds. Raises Busy if too many are in flight."""
         if not self._room:
             raise Busy
         count, upstream = len(self._servers), self._around.upstream

@@ -1,4 +1,4 @@
-"""`hosts`: addresses of names, as in /etc/hosts, from its block and from a key of the ConfigMap."""
+"""The `hosts` plugin, which serves /etc/hosts-style entries from its block and from a ConfigMap key."""
 
 from __future__ import annotations
 
@@ -18,7 +18,8 @@ log = logs.get("dns.hosts")
 
 TTL_S: Final = 3600
 OWN_FILE: Final = "/etc/hosts"
-"""Of CoreDNS' pod, where it has nothing that others could use. The machine's is not read."""
+"""The default file, treated as empty: in a CoreDNS pod it has nothing useful to clients, and the host's is not read.
+"""
 
 
 class Hosts:
@@ -50,7 +51,7 @@ class Hosts:
             case ("fallthrough", *words):
                 self._fallthrough = arguments.zones(option, words)
             case ("reload", word):
-                arguments.seconds(option, word)  # a change is taken at once
+                arguments.seconds(option, word)  # Only validated, because changes apply immediately.
             case words if not self._add(words):
                 raise option.error("is no address with names, and none of ttl, no_reverse, reload, fallthrough")
 
@@ -78,7 +79,7 @@ class Hosts:
             if not names.within(name, self._zones) or (not known and names.within(name, self._fallthrough)):
                 return await self._following(exchange, question)
             if not known:
-                return wire.refuse(question, "SERVFAIL")  # as CoreDNS: NXDOMAIN would need a zone's SOA
+                return wire.refuse(question, "SERVFAIL")  # As in CoreDNS, since NXDOMAIN would need a zone's SOA.
             found = [record for record in known if record.type == question.type]
         exchange.plugin = "hosts"
         reply = wire.reply_to(question, recursion=exchange.recursion)

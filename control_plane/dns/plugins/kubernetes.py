@@ -1,4 +1,4 @@
-"""`kubernetes`: the names of Services and pods."""
+"""The `kubernetes` plugin, which resolves the names of Services and pods."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class Kubernetes:
                 case ("fallthrough", *words):
                     self._fallthrough = arguments.zones(option, words)
                 case ("upstream", *_):
-                    pass  # of old Corefiles: where CNAMEs lead is always looked up
+                    pass  # Accepted for old Corefiles; CNAME targets are always resolved.
                 case _:
                     raise arguments.unsupported(option, "pods ttl fallthrough")
 

@@ -1,4 +1,4 @@
-"""`loadbalance`: an answer's addresses start at a random one, so that clients which take the first spread."""
+"""The `loadbalance` plugin, which rotates addresses randomly to spread out clients that use the first one."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def loadbalance(setup: Setup) -> Handler:
 
     async def answer(exchange: Exchange, question: wire.Question) -> bytes:
         data = await setup.following(exchange, question)
-        is_mixed = exchange.plugin == "kubernetes"  # which does it anyway
+        is_mixed = exchange.plugin == "kubernetes"  # That plugin already rotates its records.
         reply = None if is_mixed or wire.answer_count(data) < 2 else wire.read(data)
         addresses = [record for record in reply.answer if record.type in (A, AAAA)] if reply else []
         if reply is None or len(addresses) < 2:

@@ -1,4 +1,4 @@
-"""`log`: a line for each question, in CoreDNS' format or in one's own."""
+"""The `log` plugin, which logs one line per query in CoreDNS's format or a custom one."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ COMMON: Final = (
 COMBINED: Final = COMMON + ' "{>opcode}"'
 CLASSES: Final = ("success", "denial", "error", "all")
 FLAGS: Final = {"qr": 15, "aa": 10, "tc": 9, "rd": 8, "ra": 7, "ad": 5, "cd": 4}
-"""With their bits in the header."""
+"""The header flags, each with its bit position."""
 _PLACEHOLDER: Final = re.compile(r"\{([>/]?[\w/-]+)\}")
 
 

@@ -1,6 +1,6 @@
-"""`rewrite`: another name or type is asked for, and names, TTLs and response codes of the answer are changed.
+"""The `rewrite` plugin, which changes a query's name or type and a response's names, TTLs and response code.
 
-Names end in a dot here, as the patterns that people write expect.
+Names in this module end in a dot, because Corefile patterns expect that.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ _VALUES: Final = {
 """The attribute of dnspython's record data that holds the name that the record points to."""
 
 Rename = Callable[[str], str | None]
-"""None for a name that it is not about."""
+"""Returns the new name, or None if the name does not match."""
 Change = Callable[[Message], None]
 
 
@@ -39,11 +39,11 @@ class _Asked:
     name: str
     type: str
     changes: list[Change]
-    """To be made to the answer, the last one first."""
+    """The changes to apply to the response, in reverse order."""
 
 
 Rule = Callable[[_Asked], bool]
-"""Whether it applied."""
+"""Rewrites the query in place and returns whether the rule matched."""
 
 
 class Rewrite:
@@ -76,7 +76,7 @@ class Rewrite:
 
 
 def _rule(item: Directive) -> tuple[Rule, bool]:
-    """And whether it is the last one once it applies. Its words may be spread over a block."""
+    """Parse a rule, whose words may continue in a block, and return it with whether a match stops processing."""
     words = [*item.arguments, *(word for option in item.options for word in option.words)]
     mode = words.pop(0).lower() if words and words[0].lower() in ("stop", "continue") else "stop"
     field = words.pop(0).lower() if words else ""
@@ -87,7 +87,7 @@ def _rule(item: Directive) -> tuple[Rule, bool]:
 
 
 def _match(item: Directive, words: list[str], count: int) -> tuple[str, list[str]]:
-    """The kind of match, which may be left out before exactly `count` words, and the words after it."""
+    """Return the match type and the words after it. With exactly `count` words, the type defaults to exact."""
     if len(words) == count:
         return "exact", words
     if len(words) < count or words[0].lower() not in MATCHES:
@@ -98,7 +98,7 @@ def _match(item: Directive, words: list[str], count: int) -> tuple[str, list[str
 def _rename(item: Directive, kind: str, old: str, new: str) -> Rename:
     if kind == "regex":
         return partial(_by_regex, arguments.regex(item, old), new)
-    # CoreDNS ends both in a dot, also where they are only a part of a name.
+    # CoreDNS appends a dot to both, even when they are only part of a name.
     old, new = (word.lower().removesuffix(".") + "." for word in (old, new))
     match kind:
         case "exact":

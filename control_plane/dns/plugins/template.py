@@ -1,4 +1,7 @@
-"""`template`: answers that are written out, for all names that match. Of Go's templates there are the fields only."""
+"""The `template` plugin, which answers matching names with templated records.
+
+Only the field references of Go's template language are supported.
+"""
 
 from __future__ import annotations
 
@@ -25,11 +28,11 @@ DEFAULT_TTL_S: Final = 3600
 _ACTION: Final = re.compile(r"\{\{\s*(.*?)\s*\}\}")
 _FIELD: Final = re.compile(r"\.(Name|Zone|Type|Class|Remote|Group\.\w+)|index\s+\.Match\s+(\d+)")
 _PLAIN: Final = re.compile(r"[\w.*:-]*", re.ASCII)
-"""What a client's name may bring into a record's text: nothing that is the zone file's own syntax."""
+"""The characters that a queried name may insert into a record, which exclude all zone file syntax."""
 
 
 def template(setup: Setup) -> Handler:
-    """The first one that matches answers."""
+    """Chain the `template` directives, so that the first one that matches handles a query."""
     handler = setup.following
     for item in reversed(setup.directives):
         handler = _Template(item, setup, handler)
@@ -67,7 +70,7 @@ class _Template:
             case ("fallthrough", *words):
                 self._fallthrough = arguments.zones(option, words)
             case ("upstream", *_):
-                pass  # of old Corefiles: where CNAMEs lead is always looked up
+                pass  # Accepted for old Corefiles; CNAME targets are always resolved.
             case _:
                 raise arguments.unsupported(option, "match answer authority additional rcode fallthrough")
 
