@@ -32,7 +32,7 @@ INTERRUPTED_START_S: Final = 20.0
 POLL_S: Final = 0.1
 
 
-class StopRequested(BaseException):
+class _StopRequested(BaseException):
     """systemd has sent SIGTERM."""
 
 
@@ -48,7 +48,7 @@ class Service:
         try:
             signal.signal(signal.SIGTERM, _request_stop)
             return self._keep()
-        except StopRequested:
+        except _StopRequested:
             # `argosy service remove` deletes the unit file first, and leaves the cluster running.
             if os.path.exists(systemd.unit_path(self._layout)):
                 self._stop_cluster()
@@ -82,7 +82,7 @@ class Service:
         with subprocess.Popen([*START, self._layout.name], env={**os.environ, "PYTHONUNBUFFERED": "1"}) as command:
             try:
                 return command.wait() == 0
-            except StopRequested:
+            except _StopRequested:
                 command.kill()
                 raise
 
@@ -119,7 +119,7 @@ class Service:
 
 def _request_stop(*_: object) -> None:
     signal.signal(signal.SIGTERM, signal.SIG_IGN)
-    raise StopRequested
+    raise _StopRequested
 
 
 def _exits(process: Running, timeout_s: float | None = None) -> bool:
