@@ -55,9 +55,7 @@ def selects(text: str, driver: str, offer: JsonObject) -> bool | str:
 
 @lru_cache(maxsize=256)
 def _names_read(text: str) -> frozenset[str] | None:
-    """Return the attribute and capacity names that the expression reads, or None if it uses `device`
-    in other ways.
-    """
+    """Return the attribute and capacity names the expression reads, or None if it uses `device` otherwise."""
     return None if "device" in _PLAIN_READ.sub("", text) else frozenset(_PLAIN_READ.findall(text))
 
 

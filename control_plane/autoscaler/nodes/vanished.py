@@ -26,8 +26,9 @@ REMEMBER_S: Final = 900.0
 
 @runtime_checkable
 class KnowsMachines(Protocol):
-    """An optional interface for providers that can look up machines outside their groups. Failures raise
-    ProviderError.
+    """An optional interface for providers that can look up machines outside their groups.
+
+    Failures raise ProviderError.
     """
 
     async def is_gone(self, provider_id: str) -> bool: ...

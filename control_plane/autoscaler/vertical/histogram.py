@@ -62,9 +62,7 @@ class DecayingHistogram:
         self._put(self.buckets.find(value), -weight * self._growth(at_s))
 
     def percentile(self, share: float) -> float:
-        """Return the end of the bucket at which the cumulative weight reaches `share`, or 0 if there
-        are no samples.
-        """
+        """Return the end of the bucket where the cumulative weight reaches `share`, or 0 without samples."""
         if self.is_empty:
             return 0.0
         sum_, last = 0.0, max(self._weights)

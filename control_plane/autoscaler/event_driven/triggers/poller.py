@@ -119,9 +119,7 @@ class TriggerPoller:
             return error.message
 
     def _was_pushed(self, key: str, kept: _Kept, index: int, trigger: ExternalTrigger, reach: Reach) -> bool:
-        """Return whether the trigger pushed activity since the last poll, starting or replacing its listener if
-        needed.
-        """
+        """Ensure the trigger has a current listener, and return whether it pushed activity since the last poll."""
         wake = self._wake
         # The object may have been deleted while its Secrets were being read.
         if not trigger.pushes or wake is None or self._kept.get(key) is not kept:

@@ -144,9 +144,7 @@ class Shrinking:
             self._going[item.name], self._removals[item.name] = item, task
 
     async def _mark(self, verdict: ScaleDownVerdict, look: Look) -> None:
-        """Put a PreferNoSchedule taint on unneeded nodes so that the scheduler avoids them, and take it
-        off the rest.
-        """
+        """Taint unneeded nodes PreferNoSchedule so that the scheduler avoids them, and untaint the rest."""
         left = self._settings.max_bulk_soft_taint_count
         for state in look.states.values():
             for node in state.registered_nodes:
