@@ -1,4 +1,4 @@
-"""Every kind that Argosy serves. A new one is a file in this package and a line in `ALL`."""
+"""The registry of all built-in kinds. To add a kind, add a module to this package and an entry to `ALL`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What printer columns have in common: reading nested fields and joining lists the way kubectl shows them."""
+"""Helpers for printer columns, which read nested fields and format values as `kubectl get` shows them."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ UNSET = "<unset>"
 
 
 def at(obj: object, *path: str) -> object:
-    """The value under nested keys; None where one is missing."""
+    """Return the value at a path of nested keys, or None if a key is missing."""
     for key in path:
         if not isinstance(obj, dict):
             return None
@@ -37,7 +37,7 @@ def items_at(obj: object, *path: str) -> list[JsonObject]:
 
 
 def text(name: str, *path: str, empty: str = "", priority: int = 0, description: str = "") -> Column:
-    """A column that shows one string field, or `empty`."""
+    """Return a column that shows a string field, or `empty` if the field is unset."""
     return Column(name, lambda obj, _now: text_at(obj, *path) or empty, priority=priority, description=description)
 
 
@@ -46,7 +46,7 @@ def number(name: str, *path: str, description: str = "") -> Column:
 
 
 def count(name: str, *path: str, description: str = "") -> Column:
-    """A number in a column that upstream calls one of strings."""
+    """Return a column that shows a number but has the type string, to match upstream."""
     return Column(name, lambda obj, _now: number_at(obj, *path), description=description)
 
 
@@ -67,7 +67,7 @@ def computed(
     priority: int = 0,
     description: str = "",
 ) -> Column:
-    """A column whose value does not depend on the time."""
+    """Return a column whose value is computed from the object and does not depend on the current time."""
     return Column(name, lambda obj, _now: value(obj), type=kind, priority=priority, description=description)
 
 
@@ -76,12 +76,12 @@ def join(values: Sequence[object], empty: str = NONE) -> str:
 
 
 def labels(pairs: Mapping[str, str] | None, empty: str = NONE) -> str:
-    """`a=1,b=2`, sorted by key."""
+    """Format labels as `a=1,b=2`, sorted by key."""
     return ",".join(f"{key}={value}" for key, value in sorted((pairs or {}).items())) or empty
 
 
 def label_selector(selector: object) -> str:
-    """A LabelSelector as `kubectl get` shows it."""
+    """Format a LabelSelector as `kubectl get` shows it."""
     if not isinstance(selector, dict):
         return NONE
     parts = [f"{key}={value}" for key, value in sorted((selector.get("matchLabels") or {}).items())]
@@ -107,7 +107,7 @@ def images(pod_spec: object) -> str:
 
 
 def cut(items: Sequence[str], limit: int) -> str:
-    """The first `limit` items and how many more there are; `<none>` without any."""
+    """Join the first `limit` items and append how many are left out. Return `<none>` if there are no items."""
     if not items:
         return NONE
     shown = ",".join(items[:limit])

@@ -1,6 +1,6 @@
-"""Checks of conditions of the common type (apimachinery `metav1.Condition`).
+"""Validates conditions of the standard type, apimachinery's `metav1.Condition`.
 
-Many kinds have a type of their own, which asks for less.
+Many kinds define their own condition type instead, with weaker requirements.
 """
 
 from __future__ import annotations

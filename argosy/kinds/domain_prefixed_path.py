@@ -1,4 +1,4 @@
-"""A name with its owner's domain before it, such as `example.com/c`: who manages a Job, who serves an Ingress."""
+"""Validates domain-prefixed paths like `example.com/c`, as in a Job's managedBy or an IngressClass's controller."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ _PATH: Final = r"[A-Za-z0-9/\-._~%!$&'()*+,;=:]+"
 
 
 def validate_prefixed_path(name: str, field: str) -> list[FieldError]:
-    """Upstream: apimachinery `pkg/util/validation`, IsDomainPrefixedPath."""
+    """Validate a domain-prefixed path (upstream: IsDomainPrefixedPath in apimachinery `pkg/util/validation`)."""
     if not name:
         return [required(field)]
     host, _, rest = name.partition("/")

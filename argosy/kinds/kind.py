@@ -1,8 +1,8 @@
-"""What the API machinery knows of a kind: one `Kind` value per kind, one kind per file in this package.
+"""Defines `Kind`, which describes one resource type to the API server, and the types of its hooks.
 
-A kind's file holds its names, defaults, validation, strategy, printer columns and field selectors, all pure.
-The API server drives them; nothing here does I/O. Structural checks (types, unknown fields, enums) come from the
-OpenAPI schema in the API server; `validate` adds what Kubernetes writes in code.
+Each kind's module in this package holds its names, defaults, validation, registry strategy, printer columns and field
+selectors. These are pure functions without I/O, which the API server calls. The API server checks structure (types,
+unknown fields, enums) against the OpenAPI schema; `validate` adds the rules that upstream implements in Go code.
 """
 
 from __future__ import annotations
@@ -19,41 +19,41 @@ from argosy.objects.types import JsonObject
 ALL_VERBS = ("create", "delete", "deletecollection", "get", "list", "patch", "update", "watch")
 
 Default = Callable[[JsonObject], None]
-"""Fills absent fields of a private copy, in place."""
+"""Fills in missing fields in place. The caller passes a private copy of the object."""
 Validate = Callable[[JsonObject], list[FieldError]]
 Warnings = Callable[[JsonObject], list[str]]
-"""What the writer of an accepted object is told: it is odd, or does not do what it seems to."""
+"""Returns warnings for the client about a valid object, such as for deprecated or ineffective fields."""
 ValidateUpdate = Callable[[JsonObject, JsonObject], list[FieldError]]
-"""(new, old): what may not change, beyond `validate` of the new object."""
+"""Takes (new, old) and returns errors for forbidden changes. It runs in addition to `validate` of the new object."""
 PrepareCreate = Callable[[JsonObject], None]
-"""Registry strategy on create, in place: drop status, set what clients cannot."""
+"""The registry strategy for create: drops the status and sets server-controlled fields, in place."""
 PrepareUpdate = Callable[[JsonObject, JsonObject], None]
-"""(new, old), in place: keep what a main-resource update must not change, e.g. status."""
+"""Takes (new, old) and restores in place what an update of the main resource must not change, such as the status."""
 PrepareStatus = Callable[[JsonObject, JsonObject, str], None]
-"""(new, old, present time), in place: what of the old status an update of it cannot change."""
+"""Takes (new, old, current time) and restores in place what a status update must not change."""
 PrepareDelete = Callable[[JsonObject, str], None]
-"""(object, present time), in place, when a deletion begins: what must be done before the object may go."""
+"""Takes (object, current time) when deletion starts, and records in place the cleanup that must happen first."""
 GracePeriod = Callable[[JsonObject, int | None], int]
-"""(object, seconds that a deletion asks for): the seconds that it gets before it is gone."""
+"""Takes (object, requested grace period) and returns the effective deletion grace period, both in seconds."""
 Complete = Callable[[JsonObject], bool]
-"""Adds to a stored object, in place, what earlier releases left out; tells whether anything was missing."""
+"""Adds fields that earlier releases omitted to a stored object, in place. Returns whether any were missing."""
 FieldGetter = Callable[[JsonObject], str]
 Convert = Callable[[JsonObject], JsonObject]
 
 
 @dataclass(frozen=True)
 class Column:
-    """One printer column. `value` gets the object and the present time (Unix seconds, for ages)."""
+    """A printer column. `value` takes the object and the current time in Unix seconds, which ages need."""
 
     name: str
     value: Callable[[JsonObject, float], object]
     type: str = "string"
-    """string, integer, number, boolean or date."""
+    """One of string, integer, number, boolean or date."""
     format: str = ""
-    """`name` for the first column of every table."""
+    """The OpenAPI format, which is `name` for the column that holds the object's name."""
     description: str = ""
     priority: int = 0
-    """0: always; 1: only with -o wide."""
+    """0 if the column is always shown, 1 if it is shown only with `-o wide`."""
 
 
 def _name(obj: JsonObject, _now: float) -> object:
@@ -70,11 +70,11 @@ AGE_COLUMN = Column("Age", _age, description="Time since the object was created.
 
 @dataclass(frozen=True)
 class Subresource:
-    """`name` such as status, scale, binding, eviction, log, exec, token, ephemeralcontainers."""
+    """A subresource, such as status, scale, binding, eviction, log, exec, token or ephemeralcontainers."""
 
     name: str
     kind: str
-    """The kind that the subresource takes and gives, e.g. Scale, Eviction, or the parent's own."""
+    """The kind that the subresource accepts and returns, such as Scale, Eviction or the parent's kind."""
     group: str
     version: str
     verbs: tuple[str, ...] = ("get", "patch", "update")
@@ -90,19 +90,19 @@ def no_update_errors(_new: JsonObject, _old: JsonObject) -> list[FieldError]:
 
 @dataclass(frozen=True)
 class Version:
-    """A served version that is not stored; conversion goes through the stored form."""
+    """A served API version other than the storage version. All conversion goes through the storage version."""
 
     version: str
     to_storage: Convert
     from_storage: Convert
     group: str | None = None
-    """When served under another group too (Event: events.k8s.io)."""
+    """The API group, if it differs from the kind's. For example, Events are also served in events.k8s.io."""
     fields: Mapping[str, FieldGetter] | None = None
-    """Its field selector labels, on the stored form, when they are not those of the stored version."""
+    """This version's field selectors, if they differ from the storage version's. They read the stored form."""
     validate_create: Validate = no_errors
-    """What this version asks of a new object (in the stored form) beyond the rules of the kind."""
+    """Extra validation for objects created through this version. It receives the stored form."""
     validate_update: ValidateUpdate = no_update_errors
-    """The same of a changed one: the new and the old object."""
+    """Extra validation for updates through this version. It receives the new and old objects in stored form."""
 
 
 def no_warnings(_obj: JsonObject) -> list[str]:
@@ -110,11 +110,11 @@ def no_warnings(_obj: JsonObject) -> list[str]:
 
 
 def keep(_obj: JsonObject) -> None:
-    """A default or strategy that changes nothing."""
+    """Do nothing. This is the hook for kinds that need no defaults or create strategy."""
 
 
 def keep_status(new: JsonObject, old: JsonObject) -> None:
-    """The main resource's update never changes status."""
+    """Copy the old status to the new object, because an update of the main resource never changes the status."""
     if "status" in old:
         new["status"] = old["status"]
     else:
@@ -122,25 +122,25 @@ def keep_status(new: JsonObject, old: JsonObject) -> None:
 
 
 OWN_METADATA = ("annotations", "finalizers", "generateName", "labels", "ownerReferences")
-"""What writers say in metadata: kinds have it in `status_keeps_metadata` whose status brings nothing but itself."""
+"""The client-writable metadata. Use it as `status_keeps_metadata` if a status update may change only the status."""
 
 
 def delete_at_once(_obj: JsonObject, _now: str) -> None:
-    """A kind that waits for nothing but its finalizers."""
+    """Do nothing. This is the `prepare_delete` hook for kinds whose deletion waits only for existing finalizers."""
 
 
 def holds_nothing(_obj: JsonObject) -> bool:
-    """A kind that waits for no finalizers but those of its metadata."""
+    """Return False. This is the `holds_deletion` hook for kinds that have finalizers only in their metadata."""
     return False
 
 
 def lacks_nothing(_obj: JsonObject) -> bool:
-    """A kind that was always stored as it is now."""
+    """Return False. This is the `complete` hook for kinds whose stored form has never changed."""
     return False
 
 
 def add_missing(field: str, empty: Callable[[], object], of: str = "") -> Complete:
-    """For a kind that is now always stored with `field` in its part `of`, or at the top."""
+    """Return a `complete` hook that sets a missing `field` to `empty()`, under the key `of` or at the top level."""
 
     def complete(obj: JsonObject) -> bool:
         holder = obj.setdefault(of, {}) if of else obj
@@ -153,11 +153,11 @@ def add_missing(field: str, empty: Callable[[], object], of: str = "") -> Comple
 
 
 def keep_all(_new: JsonObject, _old: JsonObject) -> None:
-    """An update strategy for kinds without status."""
+    """Do nothing. This is the update strategy for kinds without a status."""
 
 
 def take_status(_new: JsonObject, _old: JsonObject, _now: str) -> None:
-    """A status strategy for kinds of which all status may change."""
+    """Do nothing. This is the status strategy for kinds whose whole status is mutable."""
 
 
 def drop_status(obj: JsonObject) -> None:
@@ -165,25 +165,25 @@ def drop_status(obj: JsonObject) -> None:
 
 
 def empty_status(obj: JsonObject) -> None:
-    """The same of a kind whose status Go always writes."""
+    """Reset the status to `{}`, for kinds whose status Go always serializes."""
     obj["status"] = {}
 
 
 class Dependents(Enum):
-    """What becomes of what an object owns when its deletion names no policy (`DefaultGarbageCollectionPolicy`)."""
+    """What happens to dependents when a delete has no propagation policy (`DefaultGarbageCollectionPolicy`)."""
 
     DELETED = "deleted"
     ORPHANED = "orphaned"
     NONE = "none"
-    """It owns nothing: policies that are named count for nothing."""
+    """The kind has no dependents, so any propagation policy is ignored."""
 
 
 @dataclass(frozen=True)
 class Kind:
     group: str
-    """Empty for the core group."""
+    """The API group, which is empty for the core group."""
     version: str
-    """The version that is stored, and served."""
+    """The storage version, which is also served."""
     kind: str
     plural: str
     singular: str
@@ -193,67 +193,71 @@ class Kind:
     verbs: tuple[str, ...] = ALL_VERBS
     subresources: tuple[Subresource, ...] = ()
     versions: tuple[Version, ...] = ()
-    """Further served versions, best first."""
+    """The other served versions, most preferred first."""
     complete: Complete = lacks_nothing
     default: Default = keep
     default_status: Default | None = None
-    """What `default` does to the status, touching nothing else. Of kinds that have it, an update of status shares the
-    spec with the old object instead of copying and defaulting it."""
+    """The part of `default` that changes the status, and nothing else.
+
+    If this is set, a status update shares the old object's spec instead of copying and defaulting it.
+    """
     validate: Validate = no_errors
     validate_update: ValidateUpdate = no_update_errors
     validate_status_update: ValidateUpdate = no_update_errors
     validate_subresources: Mapping[str, ValidateUpdate] = field(default_factory=dict)
-    """The same for updates by subresources that change of the object what its own update may not."""
+    """Update validation by subresource name, for subresources that change fields which a normal update cannot."""
     validate_create: Validate = no_errors
-    """What only a new object must not have, beyond `validate`."""
+    """Validation that runs only on create, in addition to `validate`."""
     warnings: Warnings = no_warnings
     warns_always: bool = False
-    """At every update; others only when their spec changes."""
+    """Whether to return warnings on every update. Otherwise an update returns them only if the spec changes."""
     prepare_create: PrepareCreate = keep
     prepare_update: PrepareUpdate = keep_all
     prepare_status_update: PrepareStatus = take_status
     prepare_delete: PrepareDelete = delete_at_once
     mark_terminating: Default = keep
-    """In place, after an object was marked for deletion; all but its metadata is shared with the old object."""
+    """Changes an object in place after it is marked for deletion. All but its metadata is shared with the old one."""
     holds_deletion: Callable[[JsonObject], bool] = holds_nothing
-    """Whether a deleted object stays though its metadata has no finalizers."""
+    """Returns whether a deleted object must remain although its metadata has no finalizers."""
     status_keeps_metadata: tuple[str, ...] = ()
-    """Metadata that an update of status cannot change; all other metadata it can, as upstream's strategies let it."""
+    """The metadata fields that a status update cannot change. As upstream, it can change all other metadata."""
     columns: tuple[Column, ...] = ()
-    """After Name and before nothing: the file lists all but the Name column. Empty: Name and Age."""
+    """The printer columns after Name, which `table` adds. If there are none, the table has Name and Age."""
     fields: Mapping[str, FieldGetter] = field(default_factory=dict)
-    """Field selector labels besides metadata.name and metadata.namespace."""
+    """The supported field selectors besides metadata.name and metadata.namespace."""
     has_generation: bool = False
-    """metadata.generation counts changes outside metadata and status."""
+    """Whether metadata.generation is incremented by changes outside metadata and status."""
     generation_counts: str = ""
-    """And changes of this part of the metadata, but by an update of status: a Deployment's annotations, which its
-    ReplicaSets get, and an EndpointSlice's labels."""
+    """A metadata field whose changes also increment the generation, except in status updates.
+
+    This applies to a Deployment's annotations, which are copied to its ReplicaSets, and to an EndpointSlice's labels.
+    """
     grace_period_s: GracePeriod | None = None
-    """None: deletion takes no time, whatever it asks for."""
+    """Computes the deletion grace period. If None, there is no grace period, whatever the request specifies."""
     deletion_counts: bool = True
-    """The beginning of a deletion is a generation, and says how many seconds are left."""
+    """Whether starting a deletion increments the generation and sets deletionGracePeriodSeconds."""
     allow_create_on_update: bool = False
-    """PUT of a missing object creates it (leases, endpoints…)."""
+    """Whether a PUT to a missing object creates it, as for Leases and Endpoints."""
     virtual: bool = False
-    """Answered, never stored (SubjectAccessReview, TokenReview…)."""
+    """Whether responses are computed and objects never stored, as for SubjectAccessReview and TokenReview."""
     delete_returns_object: bool = False
     dependents: Dependents = Dependents.DELETED
     delete_warning: str = ""
-    """Said to who deletes without naming a propagation policy."""
+    """The warning returned for a delete request without a propagation policy."""
     unconditional_update: bool = True
-    """An update may leave metadata.resourceVersion out."""
+    """Whether an update may omit metadata.resourceVersion."""
     name_is_path_segment: bool = False
-    """Names are path segments (RBAC: `system:node`), not DNS subdomains."""
+    """Whether names are validated as path segments (such as RBAC's `system:node`) instead of DNS subdomains."""
     name_validator: Callable[[str], str] | None = None
-    """Gives the complaint about a name, or an empty string; None: DNS-1123 subdomain."""
+    """Returns why a name is invalid, or an empty string. If None, names must be DNS-1123 subdomains."""
     list_name: str = ""
-    """The kind of its lists; empty: the kind with List after it."""
+    """The name of the list kind. If empty, it is the kind's name followed by `List`."""
     custom: bool = False
-    """From a CustomResourceDefinition: one value per served version, worked on in the version that was asked for."""
+    """Whether a CRD defines the kind. Each served version then has its own `Kind`, used for requests to it."""
     deprecation: str = ""
-    """What callers are warned of."""
+    """The deprecation warning returned to clients, if any."""
     scale_paths: tuple[str, str, str] = ("", "", "")
-    """Custom kinds with a scale subresource: where the replicas of spec and status and the selector are."""
+    """The spec replicas, status replicas and label selector paths of a custom kind's scale subresource."""
 
     @cached_property
     def api_version(self) -> str:
@@ -261,7 +265,7 @@ class Kind:
 
     @property
     def table(self) -> tuple[Column, ...]:
-        """Every printer column: Name first, unless the kind places it itself; Age alone when it has no others."""
+        """All printer columns. Name comes first unless the kind lists it; the default is Name and Age."""
         if any(column.name == NAME_COLUMN.name for column in self.columns):
             return self.columns
         return (NAME_COLUMN, *(self.columns or (AGE_COLUMN,)))
@@ -292,7 +296,7 @@ def scale_subresource() -> Subresource:
 
 @dataclass(frozen=True)
 class Kinds:
-    """Look-ups over a set of kinds."""
+    """An index of kinds, by group and plural resource name or by group and kind name."""
 
     all: Sequence[Kind]
     _by_resource: dict[tuple[str, str], Kind] = field(init=False, repr=False)

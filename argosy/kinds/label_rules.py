@@ -1,4 +1,4 @@
-"""Checks of labels and of LabelSelector objects (apimachinery `pkg/apis/meta/v1/validation`)."""
+"""Validates labels, annotations and LabelSelectors (upstream: apimachinery `pkg/apis/meta/v1/validation`)."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ def validate_annotations(annotations: object, path: str) -> list[FieldError]:
 
 
 def validate_template_metadata(metadata: Mapping[str, object], path: str) -> list[FieldError]:
-    """Of what objects are made from: it gives them labels and annotations, all else is their own."""
+    """Validate a template's metadata, which may set only labels and annotations."""
     errors = validate_labels(metadata.get("labels"), f"{path}.labels")
     errors += validate_annotations(metadata.get("annotations"), f"{path}.annotations")
     return errors + [
@@ -76,5 +76,5 @@ def validate_template_metadata(metadata: Mapping[str, object], path: str) -> lis
 
 
 def _is_pointer(field: str, value: object) -> bool:
-    """Whether Go tells this empty value from none."""
+    """Return whether Go distinguishes this empty value from an unset field."""
     return value == [] or (field == "deletionGracePeriodSeconds" and value is not None)

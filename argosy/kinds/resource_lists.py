@@ -1,6 +1,6 @@
-"""Lists of resources (requests, limits, capacity, quota): canonical form and checks. Shared by many kinds.
+"""Canonicalizes and validates the resource lists that many kinds have: requests, limits, capacity and quota.
 
-Rules: pkg/apis/core/validation, ValidateResourceRequirements and ValidateResourceQuantityValue.
+Upstream: ValidateResourceRequirements and ValidateResourceQuantityValue in pkg/apis/core/validation.
 """
 
 from __future__ import annotations
@@ -27,19 +27,19 @@ STANDARD_COUNTED = frozenset(
         "services.loadbalancers",
     }
 )
-"""What nodes and quotas count besides, under names without a domain."""
+"""The other resource names without a domain, which nodes and quotas use."""
 _WHOLE = STANDARD_COUNTED - {"storage"}
 HUGE_PAGES_PREFIX = "hugepages-"
 NATIVE_DOMAIN = "kubernetes.io/"
 CheckName = Callable[[str, str], list[FieldError]]
-"""(resource, path)."""
+"""A function that validates a resource name. It takes the name and its field path."""
 NOT_NEGATIVE = "must be greater than or equal to 0"
 STANDARD_CONTAINER_COMPLAINT = "must be a standard resource for containers"
 FULLY_QUALIFIED_COMPLAINT = "must be a standard resource type or fully qualified"
 
 
 def canonicalise(resources: object) -> None:
-    """Quantities in canonical text, in place, rounded up to thousandths; what is no quantity stays."""
+    """Rewrite quantities in canonical form in place, rounded up to thousandths. Invalid quantities are left alone."""
     if not isinstance(resources, dict):
         return
     for name, text in resources.items():
@@ -59,7 +59,7 @@ def is_native(name: str) -> bool:
 
 
 def is_extended(name: str) -> bool:
-    """A resource that a node offers beyond the standard ones, such as `example.com/gpu`."""
+    """Return whether `name` is an extended resource, such as `example.com/gpu`."""
     return not is_native(name) and not name.startswith("requests.") and not _complaints_in_quota(name)
 
 
@@ -69,7 +69,7 @@ def _complaints_in_quota(name: str) -> list[str]:
 
 
 def validate_quantity(name: str, text: object, path: str) -> list[FieldError]:
-    """A number, not negative, and whole for resources that cannot be divided."""
+    """Validate that a quantity parses, is not negative, and is an integer if the resource is indivisible."""
     try:
         amount = quantity.parse(text)
     except quantity.QuantityError as error:
@@ -102,7 +102,7 @@ def validate_container_name(name: str, path: str) -> list[FieldError]:
 
 
 def validate_list(resources: Mapping[str, object] | None, path: str) -> list[FieldError]:
-    """A list for no container in particular (overhead, capacity)."""
+    """Validate a resource list that does not belong to a container, such as overhead or capacity."""
     errors: list[FieldError] = []
     for name, text in sorted((resources or {}).items()):
         where = f"{path}[{name}]"
@@ -135,7 +135,7 @@ def _validate_request(name: str, text: object, limits: Mapping[str, object], pat
 
 
 def _validate_pages(name: str, text: object, path: str) -> list[FieldError]:
-    """Huge pages come whole."""
+    """Validate that a huge page quantity is a multiple of the page size."""
     amount, page = _amount(text), _amount(name.removeprefix(HUGE_PAGES_PREFIX))
     if amount is None:
         return []
@@ -163,7 +163,7 @@ def _validate_huge_pages(limits: JsonObject, requests: JsonObject, path: str) ->
 def validate_requirements(
     requirements: JsonObject | None, path: str, check_name: CheckName = validate_container_name
 ) -> list[FieldError]:
-    """`resources` of a container or pod: names, quantities, and no request above its limit."""
+    """Validate the `resources` of a container or pod: names, quantities, and that no request exceeds its limit."""
     errors: list[FieldError] = []
     limits = (requirements or {}).get("limits") or {}
     requests = (requirements or {}).get("requests") or {}

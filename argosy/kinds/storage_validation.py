@@ -1,4 +1,4 @@
-"""Rules that volumes, claims and the kinds of storage.k8s.io share (pkg/apis/core and storage, validation)."""
+"""Validation shared by PVs, PVCs and the storage.k8s.io kinds (upstream: pkg/apis/{core,storage}/validation)."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ MAX_DRIVER_CHARS: Final = 63
 
 
 def validate_access_modes(modes: list[str] | None, path: str, *, needed: str) -> list[FieldError]:
-    """`needed`: what to say when there is none."""
+    """Validate a list of access modes. `needed` is the error detail if the list is empty."""
     errors = [] if modes else [required(path, needed)]
     choices = sorted(ACCESS_MODES)
     errors += [not_supported(path, mode, choices) for mode in modes or () if mode not in ACCESS_MODES]
@@ -36,7 +36,7 @@ def validate_volume_mode(mode: object, path: str) -> list[FieldError]:
 
 
 def validate_size(size: object, path: str) -> list[FieldError]:
-    """A quantity above zero."""
+    """Validate that a size is a quantity greater than zero."""
     try:
         amount = quantity.parse(size)
     except quantity.QuantityError as error:
@@ -51,7 +51,7 @@ def validate_status_sizes(sizes: JsonObject | None, path: str) -> list[FieldErro
 
 
 def validate_amount(size: object, path: str) -> list[FieldError]:
-    """Of what a status tells."""
+    """Validate that a size reported in a status is a quantity and not negative."""
     try:
         whole = -(-quantity.parse(size).nano // quantity.NANO)
     except quantity.QuantityError as error:
@@ -60,7 +60,7 @@ def validate_amount(size: object, path: str) -> list[FieldError]:
 
 
 def validate_driver_name(name: str, path: str) -> list[FieldError]:
-    """Of a CSI driver, and of one for dynamic resources."""
+    """Validate the name of a CSI driver or a dynamic resource allocation driver."""
     if not name:
         return [required(path)]
     errors = [too_long(path, MAX_DRIVER_CHARS)] if len(name) > MAX_DRIVER_CHARS else []
@@ -74,7 +74,7 @@ def validate_provisioner(name: str, path: str) -> list[FieldError]:
 
 
 def validate_parameters(parameters: JsonObject) -> list[FieldError]:
-    """Of classes, for their drivers."""
+    """Validate the driver parameters of a StorageClass or VolumeAttributesClass."""
     if len(parameters) > MAX_PARAMETERS:
         return [too_long("parameters", MAX_PARAMETERS)]
     errors = [invalid_value("parameters", key, "field can not be empty.") for key in parameters if not key]

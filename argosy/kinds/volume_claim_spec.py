@@ -1,4 +1,4 @@
-"""The spec of a claim: what PersistentVolumeClaims, a pod's ephemeral volumes and claim templates have in common."""
+"""Defaults and validates the PVC spec, which PVCs, ephemeral volumes and volumeClaimTemplates all use."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from argosy.objects.types import JsonObject
 
 
 def default_spec(spec: JsonObject) -> None:
-    """A claim's spec, or that of a claim template."""
+    """Apply the defaults to the spec of a PVC or PVC template in place."""
     if spec.get("volumeMode") is None:
         spec["volumeMode"] = "Filesystem"
     requirements = spec.get("resources")
@@ -20,7 +20,7 @@ def default_spec(spec: JsonObject) -> None:
 
 
 def storage_request(spec: JsonObject) -> object:
-    """The size that it asks for, as written; None without one."""
+    """Return the requested storage size as written, or None if there is none."""
     return ((spec.get("resources") or {}).get("requests") or {}).get("storage")
 
 
@@ -55,7 +55,7 @@ def _validate_data_sources(spec: JsonObject, path: str) -> list[FieldError]:
 
 
 def validate_spec(spec: JsonObject, path: str) -> list[FieldError]:
-    """A claim's spec, or that of a claim template."""
+    """Validate the spec of a PVC or PVC template."""
     errors = storage_validation.validate_access_modes(
         spec.get("accessModes"), f"{path}.accessModes", needed="at least 1 access mode is required"
     )

@@ -1,7 +1,7 @@
-"""What several kinds warn their writers of: old names of node labels, odd addresses, fractions of bytes.
+"""API warnings shared by several kinds: deprecated node labels, non-canonical IPs and fractional byte values.
 
-A warning refuses nothing: `Kind.warnings` gives them for an accepted object, and kubectl shows them. Texts are those
-of upstream's `GetWarningsFor…` functions.
+A warning never rejects a request: `Kind.warnings` returns them for a valid object, and kubectl prints them. The
+messages match upstream's `GetWarningsFor…` functions.
 """
 
 from __future__ import annotations
@@ -23,13 +23,13 @@ OLD_LABELS: Final = {
     "scheduler.alpha.kubernetes.io/preferAvoidPods": "deprecated since v1.22; use Taints and Tolerations instead",
     "node-role.kubernetes.io/master": 'use "node-role.kubernetes.io/control-plane" instead',
 }
-"""Labels of nodes, and what to say to who still selects by them."""
+"""Deprecated node labels, each with the warning for a selector that uses it."""
 OLD_CLASS: Final = "volume.beta.kubernetes.io/storage-class"
 LONG: Final = 63
 
 
 def old_keys(expressions: Iterable[JsonObject] | None, path: str) -> list[str]:
-    """About `matchExpressions` on the labels of nodes."""
+    """Return warnings for `matchExpressions` that use deprecated node labels."""
     found = []
     for index, expression in enumerate(expressions or ()):
         key = expression.get("key", "")
@@ -43,14 +43,14 @@ def node_selector(selector: Mapping[str, object] | None, path: str) -> list[str]
 
 
 def old_class(metadata: JsonObject) -> list[str]:
-    """About the annotation that named a volume's or claim's storage class."""
+    """Return a warning if a PV or PVC has the deprecated storage class annotation."""
     if OLD_CLASS not in (metadata.get("annotations") or {}):
         return []
     return [f'metadata.annotations[{OLD_CLASS}]: deprecated since v1.8; use "storageClassName" attribute instead']
 
 
 def fractions(amounts: Mapping[str, object] | None, path: str, *resources: str) -> list[str]:
-    """About amounts of `resources` that are no whole number of bytes."""
+    """Return a warning for each of `resources` whose quantity is not a whole number of bytes."""
     return [
         f'{path}[{name}]: fractional byte value "{amount}" is invalid, must be an integer'
         for name in resources
@@ -59,7 +59,7 @@ def fractions(amounts: Mapping[str, object] | None, path: str, *resources: str) 
 
 
 def address(text: object, path: str) -> list[str]:
-    """About an IPv6 address, or a range of them, that is not written in the usual way."""
+    """Return a warning if an IPv6 address or CIDR is not in canonical form."""
     kind = "IPv6 CIDR value" if "/" in str(text) else "IPv6 address"
     try:
         usual = ipaddress.ip_network(str(text).strip()) if "/" in str(text) else ipaddress.ip_address(str(text))
@@ -71,7 +71,7 @@ def address(text: object, path: str) -> list[str]:
 
 
 def host_name(name: str, used: str) -> list[str]:
-    """About an object's name of which pods' host names are made; `used` says where it is."""
+    """Return a warning if a name used in pod hostnames is not a DNS label. `used` names that use in the message."""
     complaints = [] if len(name) <= LONG else [f"must be no more than {LONG} characters"]
     if "." in name:
         complaints.append("must not contain dots")

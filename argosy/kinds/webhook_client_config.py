@@ -1,9 +1,9 @@
-"""`clientConfig`: where a webhook is, as admission webhooks and the conversion of custom resources name it.
+"""Defaults and validates the `clientConfig` that locates an admission webhook or a CRD conversion webhook.
 
-Any `caBundle` is taken: release manifests of operators have a placeholder there, and put the true one in its place
-later. Whether it has certificates shows when it is used.
+Any `caBundle` is accepted, because operators' release manifests ship a placeholder and inject the real CA later. A
+bundle without certificates fails only when it is used.
 
-Rules: k8s.io/apiserver `pkg/util/webhook/validation.go`; the default port is admissionregistration's.
+Upstream: k8s.io/apiserver `pkg/util/webhook/validation.go`. The default port comes from admissionregistration.
 """
 
 from __future__ import annotations
@@ -22,14 +22,14 @@ PORT: Final = 443
 
 
 def default(config: JsonObject) -> None:
-    """In place."""
+    """Default the Service port to 443 in place."""
     service = config.get("service")
     if service is not None and service.get("port") is None:
         service["port"] = PORT
 
 
 def validate(config: JsonObject, path: str) -> list[FieldError]:
-    """The complaints about a `clientConfig` at `path`."""
+    """Validate the `clientConfig` at `path`, which must have exactly one of url and service."""
     url, service = config.get("url"), config.get("service")
     if service is None and url is not None:
         failures = validate_url(url, f"{path}.url")
@@ -64,7 +64,7 @@ def validate_url(url: str, path: str) -> list[FieldError]:
 
 
 def is_placeholder(config: JsonObject) -> bool:
-    """Whether there is a `caBundle`, and nothing in it that could be a certificate."""
+    """Return whether `caBundle` is set but contains no PEM certificate."""
     bundle = config.get("caBundle")
     try:
         return bool(bundle) and b"-----BEGIN CERTIFICATE-----" not in base64.b64decode(str(bundle), validate=True)

@@ -1,4 +1,4 @@
-"""What the workload kinds share: checks of template, selector, replicas and steps of a rollout, columns."""
+"""Validation, warnings and printer columns shared by workload kinds such as Deployment and StatefulSet."""
 
 from __future__ import annotations
 
@@ -33,10 +33,10 @@ def validate_selector_and_template(
     volumes: Sequence[JsonObject] = (),
     broken: str = "invalid label selector",
 ) -> list[FieldError]:
-    """The selector must be given, mean something and match the template's labels; pods must restart always.
+    """Validate the pod template, and that the selector is present, non-empty and matches the template's labels.
 
-    `owner` and `pods_of` are what messages call the kind; `volumes` are those that pods get besides the template's;
-    `broken` is said of a selector that cannot be used, and the template then is not looked at.
+    `owner` and `pods_of` are the kind's names in error messages. `volumes` are added to the pods besides the
+    template's own. `broken` is the error detail for an invalid selector, in which case the template is not validated.
     """
     errors: list[FieldError] = []
     selector = spec.get("selector")
@@ -46,7 +46,7 @@ def validate_selector_and_template(
         wrong = validate_selector(selector, "spec.selector")
         if wrong:
             wrong.append(invalid_value("spec.selector", selector, broken))
-            # Of a StatefulSet alone upstream goes on to these two.
+            # Only for a StatefulSet (empty `broken`) does upstream still check restartPolicy and the deadline.
             return (
                 wrong if broken else wrong + _check_endless((spec.get("template") or {}).get("spec") or {}, pods_of)
             )
@@ -61,7 +61,7 @@ def validate_selector_and_template(
 
 
 def validate_pods(template: JsonObject, pods_of: str, volumes: Sequence[JsonObject] = ()) -> list[FieldError]:
-    """A template of pods that run until they are deleted."""
+    """Validate the template of a workload whose pods run until they are deleted."""
     spec = template.get("spec") or {}
     if volumes:
         own = [
@@ -74,7 +74,7 @@ def validate_pods(template: JsonObject, pods_of: str, volumes: Sequence[JsonObje
 
 
 def _check_endless(spec: JsonObject, pods_of: str) -> list[FieldError]:
-    """Pods that run until they are deleted always restart, and have no deadline."""
+    """Validate that long-running pods have restartPolicy Always and no activeDeadlineSeconds."""
     errors: list[FieldError] = []
     policy = spec.get("restartPolicy")
     if policy != "Always":
@@ -86,7 +86,7 @@ def _check_endless(spec: JsonObject, pods_of: str) -> list[FieldError]:
 
 
 def validate_step(value: object, path: str, *, most_percent: int | None = None) -> list[FieldError]:
-    """How many pods at once: a number or a percentage, of `most_percent` at most."""
+    """Validate a maxSurge or maxUnavailable: a non-negative number, or a percentage up to `most_percent`."""
     if isinstance(value, int) and not isinstance(value, bool):
         return [] if value >= 0 else [invalid_value(path, value, NOT_NEGATIVE)]
     share = intstr.percent(value)
@@ -102,14 +102,14 @@ def validate_step(value: object, path: str, *, most_percent: int | None = None) 
 
 
 def is_nothing(step: object) -> bool:
-    """Upstream takes a text for the number that it is, and for none when it is no number."""
+    """Return whether a maxSurge or maxUnavailable is zero. As upstream, a non-numeric string counts as zero."""
     if isinstance(step, str):
         return not (intstr.percent(step) or (int(step) if step.isascii() and step.isdigit() else 0))
     return not step
 
 
 def warn(obj: JsonObject) -> list[str]:
-    """About the template, and the name of which pods' names are made."""
+    """Return warnings about the pod template and about the workload's name, from which pod names are derived."""
     messages = warnings.host_name(meta.name(obj), "Pod names and hostnames")
     return messages + warn_of_template(obj)
 
@@ -119,7 +119,7 @@ def warn_of_template(obj: JsonObject) -> list[str]:
 
 
 def collisions_decremented(new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """status.collisionCount makes names of revisions unique; it only rises."""
+    """Reject a decrease of status.collisionCount, which keeps revision names unique."""
     before, after = ((each.get("status") or {}).get("collisionCount") for each in (old, new))
     if before is not None and (after is None or after < before):
         return [invalid_value("status.collisionCount", after or 0, "cannot be decremented")]
@@ -149,7 +149,7 @@ TEMPLATE_COLUMNS = (
 
 
 def check_status(*parts: str) -> ValidateUpdate:
-    """The rule for a status: counts are not negative, and none of `parts` is more than all replicas."""
+    """Return a status validator that rejects negative counts, and any count in `parts` above status.replicas."""
 
     def validate(new: JsonObject, old: JsonObject) -> list[FieldError]:
         status = new.get("status") or {}
@@ -175,4 +175,4 @@ def check_status(*parts: str) -> ValidateUpdate:
 
 
 validate_status_update = check_status("fullyLabeledReplicas", "readyReplicas", "availableReplicas")
-"""Of a ReplicaSet and a ReplicationController."""
+"""The status validator for ReplicaSets and ReplicationControllers."""

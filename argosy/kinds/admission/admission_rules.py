@@ -1,6 +1,6 @@
-"""What webhooks and policies have in common: the rules by which they choose requests, selectors, match conditions.
+"""Defaulting and validation shared by admission webhooks and policies: rules, selectors and match conditions.
 
-Rules: k8s.io/kubernetes `pkg/apis/admissionregistration/{v1/defaults.go,validation/validation.go}`.
+Upstream: k8s.io/kubernetes `pkg/apis/admissionregistration/{v1/defaults.go,validation/validation.go}`.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ SELECTORS: Final = ("namespaceSelector", "objectSelector")
 
 
 def default_selectors(matching: JsonObject) -> None:
-    """Absent ones select everything, in place."""
+    """Default missing namespace and object selectors, in place, to match everything."""
     for key in SELECTORS:
         if matching.get(key) is None:
             matching[key] = {}
@@ -36,7 +36,7 @@ def default_scopes(rules: Sequence[JsonObject] | None) -> None:
 
 
 def default_match(matching: JsonObject | None) -> None:
-    """Of MatchResources, in place."""
+    """Apply the defaults to a MatchResources in place."""
     if matching is None:
         return
     if matching.get("matchPolicy") is None:
@@ -47,7 +47,7 @@ def default_match(matching: JsonObject | None) -> None:
 
 
 def validate_match(matching: JsonObject, path: str) -> list[FieldError]:
-    """Of MatchResources with its defaults."""
+    """Validate a MatchResources that has already been defaulted."""
     failures: list[FieldError] = []
     if matching.get("matchPolicy") not in MATCH_POLICIES:
         failures.append(not_supported(f"{path}.matchPolicy", matching.get("matchPolicy"), MATCH_POLICIES))
@@ -71,7 +71,7 @@ def _validate_names(listed: Sequence[str], path: str) -> list[FieldError]:
 
 
 def validate_rule(rule: JsonObject, path: str) -> list[FieldError]:
-    """Of a RuleWithOperations."""
+    """Validate a RuleWithOperations."""
     failures: list[FieldError] = []
     operations = rule.get("operations") or []
     failures += _validate_words(operations, f"{path}.operations", "operations")
@@ -129,7 +129,7 @@ def _validate_resources(resources: Sequence[str], path: str) -> list[FieldError]
 
 
 def validate_conditions(conditions: Sequence[JsonObject], path: str) -> list[FieldError]:
-    """Names, and that there is something to compile; an admission plug-in compiles it."""
+    """Validate match conditions for unique names and non-empty expressions. An admission plugin compiles them."""
     failures: list[FieldError] = []
     if len(conditions) > MAX_CONDITIONS:
         failures.append(too_many(path, len(conditions), MAX_CONDITIONS))

@@ -1,6 +1,6 @@
-"""MutatingAdmissionPolicy: changes to requests, written in CEL, where a binding puts them into force.
+"""The MutatingAdmissionPolicy kind: CEL mutations of requests, which take effect through a binding.
 
-Rules: k8s.io/kubernetes `pkg/apis/admissionregistration/{v1/defaults.go,validation/validation.go}`.
+Upstream: k8s.io/kubernetes `pkg/apis/admissionregistration/{v1/defaults.go,validation/validation.go}`.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ POLICIES: Final = "mutatingadmissionpolicies"
 OPERATIONS: Final = ("*", "CONNECT", "CREATE", "UPDATE")
 REINVOCATION: Final = ("IfNeeded", "Never")
 PATCHES: Final = {"ApplyConfiguration": "applyConfiguration", "JSONPatch": "jsonPatch"}
-"""The field that each patchType needs."""
+"""The field that each patchType requires."""
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
-    """What holds of every policy, its expressions aside."""
+    """Validate a policy without compiling its CEL expressions."""
     spec = meta.spec(obj)
     failures = policy_rules.validate_policy(spec)
     failures += validate_operations(spec.get("matchConstraints"), "spec.matchConstraints")
@@ -41,7 +41,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_operations(matching: JsonObject | None, path: str) -> list[FieldError]:
-    """What is deleted cannot be changed; the options of connections can, but not here."""
+    """Validate the operations to match. DELETE cannot be mutated, and Argosy does not support mutating CONNECT."""
     path, failures = f"{path}.resourceRules.operations", list[FieldError]()
     for rule in (matching or {}).get("resourceRules") or ():
         for operation in rule.get("operations") or ():

@@ -1,6 +1,6 @@
-"""MutatingAdmissionPolicyBinding: puts a policy that mutates into force, with parameters, for some requests.
+"""The MutatingAdmissionPolicyBinding kind: applies a mutating policy, with parameters, to matching requests.
 
-Rules: k8s.io/kubernetes `pkg/apis/admissionregistration/{v1/defaults.go,validation/validation.go}`.
+Upstream: k8s.io/kubernetes `pkg/apis/admissionregistration/{v1/defaults.go,validation/validation.go}`.
 """
 
 from __future__ import annotations

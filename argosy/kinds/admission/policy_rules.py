@@ -1,7 +1,8 @@
-"""What policies that validate and policies that mutate have in common, and their bindings.
+"""Defaulting and validation shared by validating and mutating admission policies and their bindings.
 
-Rules: k8s.io/kubernetes `pkg/apis/admissionregistration/{v1/defaults.go,validation/validation.go}`. The expressions
-are compiled by an admission plug-in of the API server.
+CEL expressions are not compiled here but by an admission plugin in the API server.
+
+Upstream: k8s.io/kubernetes `pkg/apis/admissionregistration/{v1/defaults.go,validation/validation.go}`.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ def default_binding(obj: JsonObject) -> None:
 
 
 def validate_policy(spec: JsonObject) -> list[FieldError]:
-    """Of a policy's spec: what it is about, its parameters, conditions and variables."""
+    """Validate a policy's failure policy, paramKind, match constraints, match conditions and variables."""
     failures: list[FieldError] = []
     if spec.get("failurePolicy") not in FAILURE_POLICIES:
         failures.append(not_supported("spec.failurePolicy", spec.get("failurePolicy"), FAILURE_POLICIES))
@@ -83,7 +84,7 @@ def _validate_param_kind(reference: JsonObject, path: str) -> list[FieldError]:
 
 
 def is_identifier(name: str) -> bool:
-    """Whether expressions can name a variable so."""
+    """Return whether `name` is a valid CEL identifier and not a reserved word."""
     return _IDENTIFIER.fullmatch(name) is not None and name not in _RESERVED
 
 
@@ -100,7 +101,7 @@ def _validate_variable(variable: JsonObject, path: str) -> list[FieldError]:
 
 
 def validate_binding(spec: JsonObject) -> list[FieldError]:
-    """Of a binding's spec: which policy, with which parameters, for which requests."""
+    """Validate a binding's policyName, paramRef and matchResources."""
     policy = str(spec.get("policyName") or "")
     failures = [invalid_value("spec.policyName", policy, text) for text in names.check_subdomain(policy) if policy]
     if not policy:

@@ -1,7 +1,8 @@
-"""ValidatingAdmissionPolicy: CEL expressions that requests must satisfy, where a binding puts them into force.
+"""The ValidatingAdmissionPolicy kind: CEL expressions that requests must satisfy once the policy is bound.
 
-Rules: k8s.io/kubernetes `pkg/apis/admissionregistration/{v1/defaults.go,validation/validation.go}`. The expressions
-are compiled by an admission plug-in of the API server.
+The expressions are not compiled here but by an admission plugin in the API server.
+
+Upstream: k8s.io/kubernetes `pkg/apis/admissionregistration/{v1/defaults.go,validation/validation.go}`.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ _FIELD_REFERENCE: Final = re.compile(r"[^\W\d]\w*(\[\d+\])*(\.[^\W\d]\w*(\[\d+\]
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
-    """What holds of every policy, its expressions aside."""
+    """Validate a policy without compiling its CEL expressions."""
     spec = meta.spec(obj)
     failures = policy_rules.validate_policy(spec)
     validations, annotations = spec.get("validations") or [], spec.get("auditAnnotations") or []

@@ -1,6 +1,6 @@
-"""ValidatingAdmissionPolicyBinding: puts a policy into force, with parameters, for some requests, with consequences.
+"""The ValidatingAdmissionPolicyBinding kind: applies a policy to matching requests, with parameters and actions.
 
-Rules: k8s.io/kubernetes `pkg/apis/admissionregistration/{v1/defaults.go,validation/validation.go}`.
+Upstream: k8s.io/kubernetes `pkg/apis/admissionregistration/{v1/defaults.go,validation/validation.go}`.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
-"""MutatingWebhookConfiguration and ValidatingWebhookConfiguration: which webhooks are asked about which requests.
+"""The MutatingWebhookConfiguration and ValidatingWebhookConfiguration kinds, which register admission webhooks.
 
-Rules: k8s.io/kubernetes `pkg/apis/admissionregistration/{v1/defaults.go,validation/validation.go}`. Match conditions
-are compiled by an admission plug-in of the API server.
+Match conditions are not compiled here but by an admission plugin in the API server.
+
+Upstream: k8s.io/kubernetes `pkg/apis/admissionregistration/{v1/defaults.go,validation/validation.go}`.
 """
 
 from __future__ import annotations
@@ -45,7 +46,7 @@ def default_validating(obj: JsonObject) -> None:
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
-    """What holds of every configuration, new or not."""
+    """Validate a webhook configuration on create and on update."""
     failures: list[FieldError] = []
     seen: set[str] = set()
     for index, hook in enumerate(obj.get("webhooks") or ()):

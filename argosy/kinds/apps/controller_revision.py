@@ -1,4 +1,4 @@
-"""ControllerRevision: one immutable snapshot of a workload's template (StatefulSet, DaemonSet)."""
+"""The ControllerRevision kind: an immutable snapshot of a StatefulSet's or DaemonSet's pod template."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""DaemonSet: one pod on every node, or on every node of some kind."""
+"""The DaemonSet kind, which runs one pod on every eligible node."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from argosy.objects.types import JsonObject
 
 HISTORY_LIMIT = 10
 TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
-"""The annotation that counts changes of the template (apps/v1 has no field for it)."""
+"""The annotation that counts changes to the pod template, because apps/v1 has no field for that."""
 STATUS_COUNTS = (
     "currentNumberScheduled",
     "numberMisscheduled",
@@ -46,12 +46,12 @@ def default(obj: JsonObject) -> None:
         spec["revisionHistoryLimit"] = HISTORY_LIMIT
     default_template(spec)
     if TEMPLATE_GENERATION not in meta.annotations(obj):
-        # Upstream has a number for it before anybody is asked: whoever writes without it owns it.
+        # Upstream sets this during conversion, so a field manager that omits the annotation still owns it.
         _set_template_generation(obj, 0)
 
 
 def template_generation(obj: JsonObject) -> int:
-    """0 where the annotation is missing or no number."""
+    """Return the template generation from its annotation, or 0 if that is missing or not a number."""
     text = meta.annotations(obj).get(TEMPLATE_GENERATION, "")
     return int(text) if isinstance(text, str) and text.isascii() and text.isdigit() else 0
 
@@ -97,7 +97,7 @@ def _validate_strategy(strategy: JsonObject) -> list[FieldError]:
 
 
 def _validate_pods(spec: JsonObject) -> list[FieldError]:
-    """As for other workloads, but that the template is judged whatever is wrong with the selector."""
+    """Validate the selector and pod template. Unlike other workloads, check both even if the selector is bad."""
     selector, template = spec.get("selector"), spec.get("template") or {}
     errors = validate_selector(selector, "spec.selector")
     labels = (template.get("metadata") or {}).get("labels")

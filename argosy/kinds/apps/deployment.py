@@ -1,4 +1,4 @@
-"""Deployment: equal pods, replaced step by step when their template changes."""
+"""The Deployment kind, which runs identical pods and rolls out changes to their template."""
 
 from __future__ import annotations
 

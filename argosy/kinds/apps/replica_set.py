@@ -1,4 +1,4 @@
-"""ReplicaSet: keeps a number of equal pods."""
+"""The ReplicaSet kind, which keeps a given number of identical pods running."""
 
 from __future__ import annotations
 

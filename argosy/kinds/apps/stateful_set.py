@@ -1,4 +1,4 @@
-"""StatefulSet: pods with names, volumes and an order of their own."""
+"""The StatefulSet kind, which runs ordered pods with stable names and their own volumes."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def default(obj: JsonObject) -> None:
         strategy = spec["updateStrategy"] = {}
     if not strategy.get("type"):
         strategy["type"] = "RollingUpdate"
-        # As upstream: only a strategy without a type gets its parameters filled in when it names none.
+        # As upstream, create a missing rollingUpdate only if the type was defaulted too.
         if not isinstance(strategy.get("rollingUpdate"), dict):
             strategy["rollingUpdate"] = {}
     rolling = strategy.get("rollingUpdate")
@@ -107,7 +107,7 @@ def _validate_claims(spec: JsonObject) -> list[FieldError]:
 
 
 def claim_volumes(spec: JsonObject) -> list[JsonObject]:
-    """The volumes that the claim templates give to a pod, by name alone: which claims they are depends on the pod."""
+    """Return the pod volumes for volumeClaimTemplates. The PVC names are placeholders, as each pod has its own."""
     claims = dict.fromkeys(meta.name(claim) for claim in spec.get("volumeClaimTemplates") or ())
     return [{"name": name, "persistentVolumeClaim": {"claimName": name}} for name in claims]
 
@@ -131,7 +131,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
     if isinstance(start, int) and start < 0:
         errors.append(invalid_value("spec.ordinals.start", start, workload.NOT_NEGATIVE))
     template = spec.get("template") or {}
-    # The controller sets these two, whatever the template says.
+    # The controller overwrites hostname and subdomain, so the template's values are not validated.
     pods = {key: value for key, value in meta.spec(template).items() if key not in ("hostname", "subdomain")}
     return errors + workload.validate_selector_and_template(
         {**spec, "template": {**template, "spec": pods}},
@@ -143,7 +143,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_create(obj: JsonObject) -> list[FieldError]:
-    """What no update changes."""
+    """Validate volumeClaimTemplates and serviceName. They are immutable, so this is needed only on create."""
     spec = obj.get("spec") or {}
     errors, service = _validate_claims(spec), spec.get("serviceName")
     if service:

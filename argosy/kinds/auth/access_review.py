@@ -1,4 +1,4 @@
-"""SubjectAccessReview and its three relatives: may this subject do that? Answered by the authoriser, never stored."""
+"""SubjectAccessReview and its related kinds, which query the authorizer. They are never stored in etcd."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""CertificateSigningRequest: somebody asks for a certificate; an approver and a signer answer."""
+"""The CertificateSigningRequest (CSR) kind: a request for a certificate, which is approved and then signed."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ GROUP = "certificates.k8s.io"
 MIN_EXPIRATION_S = 600
 DECISIONS = ("Approved", "Denied", "Failed")
 HIDDEN = "<certificate data>"
-"""What messages show of a certificate."""
+"""The placeholder that error messages show instead of a certificate."""
 _PEM_BLOCK = re.compile(rb"-----BEGIN ([^-\n]+)-----\r?\n(.*?)-----END \1-----", re.DOTALL)
 USAGES = frozenset(
     {
@@ -79,7 +79,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """The request never changes."""
+    """Reject any change to the spec."""
     errors: list[FieldError] = []
     if new.get("spec") != old.get("spec"):
         errors.append(forbidden_field("spec", "updates to spec are not allowed"))
@@ -87,7 +87,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def _validate_conditions(new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """Each type once, and a decision is never "not"."""
+    """Validate changed conditions: types must be unique, and Approved, Denied and Failed can only be True."""
     listed = columns.items_at(new, "status", "conditions")
     if listed == columns.items_at(old, "status", "conditions"):
         return []
@@ -109,7 +109,10 @@ def _validate_conditions(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def _validate_decisions(new: JsonObject, old: JsonObject, *, may_decide: bool) -> list[FieldError]:
-    """Once said they stay, and a request is not both approved and denied."""
+    """Validate that Approved, Denied and Failed are never removed, and that Approved and Denied are not both set.
+
+    Approved and Denied can be added only if `may_decide` is true.
+    """
     errors = _validate_conditions(new, old)
     before, after = _types(old), _types(new)
     for kind in DECISIONS:
@@ -130,7 +133,7 @@ def validate_approval(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """Whether a request is approved or denied is said through /approval only."""
+    """Validate a /status update. It cannot change an issued certificate, and only /approval can approve or deny."""
     errors = _validate_decisions(new, old, may_decide=False)
     certificate, issued = columns.at(new, "status", "certificate"), columns.at(old, "status", "certificate")
     if certificate == issued:
@@ -143,7 +146,7 @@ def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]
 
 
 def _certificate_complaint(text: str) -> str:
-    """Of a chain as a signer writes it: PEM blocks that all are certificates."""
+    """Return why a base64-encoded PEM certificate chain is invalid, or an empty string if it is valid."""
     try:
         blocks = _PEM_BLOCK.findall(base64.b64decode(text))
     except binascii.Error:
@@ -162,7 +165,7 @@ def prepare_update(new: JsonObject, old: JsonObject) -> None:
 
 
 def prepare_status_update(new: JsonObject, old: JsonObject, _now: str) -> None:
-    """Conditions that approve or deny stay word for word."""
+    """Preserve existing Approved and Denied conditions, discarding any edits to them."""
     held = {item.get("type"): item for item in columns.items_at(old, "status", "conditions")}
     for index, item in enumerate(columns.items_at(new, "status", "conditions")):
         if item.get("type") in ("Approved", "Denied") and item.get("type") in held:

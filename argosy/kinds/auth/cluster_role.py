@@ -1,4 +1,4 @@
-"""ClusterRole: what may be done in every namespace, on cluster resources and on plain URLs."""
+"""The ClusterRole kind: RBAC permissions for any namespace, cluster-scoped resources and non-resource URLs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""ClusterRoleBinding: who has a cluster role everywhere."""
+"""The ClusterRoleBinding kind, which grants a ClusterRole to subjects across the whole cluster."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""What the four RBAC kinds share: rule, subject and role reference checks, defaults and columns.
+"""Validation, defaulting and printer columns shared by the four RBAC kinds.
 
-Rules: pkg/apis/rbac/validation.
+Upstream: pkg/apis/rbac/validation.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ def validate_cluster_role(obj: JsonObject) -> list[FieldError]:
 
 
 def default_role(obj: JsonObject) -> None:
-    """Without rules it says so: Go writes null."""
+    """Set missing `rules` to null, which is how Go serializes them."""
     obj["rules"] = obj.get("rules")
 
 

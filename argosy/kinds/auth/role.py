@@ -1,4 +1,4 @@
-"""Role: what may be done within one namespace."""
+"""The Role kind: RBAC permissions within one namespace."""
 
 from __future__ import annotations
 

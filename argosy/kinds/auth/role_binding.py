@@ -1,4 +1,4 @@
-"""RoleBinding: who has a role in one namespace."""
+"""The RoleBinding kind, which grants a Role or ClusterRole to subjects within one namespace."""
 
 from __future__ import annotations
 

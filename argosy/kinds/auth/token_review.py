@@ -1,4 +1,4 @@
-"""TokenReview and SelfSubjectReview: who does this token belong to, and who am I? Answered, never stored."""
+"""The TokenReview and SelfSubjectReview kinds, which identify a token's user or the caller. They are never stored."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""HorizontalPodAutoscaler: keeps a workload at the number of pods that its metrics ask for.
+"""The HorizontalPodAutoscaler (HPA) kind, which scales a workload according to its metrics.
 
-Stored as autoscaling/v2; autoscaling/v1 is another view of it. Rules: pkg/apis/autoscaling/validation.
+HPAs are stored as autoscaling/v2 and converted for autoscaling/v1. Upstream: pkg/apis/autoscaling/validation.
 """
 
 from __future__ import annotations
@@ -86,7 +86,7 @@ def validate_create(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """References in apiVersions that cannot be, unless they were there before."""
+    """Validate the apiVersions of the scale target and described objects, except those that `old` already had."""
     errors: list[FieldError] = []
     version = columns.text_at(new, *TARGET, "apiVersion")
     if not old or version != columns.text_at(old, *TARGET, "apiVersion"):
@@ -135,7 +135,7 @@ def _reference(path: str, reference: JsonObject) -> list[FieldError]:
 
 
 def _metric(path: str, metric: JsonObject) -> list[FieldError]:
-    """One source, that of its type; of several the first is looked at."""
+    """Validate that a metric sets exactly the source that its type names. Of several, only the first is validated."""
     kind = metric.get("type") or ""
     errors: list[FieldError] = []
     if not kind:
@@ -172,7 +172,7 @@ def _source(path: str, kind: str, source: JsonObject) -> list[FieldError]:
 
 
 def _container(path: str, source: JsonObject) -> list[FieldError]:
-    """Which resource of which container."""
+    """Validate the resource name and container name of a ContainerResource metric."""
     errors = resource_lists.validate_container_name(source["name"], f"{path}.name") if source.get("name") else []
     container = source.get("container") or ""
     if not container:
@@ -199,7 +199,7 @@ def _target(path: str, target: JsonObject) -> list[FieldError]:
 
 
 def _check_value(path: str, kind: str, target: JsonObject) -> list[FieldError]:
-    """Which of value, averageValue and averageUtilization a source must have."""
+    """Validate that the target sets whichever of value, averageValue and averageUtilization its source type needs."""
     value, average = target.get("value") is not None, target.get("averageValue") is not None
     percent = target.get("averageUtilization") is not None
     if kind in ("Resource", "ContainerResource"):
@@ -258,7 +258,10 @@ def _scaling_rules(path: str, rules: JsonObject) -> list[FieldError]:
 
 
 def _target_column(obj: JsonObject) -> str:
-    """`cpu: 12%/80%, 3/10 (avg) + 1 more...` (pkg/printers/internalversion, formatHPAMetrics)."""
+    """Format the Targets column, such as `cpu: 12%/80%, 3/10 (avg) + 1 more...`.
+
+    Upstream: formatHPAMetrics in pkg/printers/internalversion.
+    """
     metrics = columns.items_at(obj, "spec", "metrics")
     if not metrics:
         return columns.NONE

@@ -1,6 +1,7 @@
-"""autoscaling/v1, the older view of a HorizontalPodAutoscaler: one CPU target; all else is kept in annotations.
+"""Converts HorizontalPodAutoscalers between autoscaling/v1 and the storage version, autoscaling/v2.
 
-Source: pkg/apis/autoscaling/v1/conversion.go.
+v1 has a field for one CPU target only, so the other v2 fields round-trip through annotations. Upstream:
+pkg/apis/autoscaling/v1/conversion.go.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ CONDITIONS = _PREFIX + "conditions"
 BEHAVIOR = _PREFIX + "behavior"
 _SOURCES = ("object", "pods", "resource", "containerResource", "external")
 
-# Names of the target's and the current value's fields, by what v2 calls them.
+# The v1 field names for target values and current values, keyed by their v2 names.
 _WANTED = {
     "value": "targetValue",
     "averageValue": "targetAverageValue",
@@ -31,7 +32,7 @@ _CURRENT = {
 
 
 def from_storage(obj: JsonObject) -> JsonObject:
-    """v2 to v1."""
+    """Convert an HPA from autoscaling/v2 to autoscaling/v1."""
     spec, status = dict(obj.get("spec") or {}), dict(obj.get("status") or {})
     annotations = dict((obj.get("metadata") or {}).get("annotations") or {})
     others = []
@@ -58,7 +59,7 @@ def from_storage(obj: JsonObject) -> JsonObject:
 
 
 def to_storage(obj: JsonObject) -> JsonObject:
-    """v1 to v2. Annotations that cannot be read are dropped, as upstream does."""
+    """Convert an HPA from autoscaling/v1 to autoscaling/v2. As upstream, drop annotations that cannot be parsed."""
     spec, status = dict(obj.get("spec") or {}), dict(obj.get("status") or {})
     annotations = dict((obj.get("metadata") or {}).get("annotations") or {})
     metrics = [_new_form(metric, "target", _WANTED) for metric in _noted_list(annotations, METRICS)]

@@ -1,4 +1,4 @@
-"""CronJob: Jobs at the times of a schedule."""
+"""The CronJob kind, which creates Jobs on a schedule."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from argosy.objects.types import JsonObject
 
 POLICIES = ("Allow", "Forbid", "Replace")
 MAX_NAME_CHARS = 52
-"""A Job's name is 11 characters longer, and a label may have 63."""
+"""Job names are 11 characters longer than the CronJob's name and must fit in a 63-character label."""
 _ZONE_PART = re.compile(r"[A-Za-z._0-9+-]{1,14}", re.ASCII)
 
 
@@ -77,7 +77,7 @@ def _validate_schedule(text: str) -> list[FieldError]:
 
 
 def _without_zone(new: JsonObject, old: JsonObject | None) -> list[FieldError]:
-    """A zone within the schedule is kept where it has been, and else refused."""
+    """Reject TZ or CRON_TZ in the schedule, unless the old schedule already used it and timeZone is unset."""
     path, spec = "spec.schedule", new.get("spec") or {}
     text = str(spec.get("schedule") or "")
     if "TZ" not in text:

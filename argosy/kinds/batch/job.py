@@ -1,4 +1,4 @@
-"""Job: pods that run to completion, a number of times."""
+"""The Job kind, which runs pods until a given number of them have completed."""
 
 from __future__ import annotations
 
@@ -53,20 +53,22 @@ def default(obj: JsonObject) -> None:
     default_template(spec)
     labels = (spec["template"].get("metadata") or {}).get("labels")
     if labels and not meta.labels(obj):
-        # The very same: `prepare_create` sees by that whose they are.
+        # Share the dict instead of copying it: `prepare_create` detects defaulted labels by identity.
         obj["metadata"] = {**meta.metadata(obj), "labels": labels}
 
 
 def default_failure_policy(policy: JsonObject | None) -> None:
-    """Of a Job, and of those that a CronJob makes."""
+    """Default the status of each condition pattern in a Job's or CronJob's podFailurePolicy to True."""
     for rule in (policy or {}).get("rules") or ():
         for pattern in rule.get("onPodConditions") or ():
             pattern["status"] = pattern.get("status") or "True"
 
 
 def prepare_create(obj: JsonObject) -> None:
-    """Labels and selector are made of the Job's uid, unless the user chose their own; conflicting ones are refused
-    by `validate`."""
+    """Reset the status and, unless manualSelector is set, generate the pod labels and selector from the Job's UID.
+
+    Conflicting values from the user are kept here, so that `validate` rejects them.
+    """
     obj["status"] = {}
     spec = obj["spec"]
     if spec.get("manualSelector"):
@@ -76,7 +78,7 @@ def prepare_create(obj: JsonObject) -> None:
     given = metadata.get("labels") or {}
     metadata["labels"] = {**own_labels(meta.name(obj), uid), **given}
     if not meta.labels(obj) or meta.labels(obj) is given:
-        # It had none of its own: it has the template's.
+        # A Job without labels of its own gets the template's labels.
         obj["metadata"] = {**meta.metadata(obj), "labels": dict(metadata["labels"])}
     selector = dict(spec.get("selector") or {})
     selector["matchLabels"] = {CONTROLLER_UID: uid, **(selector.get("matchLabels") or {})}
@@ -118,14 +120,17 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def _has_no_pods(job: JsonObject) -> bool:
-    """A suspended one that never started, or whose suspension is over with."""
+    """Return whether a Job never started, or has the Suspended condition and no active pods."""
     resting = conditions.is_true(job, "Suspended") and not meta.status(job).get("active")
     return resting or not meta.status(job).get("startTime")
 
 
 def _with_scheduling(old: JsonObject, new: JsonObject) -> JsonObject:
-    """The old spec of pods with what may change while there are none taken from the new one: where they go, and what
-    they ask for, so that a queueing controller can decide that (KEP-2926, KEP-5440)."""
+    """Return the old pod spec with the scheduling constraints and container resources of the new one.
+
+    These fields are mutable while a suspended Job has no pods, so that a queueing controller can set them (KEP-2926,
+    KEP-5440).
+    """
     result = dict(old)
     _take(result, new, *SCHEDULING)
     affinity, wanted = dict(result.get("affinity") or {}), new.get("affinity")
@@ -152,7 +157,7 @@ def _take(target: JsonObject, source: JsonObject, *fields: str) -> None:
 
 
 def state(obj: JsonObject) -> str:
-    """The Status column."""
+    """Return the value of the Job's Status column."""
     for kind in ("Complete", "Failed"):
         if conditions.is_true(obj, kind):
             return kind

@@ -1,6 +1,6 @@
-"""What a Job's status may say, and what it may not take back (pkg/apis/batch/validation, ValidateJobStatusUpdate).
+"""Validates a Job's status and its transitions (upstream: ValidateJobStatusUpdate in pkg/apis/batch/validation).
 
-Other controllers than ours write it too, where `managedBy` names them.
+The status needs validation because external controllers write it for Jobs that name them in `managedBy`.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ TERMINAL = ("Failed", "Complete", "FailureTarget")
 def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     status, before = new.get("status") or {}, old.get("status") or {}
     spec = new.get("spec") or {}
-    # What was wrong already may stay for now: a change of the spec, as of an elastic Job's size, makes it so.
+    # Tolerate errors that the old status has too. A spec change, such as resizing an elastic Job, can cause them.
     known = {str(error) for error in _validate({**new, "status": before})}
     errors = [error for error in _validate(new) if str(error) not in known]
     for kind in TERMINAL:
@@ -26,7 +26,7 @@ def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]
             errors.append(_conditions(f"cannot disable the terminal {kind}=True condition"))
     is_elastic = spec.get("completionMode") == INDEXED and spec.get("completions") == spec.get("parallelism")
     for field in ("failed", "succeeded"):
-        # An elastic Job that shrinks loses completed indexes.
+        # An elastic Job loses completed indexes when it is scaled down.
         if field == "succeeded" and is_elastic:
             continue
         if (status.get(field) or 0) < (before.get(field) or 0):

@@ -1,4 +1,4 @@
-"""Rules for Jobs and for the Job templates of CronJobs (pkg/apis/batch/validation)."""
+"""Validates Job specs, including the Job templates of CronJobs (upstream: pkg/apis/batch/validation)."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ MAX_PARALLELISM = 100_000
 MAX_FAILED_INDEXES = 100_000
 MANY_COMPLETIONS = 100_000
 MAX_FOR_MANY = 10_000
-"""Of parallelism and failed indexes, with a back-off limit per index and that many completions."""
+"""The limit on parallelism and maxFailedIndexes with backoffLimitPerIndex and over `MANY_COMPLETIONS` completions."""
 MAX_RULES = 20
 MAX_EXIT_CODES = 255
 MAX_PATTERNS = 20
@@ -39,7 +39,7 @@ COUNTS = (
 
 
 def validate_spec(spec: JsonObject, path: str) -> list[FieldError]:
-    """A JobSpec, selector aside: that of a CronJob's template has none."""
+    """Validate a JobSpec except for its selector, which a CronJob's template does not have."""
     errors = [
         invalid_value(f"{path}.{field}", spec[field], NOT_NEGATIVE)
         for field in COUNTS
@@ -149,7 +149,7 @@ def _validate_failure_policy(spec: JsonObject, pod: JsonObject, path: str) -> li
 
 
 def _whole(path: str, detail: str) -> FieldError:
-    """A value that upstream leaves out of the message."""
+    """Return an "Invalid value" error that omits the value, as upstream's message does."""
     found = invalid_value(path, "", detail)
     return FieldError(found.cause, path, f"Invalid value: {detail}")
 
@@ -237,7 +237,7 @@ LEGACY_JOB_NAME = "job-name"
 
 
 def own_labels(name: str, uid: str) -> dict[str, str]:
-    """What tells a Job's pods from all others."""
+    """Return the generated labels that identify a Job's pods."""
     return {
         LEGACY_CONTROLLER_UID: uid,
         LEGACY_JOB_NAME: name,
@@ -247,7 +247,7 @@ def own_labels(name: str, uid: str) -> dict[str, str]:
 
 
 def validate_generated_selector(obj: Mapping[str, JsonObject]) -> list[FieldError]:
-    """The generated labels are on the template and only they are selected, unless the selector is the user's own."""
+    """Validate that the template and selector use the generated labels, unless manualSelector is set."""
     spec, metadata = obj.get("spec") or {}, obj.get("metadata") or {}
     selector, labels = spec.get("selector"), _template_labels(spec)
     if selector is None or spec.get("manualSelector"):
@@ -266,7 +266,7 @@ def validate_generated_selector(obj: Mapping[str, JsonObject]) -> list[FieldErro
 
 
 def validate_job_selector(spec: JsonObject) -> list[FieldError]:
-    """It matches the template, whoever made it."""
+    """Validate that the selector, whether generated or manual, is well-formed and matches the template's labels."""
     selector, labels = spec.get("selector"), _template_labels(spec)
     errors = [required("spec.selector")] if selector is None else validate_selector(selector, "spec.selector")
     if not _selects(selector, labels or {}):
@@ -281,7 +281,7 @@ def _template_labels(spec: JsonObject) -> dict[str, str] | None:
 
 
 def _selects(selector: JsonObject | None, labels: Mapping[str, str]) -> bool:
-    """A broken selector is told of elsewhere."""
+    """Return whether the selector matches. Return True if it is invalid, as that is reported elsewhere."""
     try:
         return selectors.from_object(selector).matches(labels)
     except selectors.SelectorError:

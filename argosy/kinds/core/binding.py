@@ -1,4 +1,4 @@
-"""Binding: the scheduler's word that a pod goes to a node; carried out on the pod, never stored."""
+"""The Binding kind, with which the scheduler assigns a pod to a node. It updates the pod and is never stored."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""ComponentStatus: whether a part of the control plane does its work; made when it is asked for, never stored.
+"""The ComponentStatus kind: the health of a control plane component, computed on request and never stored.
 
-Deprecated since Kubernetes 1.19, and still what `kubectl get componentstatuses` and older dashboards ask for.
+It has been deprecated since Kubernetes 1.19, but `kubectl get componentstatuses` and older dashboards still use it.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ _SHOWN = {"True": "Healthy", "False": "Unhealthy"}
 
 
 def _condition(obj: JsonObject) -> JsonObject:
-    """The only one that there is, of type Healthy."""
+    """Return the component's only condition, which has the type Healthy."""
     found: JsonObject = next(iter(obj.get("conditions") or ()), {})
     return found
 

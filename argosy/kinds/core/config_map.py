@@ -1,4 +1,4 @@
-"""ConfigMap: plain configuration."""
+"""The ConfigMap kind, which holds non-confidential configuration as key-value pairs."""
 
 from __future__ import annotations
 

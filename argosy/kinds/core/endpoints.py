@@ -1,4 +1,4 @@
-"""Endpoints: the addresses behind a service, in the old form that one object holds them all."""
+"""The Endpoints kind: the deprecated predecessor of EndpointSlice, with all of a Service's backends in one object."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def _validate_port(port: JsonObject, path: str, name_needed: bool) -> list[Field
 
 
 def validate_address(address: object, path: str) -> list[FieldError]:
-    """An address that traffic may be sent to: no loopback, link-local or multicast."""
+    """Validate an endpoint IP, which must not be unspecified, loopback, link-local or link-local multicast."""
     errors = [invalid_value(path, address, text) for text in names.check_ip(address)]
     if errors:
         return errors
@@ -56,7 +56,7 @@ def validate_address(address: object, path: str) -> list[FieldError]:
 
 
 def validate_host(endpoint: JsonObject, path: str) -> list[FieldError]:
-    """What DNS calls an address, and the node that it is on."""
+    """Validate an endpoint's hostname and nodeName."""
     errors: list[FieldError] = []
     if hostname := endpoint.get("hostname"):
         errors += [invalid_value(f"{path}.hostname", hostname, text) for text in names.check_label(hostname)]
@@ -86,7 +86,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
                 if any(NO_ADDRESS in error.message for error in found):
                     found.append(
                         invalid_value(f"{where}.ip", address.get("ip", ""), NO_ADDRESS)
-                    )  # as upstream, twice
+                    )  # Upstream also reports this error twice.
                 errors += found + validate_host(address, where)
         ports = subset.get("ports") or []
         for place, port in enumerate(ports):

@@ -1,4 +1,4 @@
-"""Event: something that happened to an object. Stored as core/v1; events.k8s.io/v1 is another view of it."""
+"""The Event kind: a report about an object. It is stored as core/v1 and converted for events.k8s.io/v1."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ EVENTS_GROUP = "events.k8s.io"
 WORD_MAX_BYTES = 128
 NOTE_MAX_BYTES = 1024
 
-# events.k8s.io/v1 name -> core/v1 name, both ways; what is in neither column keeps its name.
+# Maps events.k8s.io/v1 field names to core/v1 field names. All other fields have the same name in both.
 _RENAMED = {
     "note": "message",
     "regarding": "involvedObject",
@@ -29,11 +29,11 @@ _KEPT = (
     "involvedObject", "reason", "message", "source", "firstTimestamp", "lastTimestamp", "count", "type", "action",
     "related", "reportingComponent", "reportingInstance",
 )  # fmt: skip
-"""What events.k8s.io/v1 lets nobody change: an event that goes on is told by its series."""
+"""The fields that are immutable in events.k8s.io/v1, where a recurring event updates only its `series`."""
 
 
 def to_storage(obj: JsonObject) -> JsonObject:
-    """events.k8s.io/v1 to core/v1."""
+    """Convert an event from events.k8s.io/v1 to core/v1."""
     result = {_RENAMED.get(key, key): value for key, value in obj.items()}
     result["apiVersion"] = "v1"
     for field in ("reportingComponent", "reportingInstance"):
@@ -44,7 +44,10 @@ def to_storage(obj: JsonObject) -> JsonObject:
 
 
 def from_storage(obj: JsonObject) -> JsonObject:
-    """core/v1 to events.k8s.io/v1, whose clients refuse an event without eventTime: it is when it was first seen."""
+    """Convert an event from core/v1 to events.k8s.io/v1.
+
+    A missing eventTime is set to firstTimestamp, because clients of that API reject events without one.
+    """
     result = {_RENAMED_BACK.get(key, key): value for key, value in obj.items()}
     result["apiVersion"] = f"{EVENTS_GROUP}/v1"
     for field in ("reportingController", "reportingInstance"):
@@ -56,7 +59,10 @@ def from_storage(obj: JsonObject) -> JsonObject:
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
-    """What both forms are held to; an event with a time of its own to more (pkg/apis/core/validation/events.go)."""
+    """Validate an event of either API version. Stricter rules apply if it has an eventTime.
+
+    Upstream: pkg/apis/core/validation/events.go.
+    """
     other = (obj.get("involvedObject") or {}).get("namespace") or ""
     own = (obj.get("metadata") or {}).get("namespace") or ""
     mismatch = invalid_value("involvedObject.namespace", other, "does not match event.namespace")
@@ -83,7 +89,7 @@ def _check_length(obj: JsonObject, field: str, limit: int) -> list[FieldError]:
 
 
 def validate_new_form(obj: JsonObject) -> list[FieldError]:
-    """What events.k8s.io/v1 asks of new events beyond that; `obj` and the fields named are in the core form."""
+    """Apply the extra rules for events created through events.k8s.io/v1. `obj` and error paths use core/v1 names."""
     errors = _validate_series(obj)
     if not obj.get("eventTime"):
         errors.append(required("eventTime"))
@@ -110,7 +116,7 @@ def _validate_series(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_new_form_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """What events.k8s.io/v1 asks of a changed event, in the core form."""
+    """Validate an update made through events.k8s.io/v1. Both objects are in core/v1 form."""
     errors = _validate_series(new) if new.get("series") != old.get("series") else []
     for field in _KEPT:
         if (new.get(field) or None) != (old.get(field) or None):
@@ -122,7 +128,7 @@ def validate_new_form_update(new: JsonObject, old: JsonObject) -> list[FieldErro
 
 
 def _moment(obj: JsonObject) -> float | None:
-    """To the microsecond, however it is written."""
+    """Return the parsed eventTime, so that values compare to the microsecond regardless of their formatting."""
     text = obj.get("eventTime")
     return parse_rfc3339(text) if text else None
 

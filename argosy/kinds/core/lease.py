@@ -1,4 +1,4 @@
-"""Lease: who holds something and since when; leader election and node heartbeats."""
+"""The Lease kind: a lock with a holder and a renewal time, used for leader election and node heartbeats."""
 
 from __future__ import annotations
 
@@ -31,15 +31,15 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def _check_strategy(strategy: str) -> list[FieldError]:
-    """Kubernetes' own, or a name with somebody's domain."""
-    path = "spec.strategy.strategy"  # as upstream says it
+    """Validate that a strategy is either built into Kubernetes or a domain-prefixed name."""
+    path = "spec.strategy.strategy"  # The repeated name matches upstream's error.
     if "/" in strategy:
         return [invalid_value(path, strategy, text) for text in names.check_qualified_name(strategy)]
     return [] if strategy in STRATEGIES else [not_supported(path, strategy, STRATEGIES)]
 
 
 _COORDINATED: Final = ("strategy", "preferredHolder")
-"""Of coordinated leader election, which nobody does here: as upstream by default, new leases go without."""
+"""The fields of coordinated leader election, which Argosy lacks. As upstream by default, new Leases drop them."""
 
 
 def prepare_create(obj: JsonObject) -> None:
@@ -48,7 +48,7 @@ def prepare_create(obj: JsonObject) -> None:
 
 
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
-    """What is stored may stay, and change."""
+    """Drop each coordinated leader election field unless the stored Lease already has it."""
     for field in _COORDINATED:
         if (old.get("spec") or {}).get(field) is None:
             (new.get("spec") or {}).pop(field, None)

@@ -1,4 +1,4 @@
-"""LimitRange: bounds and defaults for the resources of one container or pod."""
+"""The LimitRange kind: resource bounds and defaults for each container, pod or PVC in a namespace."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ ORDER = (
     ("min", "default", "default", "min", ("min", "default")),
     ("default", "max", "default", "max", ("default", "max")),
 )
-"""(less, more, where it is told, the value that is quoted, what both are called)"""
+"""Ordering rules, as (lower field, higher field, field to report, field to quote, both names in the message)."""
 
 
 def default(obj: JsonObject) -> None:
@@ -62,7 +62,7 @@ def _validate_names(item: JsonObject, path: str) -> list[FieldError]:
 
 
 def _validate_order(item: JsonObject, name: str, path: str) -> list[FieldError]:
-    """What is less is no more than what is more, of one resource."""
+    """Validate that one resource's min, max, defaults and limit-to-request ratio are consistent with each other."""
     found = {field: _amount(item, field, name) for field in LISTS}
     errors: list[FieldError] = []
     for low, high, field, quoted, text in ORDER:

@@ -1,4 +1,4 @@
-"""Namespace: a room for names. It goes only when its content has gone (finalizer `kubernetes`)."""
+"""The Namespace kind. The `kubernetes` finalizer blocks a namespace's removal until its contents are deleted."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def prepare_create(obj: JsonObject) -> None:
 
 
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
-    """Finalizers change through /finalize only, the phase through /status only."""
+    """Keep the old spec.finalizers and status, which can change only through /finalize and /status."""
     new["spec"] = {**(new.get("spec") or {})}
     old_finalizers = (old.get("spec") or {}).get("finalizers")
     if old_finalizers is None:
@@ -48,7 +48,7 @@ def mark_terminating(obj: JsonObject) -> None:
 
 
 def has_finalizers(obj: JsonObject) -> bool:
-    """Those of spec, which /finalize takes away once the content has gone."""
+    """Return whether spec.finalizers is non-empty. It is cleared through /finalize once the namespace is empty."""
     return bool(meta.spec(obj).get("finalizers"))
 
 

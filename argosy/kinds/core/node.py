@@ -1,4 +1,4 @@
-"""Node: a machine that runs pods."""
+"""The Node kind, which represents a machine that runs pods."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ ROLE_LABEL = "kubernetes.io/role"
 
 
 def _settle_cidrs(spec: JsonObject) -> None:
-    """podCIDR is the first of podCIDRs, and counts for more where an old client sets it alone."""
+    """Make podCIDR the first entry of podCIDRs. If they disagree podCIDR wins, because old clients set only that."""
     first, every = spec.get("podCIDR"), spec.get("podCIDRs") or []
     if first and every[:1] != [first]:
         spec["podCIDRs"] = [first]
@@ -22,7 +22,7 @@ def _settle_cidrs(spec: JsonObject) -> None:
 
 
 def prepare_create(node: JsonObject) -> None:
-    """Kubelets have not read their configuration from the API since 1.24."""
+    """Drop the dynamic kubelet configuration fields, which kubelets have ignored since Kubernetes 1.24."""
     for part, field in (("spec", "configSource"), ("status", "config")):
         if isinstance(node.get(part), dict):
             node[part].pop(field, None)

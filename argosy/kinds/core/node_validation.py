@@ -1,4 +1,4 @@
-"""Rules for nodes (pkg/apis/core/validation, ValidateNode and ValidateNodeUpdate)."""
+"""Validates Nodes (upstream: ValidateNode and ValidateNodeUpdate in pkg/apis/core/validation)."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ def validate(node: JsonObject) -> list[FieldError]:
 
 
 def _validate_amounts(status: JsonObject, old: JsonObject) -> list[FieldError]:
-    """What the node has to give, where it changed: nodes report all the time."""
+    """Validate capacity and allocatable, but only if they changed, because nodes update their status frequently."""
     errors: list[FieldError] = []
     for field in ("capacity", "allocatable"):
         if status.get(field) != old.get(field):
@@ -84,7 +84,7 @@ def _validate_amounts(status: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def _validate_features(features: list[str], path: str) -> list[FieldError]:
-    """Each of its form, once, and in order."""
+    """Validate that declared feature names are well-formed, unique and sorted."""
     errors: list[FieldError] = []
     for index, name in enumerate(features):
         where, wrong = f"{path}[{index}]", f'invalid feature name "{name}": '
@@ -100,7 +100,7 @@ def _validate_features(features: list[str], path: str) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """CIDRs and provider id may be set once; of the rest of the spec only taints and unschedulable change."""
+    """Validate a Node update: podCIDRs and providerID can be set only once, and externalID is immutable."""
     errors: list[FieldError] = []
     new_spec, old_spec = new.get("spec") or {}, old.get("spec") or {}
     if old_spec.get("podCIDRs") and new_spec.get("podCIDRs") != old_spec["podCIDRs"]:

@@ -1,4 +1,4 @@
-"""PersistentVolume: storage that outlives pods; claims are bound to it, one to one."""
+"""The PersistentVolume (PV) kind: storage that outlives pods and is bound to at most one PVC."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ SOURCES = (
     *("cephfs", "iscsi", "cinder", "fc", "flexVolume", "azureFile", "vsphereVolume", "photonPersistentDisk"),
     *("portworxVolume", "azureDisk", "scaleIO", "local", "storageos", "csi"),
 )
-"""In upstream's order: of several the first counts."""
+"""The volume sources in upstream's order. If a PV sets several, the first is used and the others are errors."""
 _INTERNAL = {"cephfs": "cephFS"}
 
 
@@ -47,7 +47,7 @@ def prepare_create(obj: JsonObject) -> None:
 
 
 def prepare_status_update(new: JsonObject, old: JsonObject, now: str) -> None:
-    """Whoever changes the phase need not say when."""
+    """Set lastPhaseTransitionTime when the phase changes, unless the client set it. Keep the old time if omitted."""
     status, before = new.setdefault("status", {}), meta.status(old)
     told, then = status.get("lastPhaseTransitionTime"), before.get("lastPhaseTransitionTime")
     if status.get("phase") != before.get("phase") and told in (None, then):
@@ -102,7 +102,7 @@ def _validate_source(spec: JsonObject, parent: str = "spec") -> list[FieldError]
 
 
 def validate_inline(spec: JsonObject, path: str) -> list[FieldError]:
-    """A volume's spec in a VolumeAttachment, where only CSI volumes are."""
+    """Validate a VolumeAttachment's inlineVolumeSpec, which must be a CSI volume."""
     errors = storage_validation.validate_access_modes(spec.get("accessModes"), f"{path}.accessModes", needed="")
     errors += _validate_source(spec, path)
     if not spec.get("csi"):
@@ -150,7 +150,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def _source(spec: JsonObject) -> JsonObject:
-    """Where the data are; the secret for expanding may be added later."""
+    """Return the immutable part of the volume source: all but controllerExpandSecretRef, which can be added later."""
     found = {name: spec[name] for name in storage.source_names(spec)}
     if "csi" in found:
         found["csi"] = {key: value for key, value in found["csi"].items() if key != "controllerExpandSecretRef"}
@@ -158,7 +158,7 @@ def _source(spec: JsonObject) -> JsonObject:
 
 
 def phase(obj: JsonObject) -> str:
-    """As kubectl shows it: `Terminating` once it is being deleted."""
+    """Return the phase as kubectl shows it, which is `Terminating` during deletion."""
     return "Terminating" if meta.is_deleting(obj) else columns.text_at(obj, "status", "phase")
 
 
@@ -171,7 +171,7 @@ def _claim(obj: JsonObject) -> str:
 
 OLD_OPTIONS = "volume.beta.kubernetes.io/mount-options"
 UNSAID = ("flocker", "quobyte")
-"""Kinds of volumes that upstream warns of in pods alone."""
+"""The volume sources for which upstream warns in pods but not in PVs."""
 
 
 def warn(obj: JsonObject) -> list[str]:

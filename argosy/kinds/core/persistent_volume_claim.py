@@ -1,4 +1,4 @@
-"""PersistentVolumeClaim: a namespace's request for storage, and its hold on the volume that it got."""
+"""The PersistentVolumeClaim (PVC) kind: a namespaced request for storage, which gets bound to a PV."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def default(obj: JsonObject) -> None:
 
 
 def _normalise_sources(spec: JsonObject) -> None:
-    """dataSource and dataSourceRef say the same, whichever was given (pkg/api/persistentvolumeclaim)."""
+    """Copy dataSource to dataSourceRef or back if only one is set (upstream: pkg/api/persistentvolumeclaim)."""
     old, new = spec.get("dataSource"), spec.get("dataSourceRef")
     if isinstance(old, dict) and new is None:
         spec["dataSourceRef"] = dict(old)
@@ -46,8 +46,10 @@ def _normalise_sources(spec: JsonObject) -> None:
 
 
 def _drop_sources(spec: JsonObject, before: JsonObject) -> None:
-    """What a new claim cannot be filled from, as upstream by default: objects of other namespaces, and by the older
-    field all but claims and snapshots."""
+    """Drop the data sources that upstream disables by default, unless the old spec already had a data source.
+
+    These are a dataSourceRef with a namespace, and a lone dataSource that is neither a PVC nor a VolumeSnapshot.
+    """
     if before.get("dataSource") or before.get("dataSourceRef"):
         return
     old, new = spec.get("dataSource"), spec.get("dataSourceRef")
@@ -74,14 +76,17 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def _may_take_class(new: JsonObject, old: JsonObject) -> bool:
-    """A claim without class may be given one, once: the default class that came later, or its old annotation's."""
+    """Return whether the update validly sets storageClassName for the first time.
+
+    This allows a retroactive default class. If the PVC had the beta class annotation, the name must match it.
+    """
     given, before = meta.spec(new).get("storageClassName"), meta.spec(old).get("storageClassName")
     noted = meta.annotations(old).get(storage.BETA_CLASS)
     return given is not None and before is None and (noted is None or noted == given)
 
 
 def _validate_attributes_class(new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """It can be taken back only as long as no class was applied to the volume."""
+    """Reject unsetting volumeAttributesClassName once a class has been applied to the volume."""
     after, before = (meta.spec(each).get("volumeAttributesClassName") for each in (new, old))
     if after or after == before or meta.status(old).get("currentVolumeAttributesClassName") is None:
         return []
@@ -91,7 +96,7 @@ def _validate_attributes_class(new: JsonObject, old: JsonObject) -> list[FieldEr
 
 
 def _comparable(new: JsonObject, old: JsonObject) -> tuple[JsonObject, JsonObject]:
-    """Both specs, with what may change of the new one taken from the old one."""
+    """Return copies of the new and old specs that differ only if an immutable field changed."""
     after, before = meta.copy_object(meta.spec(new)), meta.copy_object(meta.spec(old))
     may_change: list[str] = [] if before.get("volumeName") else ["volumeName"]
     if _may_take_class(new, old):
@@ -108,7 +113,7 @@ def _comparable(new: JsonObject, old: JsonObject) -> tuple[JsonObject, JsonObjec
 
 
 def _without_empty(spec: JsonObject) -> JsonObject:
-    """Without empty values; an empty name of a class is not one of them: it asks for no class. Nor is a selector."""
+    """Return the spec without empty values, except for an empty selector or class name, which differs from unset."""
     return {
         key: value
         for key, value in spec.items()
@@ -139,7 +144,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def _validate_smaller(new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """A wish to grow that failed may be taken back, but never below what there is."""
+    """Validate a reduced storage request. A failed expansion can be reduced, but must stay above status.capacity."""
     try:
         if quantity.compare(storage_request(meta.spec(new)) or 0, storage_request(meta.spec(old)) or 0) >= 0:
             return []
@@ -147,7 +152,7 @@ def _validate_smaller(new: JsonObject, old: JsonObject) -> list[FieldError]:
         if quantity.compare(storage_request(meta.spec(new)) or 0, held) > 0:
             return []
     except quantity.QuantityError:
-        return []  # `validate` says what is wrong with it
+        return []  # `validate` reports the invalid quantity.
     return [forbidden_field(_SIZE, "field can not be less than status.capacity")]
 
 
@@ -166,7 +171,7 @@ def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError
 
 
 def _validate_allocated(name: str, path: str) -> list[FieldError]:
-    """Storage, or what a domain of others counts."""
+    """Validate the name of an allocated resource, which must be `storage` or have a third-party domain prefix."""
     errors = [invalid_value(path, name, text) for text in names.check_qualified_name(name)]
     if not errors and resource_lists.is_native(name) and name != "storage":
         return [not_supported(path, name, ["storage"])]

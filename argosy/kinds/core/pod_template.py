@@ -1,4 +1,4 @@
-"""PodTemplate: a pod template on its own."""
+"""The PodTemplate kind, which stores a pod template as a standalone object."""
 
 from __future__ import annotations
 

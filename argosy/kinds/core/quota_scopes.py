@@ -1,7 +1,7 @@
-"""The scopes of a ResourceQuota: which there are, which exclude each other, and which amounts each can count.
+"""Validates ResourceQuota scopes: which exist, which conflict, and which resources each can track.
 
 Upstream: k8s.io/kubernetes `pkg/apis/core/validation/validation.go` (validateResourceQuotaScopes,
-validateScopeSelector), `pkg/apis/core/helper/helpers.go`.
+validateScopeSelector) and `pkg/apis/core/helper/helpers.go`.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ SCOPES: Final = {
     "Terminating": _COMPUTE,
     "VolumeAttributesClass": frozenset(("persistentvolumeclaims", "requests.storage")),
 }
-"""By scope the standard amounts that are counted within it; others, such as `count/…`, go with every scope."""
+"""The standard resources that each scope can track. Other resources, such as `count/…`, are valid in any scope."""
 _OPPOSITES: Final = (("BestEffort", "NotBestEffort"), ("Terminating", "NotTerminating"))
 _WITH_VALUES: Final = ("PriorityClass", "VolumeAttributesClass")
 STANDARD: Final = frozenset(
@@ -33,7 +33,7 @@ STANDARD: Final = frozenset(
         *("services", "services.loadbalancers", "services.nodeports"),
     )
 )
-"""Amounts without a domain; those of huge pages come with their size."""
+"""The standard quota resource names, except for huge pages, whose names include the page size."""
 _HUGE_PAGES: Final = ("hugepages-", "requests.hugepages-")
 
 
@@ -103,7 +103,7 @@ def _validate_pairs(scopes: list[str], path: str, shown: list[str] | None) -> li
 
 
 def _count_misfits(spec: JsonObject, scope: str) -> int:
-    """How many of a quota's amounts nobody can count within a scope."""
+    """Return how many of the quota's standard resources cannot be tracked in `scope`."""
     counted = SCOPES.get(scope)
     if counted is None:
         return 0
@@ -115,6 +115,6 @@ def _misfit(path: str, shown: object) -> FieldError:
 
 
 def _selector_value(expressions: list[JsonObject]) -> JsonObject:
-    """A selector in upstream's messages, which have its internal names."""
+    """Return a scope selector as upstream's error messages print it, with Go's field names."""
     names = {"ScopeName": "scopeName", "Operator": "operator", "Values": "values"}
     return {"MatchExpressions": [{key: each.get(name) for key, name in names.items()} for each in expressions]}

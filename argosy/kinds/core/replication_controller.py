@@ -1,4 +1,4 @@
-"""ReplicationController: keeps a number of equal pods, as ReplicaSet does, with a plain map as selector."""
+"""The ReplicationController kind: the predecessor of ReplicaSet, whose selector is a plain map of labels."""
 
 from __future__ import annotations
 

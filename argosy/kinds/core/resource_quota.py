@@ -1,4 +1,4 @@
-"""ResourceQuota: how much a namespace may use in all."""
+"""The ResourceQuota kind, which limits the total resource usage of a namespace."""
 
 from __future__ import annotations
 

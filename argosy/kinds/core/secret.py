@@ -1,4 +1,4 @@
-"""Secret: configuration that is kept from view and encrypted at rest."""
+"""The Secret kind, which holds confidential data and is encrypted at rest."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ NEEDED_KEYS = {
 
 
 def default(obj: JsonObject) -> None:
-    """stringData is a way to write data, and is never given back."""
+    """Default the type to Opaque and merge the write-only stringData field into data."""
     if not obj.get("type"):
         obj["type"] = "Opaque"
     plain = obj.pop("stringData", None)
@@ -95,7 +95,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def warn(obj: JsonObject) -> list[str]:
-    """About a TLS secret that no server can use, as Go says it."""
+    """Return a warning, in Go's wording, if a TLS Secret lacks a PEM certificate or private key."""
     if obj.get("type") != "kubernetes.io/tls":
         return []
     data = obj.get("data") or {}

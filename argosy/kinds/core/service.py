@@ -1,4 +1,4 @@
-"""Service: a stable name and address for a set of pods."""
+"""The Service kind, which provides a stable name and address for a set of pods."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ from argosy.objects.types import JsonObject
 AFFINITY_TIMEOUT_S = 10800
 OLD_HINTS = "service.kubernetes.io/topology-aware-hints"
 WITH_PORTS = ("NodePort", "LoadBalancer")
-"""Types that have a port on every node."""
+"""The Service types that use node ports."""
 
 
 def default(obj: JsonObject) -> None:
-    """What does not need an allocator; addresses and node ports are the API server's to give."""
+    """Apply the Service defaults. Cluster IPs and node ports are allocated separately by the API server."""
     spec = obj.setdefault("spec", {})
     if not isinstance(spec, dict):
         return
@@ -61,18 +61,18 @@ def prepare_create(obj: JsonObject) -> None:
 
 
 def needs_node_ports(spec: JsonObject) -> bool:
-    """Whether each of its ports is to have a number on the nodes, asked for or not."""
+    """Return whether every port of the Service needs a node port, even if the spec requests none."""
     wants_none = spec.get("type") == "LoadBalancer" and spec.get("allocateLoadBalancerNodePorts") is False
     return spec.get("type") in WITH_PORTS and not wants_none
 
 
 def has_health_check(spec: JsonObject) -> bool:
-    """Whether load balancers ask nodes at a healthCheckNodePort for it."""
+    """Return whether the Service needs a healthCheckNodePort for load balancers to probe."""
     return spec.get("type") == "LoadBalancer" and spec.get("externalTrafficPolicy") == "Local"
 
 
 def _drop_fields_of_type(new: JsonObject, old: JsonObject) -> None:
-    """What only the old type had, and came along unchanged, goes (upstream: dropTypeDependentFields)."""
+    """Drop unchanged fields that only the Service's old type needed (upstream: dropTypeDependentFields)."""
     if new.get("type") not in WITH_ADDRESS and old.get("type") in WITH_ADDRESS:
         for field in ("clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"):
             if field in new and (not new[field] or new[field] == old.get(field)):
@@ -95,7 +95,7 @@ def _drop_fields_of_type(new: JsonObject, old: JsonObject) -> None:
 
 
 def _keep_addresses(new: JsonObject, old: JsonObject) -> None:
-    """clusterIP and clusterIPs say the same: who changes one alone means both (upstream: normalizeClusterIPs)."""
+    """Keep omitted cluster IP fields, and sync clusterIPs with clusterIP (upstream: normalizeClusterIPs)."""
     for field in ("clusterIP", "ipFamilies", "ipFamilyPolicy"):
         if not new.get(field) and old.get(field):
             new[field] = old[field]
@@ -106,17 +106,18 @@ def _keep_addresses(new: JsonObject, old: JsonObject) -> None:
     elif after in ([], before):
         new["clusterIPs"] = [new["clusterIP"]]
     if new.get("ipFamilyPolicy") == "SingleStack":
-        for field in ("clusterIPs", "ipFamilies"):  # as they were: the policy alone gives the second one back
+        # If these are unchanged, switching to SingleStack is enough to release the second IP and family.
+        for field in ("clusterIPs", "ipFamilies"):
             if new.get(field) and new[field] == old.get(field):
                 new[field] = new[field][:1]
 
 
 def _keep_allocations(new: JsonObject, old: JsonObject) -> None:
-    """An update that leaves allocated values out keeps them, while the type still needs them."""
+    """Keep the allocated IPs and node ports that an update omits, if the Service's type still needs them."""
     if new.get("type") in WITH_ADDRESS and old.get("type") in WITH_ADDRESS:
         _keep_addresses(new, old)
     if needs_node_ports(new) and needs_node_ports(old):
-        # By name: a port may change its number and keep that on the nodes.
+        # Match ports by name, so that a port keeps its node port when its number changes.
         node_ports = {port.get("name"): port.get("nodePort") for port in old.get("ports") or ()}
         used = {port.get("nodePort") for port in new.get("ports") or ()}
         for port in new.get("ports") or ():

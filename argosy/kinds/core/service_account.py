@@ -1,4 +1,4 @@
-"""ServiceAccount: who a pod is to the API."""
+"""The ServiceAccount kind: the identity with which pods authenticate to the API server."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def warn(obj: JsonObject) -> list[str]:
 
 
 def keep_names(obj: JsonObject) -> None:
-    """Secrets are of its own namespace: their names say all."""
+    """Strip Secret references down to their names, because the Secrets are always in the same namespace."""
     if obj.get("secrets"):
         obj["secrets"] = [{"name": item["name"]} if item.get("name") else {} for item in obj["secrets"]]
 

@@ -1,4 +1,4 @@
-"""Rules for services (pkg/apis/core/validation, ValidateService and ValidateServiceUpdate)."""
+"""Validates Services (upstream: ValidateService and ValidateServiceUpdate in pkg/apis/core/validation)."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ TYPES = ("ClusterIP", "ExternalName", "LoadBalancer", "NodePort")
 PROTOCOLS = ("SCTP", "TCP", "UDP")
 MAX_AFFINITY_TIMEOUT_S = 86400
 WITH_ADDRESS = ("ClusterIP", "NodePort", "LoadBalancer")
-"""Types that have a clusterIP."""
+"""The Service types that have a cluster IP."""
 NODE_PORT_TYPES = ("NodePort", "LoadBalancer")
 DISTRIBUTIONS = ("PreferClose", "PreferSameZone", "PreferSameNode")
 IP_MODES = ("Proxy", "VIP")
@@ -27,7 +27,7 @@ TOPOLOGY = ("service.kubernetes.io/topology-mode", "service.kubernetes.io/topolo
 
 
 def is_exposed(spec: JsonObject) -> bool:
-    """Whether there is a way to it from outside of the cluster."""
+    """Return whether the Service is reachable from outside the cluster."""
     kind = spec.get("type")
     return kind in NODE_PORT_TYPES or (kind == "ClusterIP" and bool(spec.get("externalIPs")))
 
@@ -165,7 +165,7 @@ def _validate_affinity(spec: JsonObject) -> list[FieldError]:
 
 
 def _validate_source_ranges(obj: JsonObject, spec: JsonObject) -> list[FieldError]:
-    """Of a load balancer, from the field or from the older annotation; spaces around a range are allowed."""
+    """Validate loadBalancerSourceRanges or, if unset, the legacy annotation. Whitespace around a CIDR is allowed."""
     path, ranges = "spec.LoadBalancerSourceRanges", spec.get("loadBalancerSourceRanges") or []
     places = [(f"{path}[{index}]", str(cidr).strip()) for index, cidr in enumerate(ranges)]
     if not ranges:
@@ -215,7 +215,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
     spec, annotations = obj.get("spec") or {}, meta.annotations(obj)
     kind = spec.get("type", "")
     if kind != "ExternalName" and (errors := _validate_cluster_ips(spec)):
-        return errors  # upstream settles the addresses first, and then says no more
+        return errors  # Upstream checks cluster IPs first and reports nothing else if they are invalid.
     errors = []
     mode, hints = (annotations.get(name) for name in TOPOLOGY)
     if mode is not None and hints is not None and mode != hints:
@@ -236,7 +236,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """Addresses and families stay while the service has some; second ones may come and go."""
+    """Validate a Service update. Cluster IPs and IP families are immutable, except to add or remove a secondary."""
     after, before = new.get("spec") or {}, old.get("spec") or {}
     errors: list[FieldError] = []
     if after.get("type") != "ExternalName" and _validate_cluster_ips(after):
@@ -258,7 +258,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError]:
-    """What a load balancer is reached by."""
+    """Validate the IPs and hostnames in status.loadBalancer.ingress."""
     path, found = "status.loadBalancer.ingress", columns.items_at(new, "status", "loadBalancer", "ingress")
     if found and meta.spec(new).get("type") != "LoadBalancer":
         return [forbidden_field(path, "may only be used when `spec.type` is 'LoadBalancer'")]

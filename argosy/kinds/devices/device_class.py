@@ -1,4 +1,4 @@
-"""DeviceClass: a name for devices that claims ask for. Devices are not allocated here; the object is for others."""
+"""The DeviceClass kind: a named category of devices that ResourceClaims request in dynamic resource allocation."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def _is_extended(name: str) -> bool:
-    """Also in quotas, which count requests for it."""
+    """Return whether `name` is an extended resource name that stays valid with the `requests.` prefix of quotas."""
     return resource_lists.is_extended(name) and not names.check_qualified_name(f"requests.{name}")
 
 

@@ -1,6 +1,6 @@
-"""Rules that the kinds of resource.k8s.io share: names, tolerations, taints and drivers' configuration.
+"""Validation shared by the resource.k8s.io kinds: names, tolerations, taints and driver configuration.
 
-From pkg/apis/resource/validation.
+Upstream: pkg/apis/resource/validation.
 """
 
 from __future__ import annotations
@@ -36,23 +36,23 @@ _UUID: Final = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNOR
 _OTHER_UUIDS: Final = re.compile(r"[0-9a-f]{32}|urn:uuid:.{36}|\{.{36}\}", re.IGNORECASE)
 
 Rule = Callable[[Any, str], list[FieldError]]
-"""Of a value and where it stands."""
+"""A validation function, which takes a value and its field path."""
 
 
 def itself(item: Hashable) -> Hashable:
-    """The key of an item in a list that holds nothing twice."""
+    """Return the item unchanged. As the `key` of `validate_list`, this requires the items to be unique."""
     return item
 
 
 def key_of(name: str) -> Callable[[JsonObject], Hashable]:
-    """The same for objects that differ by a field."""
+    """Return a `key` function for `validate_list` that requires the field `name` to be unique."""
     return lambda item: item.get(name) or ""
 
 
 def validate_list(
     items: Sequence[Any] | None, path: str, most: int | None, rule: Rule, key: Callable[[Any], Hashable] | None = None
 ) -> list[FieldError]:
-    """Every item, and with `key` that none is there twice; of too many, only that they are."""
+    """Validate each item with `rule`, and uniqueness by `key`. If there are over `most` items, report only that."""
     if not items:
         return []
     if most is not None and len(items) > most:
@@ -71,12 +71,12 @@ def validate_list(
 
 
 def validate_label_name(name: str | None, path: str) -> list[FieldError]:
-    """Of requests, devices and counters."""
+    """Validate that the name of a request, device or counter is a DNS label."""
     return [invalid_value(path, name or "", text) for text in names.check_label(name or "")]
 
 
 def validate_key(name: str, path: str) -> list[FieldError]:
-    """As labels have it: of taints and conditions."""
+    """Validate that a taint key or condition type has the format of a label key."""
     return [invalid_value(path, name, text) for text in names.check_qualified_name(name)]
 
 
@@ -85,10 +85,10 @@ def _validate_value(value: str, path: str) -> list[FieldError]:
 
 
 def validate_qualified(name: str, path: str) -> list[FieldError]:
-    """`domain/identifier`, or an identifier alone where the domain is the driver's."""
+    """Validate a name of the form `domain/identifier`, or a bare identifier, which implies the driver's domain."""
     parts = name.split("/")
     if len(parts) > 2:
-        return []  # upstream has forgotten them
+        return []  # Upstream also misses names with several slashes.
     errors: list[FieldError] = []
     if len(parts) == 2:
         if parts[0]:
@@ -120,7 +120,7 @@ def validate_pool_name(name: str | None, path: str) -> list[FieldError]:
 
 
 def validate_share(uid: str | None, path: str) -> list[FieldError]:
-    """The UUID of a part of a device."""
+    """Validate a shareID: the lowercase UUID that identifies one allocation of a shared device."""
     if uid is None:
         return []
     if _UUID.fullmatch(uid) or _OTHER_UUIDS.fullmatch(uid):
@@ -161,7 +161,7 @@ def validate_taint(item: JsonObject, path: str) -> list[FieldError]:
 
 
 def validate_binding(device: JsonObject, path: str) -> list[FieldError]:
-    """The conditions that a pod waits for before it is bound, and those that end the wait: both or none."""
+    """Validate bindingConditions and bindingFailureConditions, which must be set together and must not overlap."""
     good, bad = (device.get(field) or [] for field in ("bindingConditions", "bindingFailureConditions"))
     if not good and not bad:
         return []
@@ -181,7 +181,7 @@ def validate_binding(device: JsonObject, path: str) -> list[FieldError]:
 
 
 def validate_selectors(selectors: Sequence[JsonObject] | None, path: str) -> list[FieldError]:
-    """Their expressions aside, which admission compiles."""
+    """Validate device selectors without compiling their CEL expressions, which happens during admission."""
     return validate_list(
         selectors, path, MAX_ITEMS, lambda item, at: [required(f"{at}.cel")] if item.get("cel") is None else []
     )
@@ -196,7 +196,7 @@ def validate_config(config: JsonObject, path: str) -> list[FieldError]:
 
 
 def validate_raw(value: object, path: str) -> list[FieldError]:
-    """An object of a driver's own."""
+    """Validate opaque driver data, which must be a JSON object of at most `MAX_PARAMETERS_BYTES`."""
     if value is None:
         return [required(path)]
     if len(json.dumps(value, separators=(",", ":"), ensure_ascii=False).encode()) > MAX_PARAMETERS_BYTES:

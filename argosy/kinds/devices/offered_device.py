@@ -1,6 +1,6 @@
-"""One device of a ResourceSlice: what it is, what it has, what it shares with others, and where it is.
+"""Validates one device of a ResourceSlice: its attributes, capacity, shared counters and node selection.
 
-From pkg/apis/resource/validation.
+Upstream: pkg/apis/resource/validation.
 """
 
 from __future__ import annotations
@@ -30,9 +30,9 @@ MAX_CONSUMED_SETS: Final = 2
 MAX_COUNTERS: Final = 32
 ATTRIBUTES: Final = ("bool", "int", "string", "version")
 LISTS: Final = ("bools", "ints", "strings", "versions")
-"""Attributes with several values, which no release has yet: upstream drops them."""
+"""The list-valued attribute fields. They are not enabled in any release yet, so upstream drops them."""
 MAPPINGS: Final = "nodeAllocatableResourceMappings"
-"""The same."""
+"""Another unreleased field that upstream drops."""
 OWN_PLACE: Final = "`perDeviceNodeSelection` is set to true in the ResourceSlice spec"
 ONE_PLACE: Final = f"exactly one of `nodeName`, `nodeSelector`, or `allNodes` is required when {OWN_PLACE}"
 NO_PLACE: Final = f"`nodeName`, `nodeSelector` and `allNodes` can only be set if {OWN_PLACE}"
@@ -42,11 +42,11 @@ _VERSION: Final = re.compile(
     rf"{_NUMBER}\.{_NUMBER}\.{_NUMBER}(-{_PRERELEASE}(\.{_PRERELEASE})*)?(\+[0-9a-zA-Z-]+(\.[0-9a-zA-Z-]+)*)?",
     re.ASCII,
 )
-"""semver.org, 2.0.0."""
+"""Matches a semantic version as defined by semver.org 2.0.0."""
 
 
 def drop_unreleased(device: JsonObject) -> None:
-    """In place."""
+    """Remove the fields of unreleased features from a device in place."""
     device.pop(MAPPINGS, None)
     for attribute in (device.get("attributes") or {}).values():
         for key in LISTS:
@@ -54,7 +54,7 @@ def drop_unreleased(device: JsonObject) -> None:
 
 
 def validate_device(device: JsonObject, path: str) -> list[FieldError]:
-    """Its place aside, which depends on the slice."""
+    """Validate a device except for its node selection, which depends on the slice (see `validate_own_place`)."""
     errors = validate_label_name(device.get("name"), f"{path}.name")
     attributes, capacity = device.get("attributes") or {}, device.get("capacity") or {}
     count = len(attributes) + len(capacity)
@@ -82,7 +82,7 @@ def validate_device(device: JsonObject, path: str) -> list[FieldError]:
 
 
 def _validate_names(properties: JsonObject, path: str) -> list[FieldError]:
-    """Slices have thousands of them, most as simple as can be."""
+    """Validate attribute or capacity names. Plain identifiers take a fast path, as a slice can have thousands."""
     errors: list[FieldError] = []
     for name in properties:
         if not (name.isidentifier() and name.isascii() and len(name) <= MAX_IDENTIFIER):
@@ -91,7 +91,7 @@ def _validate_names(properties: JsonObject, path: str) -> list[FieldError]:
 
 
 def _is_short_text(attribute: JsonObject) -> bool:
-    """What most of them are."""
+    """Return whether an attribute is just a short ASCII string, the common case that needs no further validation."""
     text = attribute.get("string")
     return len(attribute) == 1 and text is not None and len(text) <= MAX_TEXT and text.isascii()
 
@@ -115,7 +115,7 @@ def _validate_consumption(item: JsonObject, path: str) -> list[FieldError]:
 
 
 def validate_counters(item: JsonObject, name: str, path: str) -> list[FieldError]:
-    """Of a set, or of what a device takes from one; `name` is the field that names the set."""
+    """Validate a counter set, or a device's consumption from one. `name` is the field that holds the set's name."""
     given, counters = item.get(name), item.get("counters")
     errors = validate_label_name(given, f"{path}.{name}") if given else [required(f"{path}.{name}")]
     if not counters:
@@ -126,7 +126,7 @@ def validate_counters(item: JsonObject, name: str, path: str) -> list[FieldError
 
 
 def validate_places(spec: JsonObject, path: str) -> tuple[list[str], list[FieldError]]:
-    """On which nodes a device or a slice of them is: the fields that say so, and what is wrong with them."""
+    """Validate the node selection of a device or slice. Return the selection fields that are set, and the errors."""
     fields: list[str] = []
     errors: list[FieldError] = []
     name, selector = spec.get("nodeName"), spec.get("nodeSelector")
@@ -149,7 +149,7 @@ def shown(fields: list[str]) -> str:
 
 
 def validate_own_place(device: JsonObject, path: str, *, wanted: bool) -> list[FieldError]:
-    """`wanted`: the slice leaves it to its devices."""
+    """Validate a device's own node selection: required if `wanted` (perDeviceNodeSelection), else forbidden."""
     if not wanted:
         given = any(device.get(field) is not None for field in ("nodeName", "nodeSelector", "allNodes"))
         return [invalid_value(path, None, NO_PLACE)] if given else []

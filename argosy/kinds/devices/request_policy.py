@@ -1,6 +1,6 @@
-"""How much of a device's capacity a request may take, where several share the device.
+"""Validates a capacity's requestPolicy, which limits how much of a shared device one request can consume.
 
-From pkg/apis/resource/validation. Amounts are compared and divided exactly, as upstream does after 1.36.
+Upstream: pkg/apis/resource/validation. Quantities are compared and divided exactly, as upstream does after 1.36.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ ONE_POLICY: Final = (
 
 
 def validate_policy(capacity: JsonObject, path: str) -> list[FieldError]:
-    """Of a capacity that has one."""
+    """Validate the requestPolicy of a device capacity. The capacity must have one."""
     policy, most = capacity["requestPolicy"], _amount(capacity.get("value"))
     options, bounds, default = policy.get("validValues"), policy.get("validRange"), policy.get("default")
     if options and bounds is not None:
@@ -34,7 +34,7 @@ def validate_policy(capacity: JsonObject, path: str) -> list[FieldError]:
 
 
 def _amount(text: object) -> Quantity:
-    """Decoding has made sure that it is a quantity; absent ones are 0."""
+    """Parse a quantity that decoding has already validated. A missing quantity is 0."""
     return quantity.parse(text or 0)
 
 

@@ -1,4 +1,4 @@
-"""ResourceClaim: devices that pods ask for by name. The scheduler and drivers write its status."""
+"""The ResourceClaim kind: a request for devices, which pods reference. The scheduler and drivers write its status."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def drop_released_devices(new: JsonObject, old: JsonObject, _now: str) -> None:
-    """What drivers say of devices goes with the allocation of these, in place."""
+    """Remove, in place, the status.devices entries of devices that this update deallocates."""
     status = meta.status(new)
     if not status.get("devices"):
         return
@@ -88,7 +88,7 @@ def _device(item: JsonObject) -> tuple[str, ...]:
 
 
 def _share(item: JsonObject) -> tuple[str | None, ...]:
-    """Of a device: several claims may have one."""
+    """Return the key of one share of a device. It includes the shareID, because claims can share a device."""
     return (*_device(item), item.get("shareID"))
 
 
@@ -115,7 +115,7 @@ def _validate_allocation(allocation: JsonObject, references: References) -> list
 
 
 def _validate_device(item: JsonObject, path: str) -> list[FieldError]:
-    """Which one is meant."""
+    """Validate the fields that identify a device: driver, pool, device and shareID."""
     errors = validate_driver_name(item.get("driver") or "", f"{path}.driver")
     errors += device_rules.validate_pool_name(item.get("pool"), f"{path}.pool")
     errors += device_rules.validate_label_name(item.get("device"), f"{path}.device")
@@ -123,7 +123,7 @@ def _validate_device(item: JsonObject, path: str) -> list[FieldError]:
 
 
 def _validate_devices(claim: JsonObject) -> list[FieldError]:
-    """What drivers say of devices, which must be allocated."""
+    """Validate status.devices, in which drivers may report only on devices allocated to this claim."""
     status = meta.status(claim)
     if not status.get("devices"):
         return []

@@ -1,7 +1,8 @@
-"""What a claim asks for: the spec of ResourceClaims and of what they are made from.
+"""Defaults and validates the ResourceClaimSpec of ResourceClaims and ResourceClaimTemplates.
 
-From pkg/apis/resource/{v1/defaults.go,validation/validation.go}. Expressions that select devices are compiled by the
-API server's admission.
+The CEL expressions of device selectors are not compiled here but during admission in the API server.
+
+Upstream: pkg/apis/resource/{v1/defaults.go,validation/validation.go}.
 """
 
 from __future__ import annotations
@@ -33,11 +34,11 @@ ONE_CHOICE: Final = "exactly one of `exactly` or `firstAvailable` is required"
 ONE_ATTRIBUTE: Final = (
     'exactly one of "matchAttribute" or "distinctAttribute" is required, but multiple fields are set'
 )
-"""Upstream says so where there is none."""
+"""Upstream returns this message when neither field is set, despite its wording."""
 
 
 def default_claim(spec: JsonObject) -> None:
-    """In place: one device a request, tolerations that compare values."""
+    """Apply the defaults in place: each request is for one device, and tolerations use the Equal operator."""
     for request in (spec.get("devices") or {}).get("requests") or ():
         for item in (request.get("exactly"), *(request.get("firstAvailable") or ())):
             if not isinstance(item, dict):
@@ -55,13 +56,13 @@ def default_tolerations(item: JsonObject) -> None:
 
 
 class References:
-    """The names of a claim's requests, and of the alternatives of each as `request/alternative`."""
+    """The valid references to a claim's requests: `request`, and `request/subrequest` for each of its subrequests."""
 
     def __init__(self, spec: JsonObject) -> None:
         self._names = set(_references((spec.get("devices") or {}).get("requests") or ()))
 
     def validate(self, name: str, path: str) -> list[FieldError]:
-        """A name that means one of them."""
+        """Validate that `name` refers to a request or subrequest of the claim."""
         segments = name.split("/")
         if len(segments) > 2:
             return [invalid_value(path, name, REFERENCE)]
@@ -69,7 +70,7 @@ class References:
         return errors if name in self._names else [*errors, invalid_value(path, name, REFERENCE)]
 
     def validate_all(self, item: JsonObject, path: str) -> list[FieldError]:
-        """What a constraint or configuration is for."""
+        """Validate the `requests` list of a constraint or configuration."""
         return validate_list(item.get("requests"), f"{path}.requests", MAX_ITEMS, self.validate, itself)
 
 
@@ -116,7 +117,7 @@ def _validate_alternative(item: JsonObject, path: str) -> list[FieldError]:
 
 
 def _validate_choice(item: JsonObject, path: str) -> list[FieldError]:
-    """What devices are asked for, and how many."""
+    """Validate the device class, selectors, count and tolerations of an exact request or a subrequest."""
     name, mode, count = item.get("deviceClassName"), item.get("allocationMode"), item.get("count") or 0
     at = f"{path}.deviceClassName"
     errors = [invalid_value(at, name, text) for text in names.check_subdomain(name)] if name else [required(at)]
@@ -140,12 +141,12 @@ def _validate_attribute(constraint: JsonObject, path: str) -> list[FieldError]:
 
 
 def results_of(claim: JsonObject) -> list[JsonObject]:
-    """The devices that are allocated to it."""
+    """Return the claim's allocation results, one for each allocated device."""
     return ((meta.status(claim).get("allocation") or {}).get("devices") or {}).get("results") or []
 
 
 def selectors_of(obj: JsonObject) -> Iterator[tuple[str, str]]:
-    """Path and text of every expression in a DeviceClass, a ResourceClaim or its template."""
+    """Yield the field path and text of each CEL selector in a DeviceClass, ResourceClaim or ResourceClaimTemplate."""
     if obj.get("kind") == "ResourceSlice":
         return
     spec, path = obj.get("spec") or {}, "spec"

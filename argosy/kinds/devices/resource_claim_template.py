@@ -1,4 +1,4 @@
-"""ResourceClaimTemplate: what a ResourceClaim is made from for each pod."""
+"""The ResourceClaimTemplate kind, from which a separate ResourceClaim is created for each pod."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def validate_new(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """Whoever tries to change it is told, too, what else would be wrong."""
+    """Reject any change to the spec, and also report the new spec's other errors."""
     if meta.spec(new) == meta.spec(old):
         return []
     return [*validate_new(new), invalid_value("spec", meta.spec(new), "field is immutable")]

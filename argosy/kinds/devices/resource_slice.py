@@ -1,4 +1,4 @@
-"""ResourceSlice: devices that a driver offers on one node, or on several."""
+"""The ResourceSlice kind, in which a driver publishes the devices available on one or more nodes."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from argosy.objects.types import JsonObject
 
 MAX_DEVICES: Final = 128
 MAX_ELABORATE_DEVICES: Final = 64
-"""Of a slice where one has taints or counters."""
+"""The lower device limit that applies if any device in the slice has taints or consumes counters."""
 MAX_COUNTER_SETS: Final = 8
 ONE_PLACE: Final = "exactly one of `nodeName`, `nodeSelector`, `allNodes`, `perDeviceNodeSelection` is required"
 
@@ -26,7 +26,7 @@ def drop_unreleased(obj: JsonObject) -> None:
 
 
 def drop_unreleased_news(new: JsonObject, old: JsonObject) -> None:
-    """Devices that were stored with such fields keep them."""
+    """Drop unreleased fields on update only if the devices changed, so that stored devices keep them."""
     if meta.spec(new).get("devices") != meta.spec(old).get("devices"):
         drop_unreleased(new)
 
@@ -47,7 +47,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def _validate(spec: JsonObject, before: JsonObject) -> list[FieldError]:
-    """Devices that are as they were are not judged again."""
+    """Validate a slice's spec. The devices are skipped if they are the same as in `before`."""
     errors = validate_driver_name(spec.get("driver") or "", "spec.driver")
     errors += _validate_pool(spec.get("pool") or {}) + _validate_place(spec)
     devices, own_place = spec.get("devices"), bool(spec.get("perDeviceNodeSelection"))

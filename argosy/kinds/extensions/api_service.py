@@ -1,6 +1,6 @@
-"""APIService: a group and version of the API, and who serves it: this server, or another behind a Service.
+"""The APIService kind: an API group version, served locally or by an aggregated API server behind a Service.
 
-Rules: k8s.io/kube-aggregator `pkg/apis/apiregistration/validation` and `pkg/registry/apiservice`.
+Upstream: k8s.io/kube-aggregator `pkg/apis/apiregistration/validation` and `pkg/registry/apiservice`.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ def default(obj: JsonObject) -> None:
 
 
 def prepare_create(obj: JsonObject) -> None:
-    """What is served here is available at once."""
+    """Reset the status, and mark a local APIService as Available immediately."""
     empty_status(obj)
     if meta.spec(obj).get("service") is None:
         obj["status"] = {"conditions": [local_condition(str(meta.metadata(obj).get("creationTimestamp") or ""))]}

@@ -1,4 +1,4 @@
-"""Rules of a CustomResourceDefinition's spec, but for its schemas: names, versions, columns, conversion.
+"""Validates a CRD's names, versions, printer columns and conversion settings, but not its schemas.
 
 Upstream: apiextensions-apiserver `pkg/apis/apiextensions/validation/validation.go`.
 """
@@ -25,11 +25,14 @@ _SHARED = (
     ("additionalPrinterColumns", "additionalPrinterColumns"),
     ("selectableFields", "selectableFields"),
 )
-"""Parts of versions, and what upstream calls them where all versions have the same: then they are told once."""
+"""Per-version fields, each with the top-level name under which upstream reports errors if all versions agree."""
 
 
 def name_shared(errors: list[FieldError], spec: JsonObject) -> list[FieldError]:
-    """Complaints about versions with upstream's names of fields: `spec.validation` for the only version's schema."""
+    """Rewrite and deduplicate errors in fields that are the same in all versions, to match upstream's field paths.
+
+    For example, an error in the schema of a CRD's only version is reported under `spec.validation`.
+    """
     first, *others = spec.get("versions") or [{}]
     shared = [
         (part, name)
@@ -87,7 +90,8 @@ def _validate_versions(versions: list[JsonObject]) -> list[FieldError]:
         if complaints:
             errors.append(invalid_value(f"{path}.name", name, ",".join(complaints)))
             if index == 0 and name:
-                errors.append(invalid_value("spec.version", name, ",".join(complaints)))  # the first one's other name
+                # Upstream also reports the first version's name as spec.version.
+                errors.append(invalid_value("spec.version", name, ",".join(complaints)))
         if not isinstance((version.get("schema") or {}).get("openAPIV3Schema"), dict):
             errors.append(required(f"{path}.schema.openAPIV3Schema"))
         errors += _validate_warning(version, path)

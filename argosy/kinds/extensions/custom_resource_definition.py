@@ -1,8 +1,9 @@
-"""CustomResourceDefinition (apiextensions.k8s.io/v1): a resource that a user adds to the API.
+"""The CustomResourceDefinition (CRD) kind, with which users add their own resources to the API.
 
-Here are its names, defaults, columns and the rules of everything but the schemas; those are the API server's
-(`control_plane/apiserver/pipeline/crd/schema_validation.py`), which compiles them anyway. Upstream:
-apiextensions-apiserver `pkg/apis/apiextensions` (v1/defaults.go, validation/validation.go) and
+Schemas are not validated here but in the API server, which has to compile them anyway
+(`control_plane/apiserver/pipeline/crd/schema_validation.py`).
+
+Upstream: apiextensions-apiserver `pkg/apis/apiextensions` (v1/defaults.go, validation/validation.go) and
 `pkg/registry/customresourcedefinition`.
 """
 
@@ -50,7 +51,7 @@ def default(obj: JsonObject) -> None:
 
 
 def storage_version(obj: JsonObject) -> str:
-    """The name of the version that is stored; empty when none is marked."""
+    """Return the name of the CRD's storage version, or an empty string if none is marked."""
     for version in columns.items_at(obj, "spec", "versions"):
         if version.get("storage"):
             return str(version.get("name", ""))
@@ -77,7 +78,7 @@ def prepare_update(new: JsonObject, old: JsonObject) -> None:
 
 
 def prepare_delete(obj: JsonObject, now: str) -> None:
-    """In place, when a deletion begins: the objects go first, and the conditions say so."""
+    """Add the cleanup finalizer and Terminating condition in place, so that custom resources are deleted first."""
     metadata = obj["metadata"]
     finalizers = list(metadata.get("finalizers") or ())
     if CLEANUP_FINALIZER not in finalizers:
@@ -111,7 +112,8 @@ def _validate_stored_versions(obj: JsonObject) -> list[FieldError]:
     served: set[str] = set()
     for version in columns.items_at(obj, "spec", "versions"):
         name = str(version.get("name", ""))
-        if version.get("storage") and (name not in stored or name in served):  # a second one of the name is another
+        # A later version with a duplicate name does not count as the stored one.
+        if version.get("storage") and (name not in stored or name in served):
             errors.append(invalid_value(path, stored, f"must have the storage version {name}"))
         served.add(name)
     for index, name in enumerate(stored):
@@ -144,7 +146,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def has_placeholder(obj: JsonObject) -> bool:
-    """Whether nobody has yet put the conversion webhook's authority in: objects cannot be converted until then."""
+    """Return whether the conversion webhook's caBundle is still a placeholder, so that conversion cannot work yet."""
     config = columns.at(obj, *CLIENT_CONFIG)
     return isinstance(config, dict) and webhook_client_config.is_placeholder(config)
 

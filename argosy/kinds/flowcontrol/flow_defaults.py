@@ -1,7 +1,7 @@
-"""The FlowSchemas and PriorityLevelConfigurations that every cluster starts with, as upstream's.
+"""The default FlowSchemas and PriorityLevelConfigurations, which the API server creates at startup.
 
-Facts from k8s.io/apiserver `pkg/apis/flowcontrol/bootstrap`. The mandatory ones (`exempt` and `catch-all`) may not
-be changed, which validation checks against this table; the API server creates all of them at start.
+They match k8s.io/apiserver `pkg/apis/flowcontrol/bootstrap`. The mandatory ones (`exempt` and `catch-all`) cannot be
+changed, which validation enforces by comparing them with these tables.
 """
 
 from __future__ import annotations
@@ -40,11 +40,11 @@ PRIORITY_LEVELS: Final[dict[str, JsonObject]] = {
     "workload-low": _queue_response(100, 90, 128, 6),
     "global-default": _queue_response(20, 50, 128, 6),
 }
-"""Their specs by name."""
+"""The specs of the default priority levels, by name."""
 
 
 def _subject(text: str) -> JsonObject:
-    """`User:x`, `Group:x` or `ServiceAccount:namespace/x`."""
+    """Build a Subject from `User:name`, `Group:name` or `ServiceAccount:namespace/name`."""
     kind, _, name = text.partition(":")
     if kind == "ServiceAccount":
         namespace, _, short = name.partition("/")
@@ -60,7 +60,7 @@ def _rule(verbs: str, group: str, resources: str, *, cluster: bool = False) -> J
 
 
 def _schema(level: str, precedence: int, by: str, subjects: tuple[str, ...], *rules: JsonObject) -> JsonObject:
-    """Without rules: every request of the subjects."""
+    """Build a FlowSchema spec. Without `rules`, it matches every request from the subjects."""
     matched: JsonObject = {"subjects": [_subject(text) for text in subjects]}
     resources = [rule for rule in rules if "resources" in rule]
     paths = [rule for rule in rules if "nonResourceURLs" in rule]
@@ -118,11 +118,11 @@ FLOW_SCHEMAS: Final[dict[str, JsonObject]] = {
     "global-default": _schema("global-default", 9900, "ByUser", EVERYONE),
     "catch-all": _schema("catch-all", 10000, "ByUser", EVERYONE),
 }
-"""Their specs by name, in the order in which requests are matched."""
+"""The specs of the default FlowSchemas by name, in matching order."""
 
 
 def initial_objects() -> list[JsonObject]:
-    """Whole objects, levels first."""
+    """Return all default objects, with the priority levels before the FlowSchemas that refer to them."""
     found: list[JsonObject] = []
     for kind, specs in (("PriorityLevelConfiguration", PRIORITY_LEVELS), ("FlowSchema", FLOW_SCHEMAS)):
         for name, spec in specs.items():

@@ -1,4 +1,4 @@
-"""FlowSchema: which requests to the API server belong together, and to which priority level."""
+"""The FlowSchema kind, which groups API requests into flows and assigns them to a priority level."""
 
 from __future__ import annotations
 
@@ -99,7 +99,7 @@ def _validate_named(named: JsonObject, kind: str, path: str) -> list[FieldError]
 
 
 def _validate_wild(values: list[str], path: str, empty: str, others: str) -> list[FieldError]:
-    """A list that may not be empty, and in which `*` stands alone."""
+    """Validate that a list is not empty and that `*`, if present, is its only item."""
     if not values:
         return [required(path, empty)]
     if "*" in values and len(values) > 1:
@@ -163,7 +163,7 @@ def _url_complaint(url: str) -> str:
 
 
 def validate_conditions(obj: JsonObject) -> list[FieldError]:
-    """Of the status of both kinds of the group: each type is named, and once."""
+    """Validate that the conditions of a FlowSchema or PriorityLevelConfiguration have unique, non-empty types."""
     errors: list[FieldError] = []
     seen: set[str] = set()
     for index, condition in enumerate(meta.status(obj).get("conditions") or ()):
@@ -177,7 +177,7 @@ def validate_conditions(obj: JsonObject) -> list[FieldError]:
 
 
 def _dangling(obj: JsonObject) -> str:
-    """Whether its priority level is missing."""
+    """Return the status of the Dangling condition (True if the priority level is missing), or `?` if absent."""
     for condition in columns.items_at(obj, "status", "conditions"):
         if condition.get("type") == "Dangling":
             return str(condition.get("status"))

@@ -1,4 +1,4 @@
-"""PriorityLevelConfiguration: how many requests of a level are answered at once, and what becomes of the others."""
+"""The PriorityLevelConfiguration kind: a share of the API server's concurrency, and how excess requests queue."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from argosy.objects.types import JsonObject
 
 MAX_QUEUES: Final = 10_000_000
 MAX_HASH_BITS: Final = 60
-"""What upstream's shuffle sharding has to deal a hand from."""
+"""The number of hash bits from which upstream's shuffle sharding picks a hand of queues."""
 
 
 def _fill(values: JsonObject, defaults: JsonObject) -> None:
@@ -62,7 +62,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def _immutable_part(spec: JsonObject) -> JsonObject:
-    """What of a mandatory level may not change: all but the shares of `exempt`."""
+    """Return the immutable part of a mandatory priority level's spec, which is everything except `spec.exempt`."""
     return {key: value for key, value in spec.items() if key != "exempt"}
 
 
@@ -120,7 +120,7 @@ def _validate_queuing(queuing: JsonObject, path: str) -> list[FieldError]:
 
 
 def _entropy_bits(queues: int, hand: int) -> int:
-    """What dealing `hand` different queues takes (k8s.io/apiserver `pkg/util/shufflesharding`)."""
+    """Return the hash bits needed to pick `hand` distinct queues (k8s.io/apiserver `pkg/util/shufflesharding`)."""
     if hand > MAX_HASH_BITS:
         return MAX_HASH_BITS + 1 if queues > 1 else 0
     return math.ceil(sum(math.log2(queues - dealt) for dealt in range(hand)))

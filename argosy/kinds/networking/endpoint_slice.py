@@ -1,4 +1,4 @@
-"""EndpointSlice: up to a thousand of the addresses behind a service."""
+"""The EndpointSlice kind, which lists up to 1,000 of a Service's endpoints."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def _validate_ports(ports: list[JsonObject]) -> list[FieldError]:
 
 
 def _validate_domain(name: str, path: str) -> list[FieldError]:
-    """It may end with a dot."""
+    """Validate a fully qualified domain name, which may have a trailing dot."""
     if not name:
         return [required(path)]
     domain = name.removesuffix(".")
@@ -60,7 +60,7 @@ def _validate_address(address: str, kind: str, path: str, place: int) -> list[Fi
     if kind == "FQDN":
         return _validate_domain(address, where)
     if kind not in ADDRESS_TYPES:
-        return []  # said once, of the type
+        return []  # The error is reported once, for addressType.
     errors = validate_address(address, where)
     if names.check_ip(address):
         return errors
@@ -70,7 +70,7 @@ def _validate_address(address: str, kind: str, path: str, place: int) -> list[Fi
 
 
 def _validate_form(obj: JsonObject, known: frozenset[str] = frozenset()) -> list[FieldError]:
-    """New addresses are to be written in the usual way; `known` ones stay as they are."""
+    """Validate that IP addresses are in canonical form, except for the `known` ones that are already stored."""
     errors = []
     for index, endpoint in enumerate(obj.get("endpoints") or () if obj.get("addressType") != "FQDN" else ()):
         for place, address in enumerate(endpoint.get("addresses") or ()):
@@ -84,7 +84,7 @@ def _validate_form(obj: JsonObject, known: frozenset[str] = frozenset()) -> list
 
 
 def _validate_hints(hints: JsonObject, path: str) -> list[FieldError]:
-    """For which zones and nodes an endpoint is meant."""
+    """Validate an endpoint's topology hints, forZones and forNodes."""
     errors: list[FieldError] = []
     for field, check in (("forZones", names.check_label_value), ("forNodes", names.check_subdomain)):
         where, items = f"{path}.{field}", hints.get(field) or []
@@ -130,7 +130,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def prepare_create(obj: JsonObject) -> None:
-    """The old topology is read, no longer written."""
+    """Drop deprecatedTopology, which is read-only in this API version."""
     for endpoint in obj.get("endpoints") or ():
         endpoint.pop("deprecatedTopology", None)
 

@@ -1,6 +1,6 @@
-"""Ingress: hosts and paths from outside of the cluster, and the Services that they lead to.
+"""The Ingress and IngressClass kinds, which route external HTTP requests to Services by host and path.
 
-Rules: upstream `pkg/apis/networking/validation/validation.go`, ValidateIngressCreate and ValidateIngressUpdate.
+Upstream: ValidateIngressCreate and ValidateIngressUpdate in `pkg/apis/networking/validation/validation.go`.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from argosy.objects.types import JsonObject
 
 CLASS_ANNOTATION = "kubernetes.io/ingress.class"
 DEFAULT_CLASS = "ingressclass.kubernetes.io/is-default-class"
-"""An annotation of the IngressClass that Ingresses without one get."""
+"""The annotation that marks an IngressClass as the default for Ingresses without a class."""
 PATH_TYPES = ("Exact", "ImplementationSpecific", "Prefix")
 BAD_SEQUENCES = ("//", "/./", "/../", "%2f", "%2F")
 BAD_ENDINGS = ("/..", "/.")
@@ -31,7 +31,7 @@ def _is_address(host: str) -> bool:
 
 
 def _validate_reference(reference: JsonObject, path: str) -> list[FieldError]:
-    """To an object of any kind: what stands in a URL path."""
+    """Validate a reference to an object of any kind. Its kind and name must be valid URL path segments."""
     group = reference.get("apiGroup")
     errors: list[FieldError] = []
     if group is not None:
@@ -168,7 +168,7 @@ def prepare_create(obj: JsonObject) -> None:
 
 
 def class_of(obj: JsonObject) -> str | None:
-    """By its field, or else by the older annotation."""
+    """Return the Ingress's class from ingressClassName, falling back to the legacy annotation."""
     name = meta.spec(obj).get("ingressClassName")
     return name if name is not None else meta.annotations(obj).get(CLASS_ANNOTATION)
 

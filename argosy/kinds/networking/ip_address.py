@@ -1,4 +1,4 @@
-"""IPAddress: one address and who has it. Each clusterIP has one, written and removed with its Service."""
+"""The IPAddress kind: an allocated IP and its owner. One is created and deleted with each Service cluster IP."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ ALLOCATOR: Final = "ipallocator.k8s.io"
 
 
 def of_service(address: str, namespace: str, name: str, uid: str, created: str) -> JsonObject:
-    """The object of a Service's clusterIP, as upstream's allocator makes it."""
+    """Build the IPAddress for a Service's cluster IP, as upstream's allocator does."""
     family = f"IPv{ipaddress.ip_address(address).version}"
     return {
         "apiVersion": f"{GROUP}/v1",
@@ -34,7 +34,7 @@ def of_service(address: str, namespace: str, name: str, uid: str, created: str) 
 
 
 def service_of(obj: JsonObject) -> tuple[str, str] | None:
-    """Namespace and name of the Service that it refers to."""
+    """Return the namespace and name of the Service that owns the IPAddress, or None if the owner is not a Service."""
     parent = meta.spec(obj).get("parentRef") or {}
     if parent.get("group") or parent.get("resource") != "services":
         return None

@@ -1,7 +1,7 @@
-"""NetworkPolicy: who may talk to the pods that it selects, and to whom they may talk.
+"""The NetworkPolicy kind, which restricts the ingress and egress traffic of the pods it selects.
 
-Rules: upstream `pkg/apis/networking/validation/validation.go`, ValidateNetworkPolicySpec and ValidateIPBlock, and
-`pkg/apis/networking/v1/defaults.go`. The node agents enforce it (node_agent/network_policy).
+Policies are enforced on each node (node_agent/network_policy). Upstream: ValidateNetworkPolicySpec and
+ValidateIPBlock in `pkg/apis/networking/validation/validation.go`, and `pkg/apis/networking/v1/defaults.go`.
 """
 
 from __future__ import annotations

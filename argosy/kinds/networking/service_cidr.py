@@ -1,4 +1,4 @@
-"""ServiceCIDR: a range that Services get their clusterIPs from, besides the one that the cluster was started with."""
+"""The ServiceCIDR kind, which adds a CIDR for cluster IPs besides the one that the cluster was started with."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from argosy.objects.types import JsonObject
 
 GROUP: Final = "networking.k8s.io"
 DEFAULT_NAME: Final = "kubernetes"
-"""The object that shows the range that the API servers were started with."""
+"""The name of the ServiceCIDR that holds the CIDR configured on the API servers."""
 IMMUTABLE: Final = "field is immutable"
 
 
@@ -22,7 +22,7 @@ def cidrs(obj: JsonObject) -> list[str]:
 
 
 def is_usable(obj: JsonObject) -> bool:
-    """Whether new addresses may come from it: not while it is going, nor once it is said not to be ready."""
+    """Return whether new IPs can be allocated: the ServiceCIDR is neither being deleted nor marked as not ready."""
     ready = (item.get("status") for item in meta.status(obj).get("conditions") or () if item.get("type") == "Ready")
     return not meta.is_deleting(obj) and next(ready, "True") == "True"
 
@@ -51,7 +51,7 @@ def _complaints(cidr: str) -> list[str]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """A second family may be added; nothing else changes."""
+    """Reject any change to the CIDRs except adding one for the second IP family."""
     after, before = cidrs(new), cidrs(old)
     if len(after) == len(before) or (len(before), len(after)) == (1, 2):
         return [

@@ -1,4 +1,4 @@
-"""Rules for where a pod may go: affinity, topology spread, tolerations (pkg/apis/core/validation)."""
+"""Validates a pod's affinity, topology spread constraints and tolerations (upstream: pkg/apis/core/validation)."""
 
 from __future__ import annotations
 
@@ -172,7 +172,7 @@ def validate_spread(constraints: list[JsonObject], path: str) -> list[FieldError
 
 
 def _validate_label_keys(item: JsonObject, path: str, *fields: str) -> list[FieldError]:
-    """Labels whose values are taken from the pod into the selector."""
+    """Validate matchLabelKeys or mismatchLabelKeys, which name pod labels to merge into the labelSelector."""
     errors: list[FieldError] = []
     for field in fields:
         keys, where = item.get(field) or [], f"{path}.{field}"
@@ -185,7 +185,10 @@ def _validate_label_keys(item: JsonObject, path: str, *fields: str) -> list[Fiel
 
 
 def _validate_matched_once(item: JsonObject, path: str) -> list[FieldError]:
-    """A pod's selector has each of its `matchLabelKeys` once: as its creation put it there."""
+    """Validate that each key in `matchLabelKeys` is in the selector at most once, and not in `mismatchLabelKeys`.
+
+    One occurrence is allowed because creating the pod merges the key into the selector.
+    """
     selector, places = item.get("labelSelector") or {}, {key: at for at, key in enumerate(item["matchLabelKeys"])}
     errors: list[FieldError] = []
     seen = set(selector.get("matchLabels") or ())

@@ -1,6 +1,6 @@
-"""Annotations that mean something on a pod or its template: their values, and the fields that replace them.
+"""Validates the mirror, deletion cost, seccomp and AppArmor annotations of pods and pod templates.
 
-Upstream: pkg/apis/core/validation (ValidatePodSpecificAnnotations and its relatives) and
+Upstream: pkg/apis/core/validation (ValidatePodSpecificAnnotations and related functions) and
 pkg/registry/core/pod/strategy.go (applyAppArmorVersionSkew).
 """
 
@@ -27,7 +27,7 @@ _COST: Final = re.compile(r"0|-0*[0-9]{1,10}|[1-9][0-9]{0,9}")
 
 
 def _profile(text: str, types: Mapping[str, str]) -> JsonObject | None:
-    """The field that says what an annotation says; None when it names no profile."""
+    """Convert an annotation value to the equivalent profile field, or return None if it names no profile."""
     if text.startswith(_LOCAL):
         return {"type": "Localhost", "localhostProfile": text.removeprefix(_LOCAL)}
     return {"type": types[text]} if text in types else None
@@ -72,7 +72,7 @@ def _validate_apparmor(name: str, text: str, spec: JsonObject, path: str) -> lis
 
 
 def validate_profiles(annotations: Mapping[str, str], spec: JsonObject, path: str) -> list[FieldError]:
-    """Where an annotation and a field both name a profile, it is the same."""
+    """Validate that a seccomp or AppArmor annotation and its field name the same profile if both are set."""
     if not _name_profiles(annotations):
         return []
     shared = spec.get("securityContext") or {}
@@ -98,7 +98,7 @@ def _compare(what: str, text: str | None, profile: JsonObject | None, path: str)
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """What a pod was started by stays as it was."""
+    """Reject any change to the mirror pod annotation or the AppArmor annotations."""
     after, before = meta.annotations(new), meta.annotations(old)
     if after == before:
         return []
@@ -112,7 +112,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def adopt_apparmor(pod: JsonObject) -> None:
-    """Nodes only read the field: a new pod's containers get it from their annotations, in place."""
+    """Copy a new pod's AppArmor annotations to its containers' appArmorProfile, as kubelets read only the field."""
     annotations, spec = meta.annotations(pod), meta.spec(pod)
     if not _name_profiles(annotations) or (spec.get("os") or {}).get("name") == "windows":
         return

@@ -1,6 +1,6 @@
-"""Which objects of the API a pod refers to: what its node may read for it, and what a static pod must do without.
+"""Finds the API objects that a pod references: its node may read them, and a static pod must have none.
 
-Source: pkg/api/pod (`VisitPodSecretNames`, `HasAPIObjectReference`).
+Upstream: pkg/api/pod (`VisitPodSecretNames`, `HasAPIObjectReference`).
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ _LOCAL_VOLUMES: Final = frozenset(
         "vsphereVolume",
     }
 )
-"""Sources that need no object of the API."""
+"""The volume sources that do not depend on an API object."""
 _VOLUMES: Final = {
     "azureFile": "secrets (via azureFile volumes)",
     "configMap": "configmaps (via configmap volumes)",
@@ -56,7 +56,10 @@ _PROJECTIONS: Final = {
 
 
 def references(pod: JsonObject, resource: str) -> set[str]:
-    """The names of the secrets, configmaps, claims or service accounts that a pod refers to."""
+    """Return the names of the pod's Secrets, ConfigMaps, PVCs or ServiceAccount, depending on `resource`.
+
+    The result can include the empty string.
+    """
     spec = meta.spec(pod)
     if resource == "serviceaccounts":
         return {str(spec.get("serviceAccountName", ""))}
@@ -98,7 +101,7 @@ def _of_volume(volume: JsonObject, secret: bool) -> set[str]:
 
 
 def first_reference(pod: JsonObject) -> str:
-    """What of the API a pod refers to, the first that is found; empty for nothing."""
+    """Return the resource type of the first API object that the pod references, or an empty string."""
     spec = meta.spec(pod)
     if spec.get("serviceAccountName"):
         return "serviceaccounts"
@@ -111,7 +114,7 @@ def first_reference(pod: JsonObject) -> str:
 
 
 def _needed_by(volume: JsonObject) -> str:
-    """A source that nobody here knows counts, too."""
+    """Return the resource type that a volume depends on, or an empty string. Unknown sources count as dependent."""
     for source, value in volume.items():
         if source == "name" or source in _LOCAL_VOLUMES or value is None:
             continue

@@ -1,4 +1,4 @@
-"""Rules for one container, of any of the three sorts (pkg/apis/core/validation, validateContainerCommon)."""
+"""Validates a container of any type (upstream: validateContainerCommon in pkg/apis/core/validation)."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ ID_MESSAGE = f"must be between 0 and {MAX_ID}, inclusive"
 
 
 def each_container(spec: JsonObject, path: str) -> Iterator[tuple[str, JsonObject]]:
-    """Containers of all three sorts, with their paths."""
+    """Yield the field path and spec of every init, regular and ephemeral container."""
     for group in ("initContainers", "containers", "ephemeralContainers"):
         for index, container in enumerate(spec.get(group) or ()):
             yield f"{path}.{group}[{index}]", container
@@ -92,7 +92,7 @@ def _validate_key_reference(reference: JsonObject, path: str) -> list[FieldError
 
 
 def _validate_file_reference(reference: JsonObject, volumes: Mapping[str, JsonObject], path: str) -> list[FieldError]:
-    """A variable from a file that an earlier container wrote (KEP-3721)."""
+    """Validate a fileKeyRef, which reads a variable from a file that an earlier container wrote (KEP-3721)."""
     key, volume, file = (reference.get(field) or "" for field in ("key", "volumeName", "path"))
     errors: list[FieldError] = []
     if not key:
@@ -320,7 +320,7 @@ def _validate_security(context: JsonObject | None, path: str) -> list[FieldError
 
 
 def validate_restart(container: JsonObject, path: str) -> list[FieldError]:
-    """Whether and after which exit codes a container starts again, whatever its pod says (KEP-5307)."""
+    """Validate a container's restartPolicy and restartPolicyRules, which override the pod's policy (KEP-5307)."""
     errors: list[FieldError] = []
     policy, rules = container.get("restartPolicy"), container.get("restartPolicyRules") or []
     if policy is None and rules:

@@ -1,4 +1,4 @@
-"""Defaults of pods and of pod templates (pkg/apis/core/v1/defaults.go)."""
+"""Applies the defaults of pods and pod templates (upstream: pkg/apis/core/v1/defaults.go)."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
 PROBE_DEFAULTS = {"timeoutSeconds": 1, "periodSeconds": 10, "successThreshold": 1, "failureThreshold": 3}
 
 
-# Of volume types, wherever they are written: in pods and in persistent volumes.
+# Defaults of volume sources, which apply to both pod volumes and PersistentVolumes.
 SOURCE_DEFAULTS: dict[str, JsonObject] = {
     "azureDisk": {"cachingMode": "ReadWrite", "kind": "Shared", "fsType": "ext4", "readOnly": False},
     "iscsi": {"iscsiInterface": "default"},
@@ -32,7 +32,10 @@ IMAGE = re.compile(
 
 
 def pull_policy(image: str) -> str:
-    """Always for the tag `latest`, which no tag and no digest mean too; IfNotPresent for what names no image."""
+    """Return the default pull policy: Always for the tag `latest` or for neither tag nor digest, else IfNotPresent.
+
+    An invalid image reference also gets IfNotPresent.
+    """
     found = IMAGE.fullmatch(image)
     if found is None:
         return "IfNotPresent"
@@ -41,7 +44,7 @@ def pull_policy(image: str) -> str:
 
 
 def _fill(obj: JsonObject, defaults: JsonObject) -> None:
-    """Set what is absent, null or empty text."""
+    """Apply each default whose field is missing, null or an empty string."""
     for key, value in defaults.items():
         if obj.get(key) in (None, ""):
             obj[key] = value
@@ -103,7 +106,7 @@ def _default_downward(items: object) -> None:
 
 
 def default_source(holder: JsonObject) -> None:
-    """What pods' volumes and persistent volumes share."""
+    """Apply the volume source defaults shared by pod volumes and PersistentVolumes."""
     if isinstance(holder.get("hostPath"), dict):
         holder["hostPath"].setdefault("type", "")
     for name, defaults in SOURCE_DEFAULTS.items():
@@ -137,7 +140,7 @@ def default_volume(volume: JsonObject) -> None:
 
 
 def default_pod_spec(spec: JsonObject) -> None:
-    """What pods and templates share."""
+    """Apply the PodSpec defaults shared by pods and pod templates."""
     _fill(
         spec,
         {
@@ -149,7 +152,7 @@ def default_pod_spec(spec: JsonObject) -> None:
     )
     if spec.get("securityContext") is None:
         spec["securityContext"] = {}
-    # The old name of the same field follows the new one.
+    # Keep the deprecated alias serviceAccount in sync. If both are set, serviceAccountName wins.
     if spec.get("serviceAccountName"):
         spec["serviceAccount"] = spec["serviceAccountName"]
     elif spec.get("serviceAccount"):
@@ -169,7 +172,7 @@ def default_pod_spec(spec: JsonObject) -> None:
 
 
 def default_template(holder: JsonObject) -> None:
-    """`template`, a PodTemplateSpec, of a workload's spec; made when absent, as Go's value types are."""
+    """Default the PodTemplateSpec in `holder["template"]`. Create it if missing, as it is not a pointer in Go."""
     template = holder.get("template")
     if not isinstance(template, dict):
         template = holder["template"] = {}
@@ -191,7 +194,10 @@ def _requests_from_limits(container: JsonObject) -> None:
 
 
 def _claim_host_ports(spec: JsonObject) -> None:
-    """Of pods alone: in a workload's template the ports would stay when it leaves the host's network."""
+    """Default hostPort to containerPort in a hostNetwork pod.
+
+    Templates are not defaulted, because their host ports would remain after hostNetwork is turned off.
+    """
     if not spec.get("hostNetwork"):
         return
     for group in ("initContainers", "containers"):
@@ -202,7 +208,7 @@ def _claim_host_ports(spec: JsonObject) -> None:
 
 
 def _settle_addresses(status: JsonObject) -> None:
-    """podIP is the first of podIPs, and counts for more where an old node agent writes it alone."""
+    """Make podIP the first entry of podIPs. If they disagree podIP wins, because old kubelets set only that."""
     first, every = status.get("podIP"), status.get("podIPs") or []
     if first and (not every or every[0].get("ip") != first):
         status["podIPs"] = [{"ip": first}]

@@ -1,6 +1,7 @@
-"""A pod's spec as upstream's Go code holds it, for messages that quote it: every field, by its Go name, in its order.
+"""Converts a PodSpec to upstream's internal Go form, to compare specs and show upstream's diff in error messages.
 
-Source: pkg/apis/core/types.go of Kubernetes 1.36, and diffs as `apimachinery/pkg/util/diff` prints them.
+That form has every field, under its Go name and in declaration order, as in pkg/apis/core/types.go of Kubernetes
+1.36. Diffs have the format of `apimachinery/pkg/util/diff`.
 """
 
 from __future__ import annotations
@@ -16,17 +17,17 @@ from argosy.objects.types import JsonObject
 _ZEROS = {"": "", "#": 0, "!": False, "?": None}
 _FIELD = re.compile(r"(\w+)(?:\((\w+)\))?([#!?]?)(?:([>=])(\w+))?")
 _OF_SPEC = ("hostNetwork", "hostPID", "hostIPC", "shareProcessNamespace", "hostUsers")
-"""What Go has in the security context."""
+"""The PodSpec fields that the internal Go type keeps in the security context."""
 
 
 class _Field(NamedTuple):
     name: str
-    """Go's."""
+    """The Go field name."""
     key: str
-    """In JSON, in small letters."""
+    """The JSON field name in lowercase."""
     zero: object
     held: bool
-    """A struct that is there even when nobody set it."""
+    """Whether the field is a struct that is present even when unset."""
     kind: str
 
 
@@ -69,7 +70,7 @@ def _lines(spec: JsonObject) -> list[str]:
 
 
 def is_same(old: JsonObject, new: JsonObject) -> bool:
-    """Whether two specs mean the same: a field that is not set, and an empty list or map."""
+    """Return whether two PodSpecs are equivalent, treating unset fields and empty lists or maps as equal."""
     return _without_empty(_go_form(old, "PodSpec")) == _without_empty(_go_form(new, "PodSpec"))
 
 
@@ -82,7 +83,7 @@ def _without_empty(value: object) -> object:
 
 
 def diff(old: JsonObject, new: JsonObject) -> str:
-    """What differs between two specs of pods, with three lines around it."""
+    """Return a unified diff of two PodSpecs, with three lines of context."""
     return "".join(list(difflib.unified_diff(_lines(old), _lines(new)))[2:])
 
 
@@ -234,5 +235,10 @@ TypedLocalObjectReference: APIGroup? Kind Name
 TypedObjectReference: APIGroup? Kind Name Namespace?
 NodeSelectorRequirement: Key Operator Values?
 """
-"""Struct: fields. `#` is a number, `!` a truth value, `?` what may be null; `>` a struct or some, `=` one always
-there; in parentheses is the name in JSON, where it is another one."""
+"""The Go structs, as `Struct: Field Field …`. A field is a string unless it has one of these suffixes:
+
+- `#` for a number, `!` for a boolean and `?` for a nullable value.
+- `>Type` for an optional struct or a list of structs, and `=Type` for a struct that is always present.
+
+The JSON name follows in parentheses if it differs from the Go name.
+"""

@@ -1,4 +1,4 @@
-"""Pod: containers that run together on one node."""
+"""The Pod kind: a group of containers that run together on one node."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""What a pod asks for as a whole, beside or instead of its containers (KEP-2837).
+"""Defaults and validates pod-level resources, which apply to a pod as a whole (`spec.resources`, KEP-2837).
 
-Rules: pkg/apis/core/v1/defaults.go (defaultPodRequests) and pkg/apis/core/validation (validatePodResources).
+Upstream: pkg/apis/core/v1/defaults.go (defaultPodRequests) and pkg/apis/core/validation (validatePodResources).
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ SUPPORTED: Final = ("cpu", resource_lists.HUGE_PAGES_PREFIX, "memory")
 
 
 def _amounts(listed: Mapping[str, object]) -> dict[str, Quantity]:
-    """Without what is no quantity: that is complained about elsewhere."""
+    """Parse a resource list, skipping invalid quantities, which are reported elsewhere."""
     found: dict[str, Quantity] = {}
     for name, text in listed.items():
         try:
@@ -31,13 +31,13 @@ def _amounts(listed: Mapping[str, object]) -> dict[str, Quantity]:
 
 
 def _together(spec: JsonObject, field: str = "requests") -> dict[str, Quantity]:
-    """The requests, or the limits, of all containers at their peak."""
+    """Return the peak aggregate requests or limits of the pod's containers."""
     containers = {group: spec.get(group) for group in ("containers", "initContainers")}
     return pod_peak({"spec": containers}, field, _amounts)
 
 
 def default_requests(spec: JsonObject) -> None:
-    """Where a pod has limits of its own: what its containers request together, else the limit. In place."""
+    """Default pod-level requests in place if there are pod-level limits: to the containers' total, else the limit."""
     own = spec.get("resources")
     if isinstance(own, dict) and (own.get("limits") or own.get("requests")):
         _default_huge_pages(spec, own)
@@ -52,7 +52,7 @@ def default_requests(spec: JsonObject) -> None:
 
 
 def _default_huge_pages(spec: JsonObject, own: JsonObject) -> None:
-    """Of a size that the pod does not speak of, its limit is that of its containers together."""
+    """Default the pod-level limit of each huge page size that the pod does not specify to the containers' total."""
     for name, amount in _together(spec, "limits").items():
         if name.startswith(resource_lists.HUGE_PAGES_PREFIX) and name not in (own.get("requests") or {}):
             own["limits"] = {name: str(amount), **(own.get("limits") or {})}

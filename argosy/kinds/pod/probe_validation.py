@@ -1,4 +1,4 @@
-"""Rules for probes and lifecycle hooks (pkg/apis/core/validation)."""
+"""Validates probes and lifecycle hooks (upstream: pkg/apis/core/validation)."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def _validate_sleep(action: JsonObject, grace_s: int | None, path: str) -> list[
 
 
 def validate_handler(handler: JsonObject, grace_s: int | None, path: str) -> list[FieldError]:
-    """Exactly one way to act."""
+    """Validate that a probe or lifecycle hook specifies exactly one action, and that the action is valid."""
     errors: list[FieldError] = []
     found = [name for name in HANDLERS if handler.get(name) is not None]
     if not found:
@@ -75,7 +75,7 @@ def _validate_probe(probe: JsonObject, grace_s: int | None, path: str) -> list[F
 
 
 def validate_probes(container: JsonObject, grace_s: int | None, path: str) -> list[FieldError]:
-    """The three probes and the lifecycle hooks of one container."""
+    """Validate a container's lifecycle hooks and its liveness, readiness and startup probes."""
     errors: list[FieldError] = []
     lifecycle = container.get("lifecycle") or {}
     for hook in ("postStart", "preStop"):

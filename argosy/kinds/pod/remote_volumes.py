@@ -1,4 +1,4 @@
-"""What a volume of a network or cloud must say, in pods and PersistentVolumes alike (pkg/apis/core/validation)."""
+"""Validates network and cloud volume sources in pods and PersistentVolumes (upstream: pkg/apis/core/validation)."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ _DISKS: Final = {
     ),
     False: ("https://", "https://{account-name}.blob.core.windows.net/{container-name}/{disk-name}.vhd"),
 }
-"""How the address of an Azure disk begins, and what it looks like: of a managed one, and of others."""
+"""The required prefix and the format of an Azure diskURI, keyed by whether the disk is managed."""
 _DISK_CHOICES: Final = {
     "cachingMode": ("None", "ReadOnly", "ReadWrite"),
     "kind": ("Dedicated", "Managed", "Shared"),
@@ -59,11 +59,11 @@ _FORMS: Final = {
     "eui": re.compile(r"eui.[A-Za-z0-9]{16}"),
     "naa": re.compile(r"naa.[A-Za-z0-9]{32}"),
 }
-"""Names of iSCSI's targets and initiators, by how they begin."""
+"""The formats of iSCSI target and initiator names, keyed by their prefix."""
 
 
 def validate_remote(name: str, source: JsonObject, parent: str, *, persistent: bool = False) -> list[FieldError]:
-    """Of the source `name` of the volume at `parent`, a `persistent` one or one of a pod."""
+    """Validate the source `name` of the volume at path `parent`. `persistent` is true for a PersistentVolume."""
     path = f"{parent}.{_SHOWN.get(name, name)}"
     errors = [required(f"{path}.{field}") for field in NEEDED.get(name, ()) if not source.get(field)]
     match name:
@@ -144,7 +144,7 @@ def _validate_iscsi(source: JsonObject, path: str, persistent: bool) -> list[Fie
 
 
 def _validate_fibre_channel(source: JsonObject, path: str) -> list[FieldError]:
-    """By the names of its targets, of which then a unit is wanted, or by that of the volume."""
+    """Validate a Fibre Channel source, which needs either targetWWNs and a lun, or wwids."""
     targets, volumes, unit = source.get("targetWWNs"), source.get("wwids"), source.get("lun")
     if not targets:
         detail = "must specify either targetWWNs or wwids, but not both"

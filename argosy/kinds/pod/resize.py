@@ -1,7 +1,7 @@
-"""pods/resize: what of a pod it takes, and which changes it allows (KEP-1287).
+"""Applies and validates in-place pod resizes through the pods/resize subresource (KEP-1287).
 
-Rules and messages: pkg/registry/core/pod/strategy.go (`dropNonResizeUpdates`) and pkg/apis/core/validation
-(`ValidatePodResize`), as of 1.35: a memory limit may shrink whatever the container's resize policy says.
+The rules and messages follow pkg/registry/core/pod/strategy.go (`dropNonResizeUpdates`) and pkg/apis/core/validation
+(`ValidatePodResize`) as of 1.35, where a memory limit can decrease regardless of the container's resize policy.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ NO_INIT = "resources for non-sidecar init containers are immutable"
 
 
 def validate_policies(policies: list[JsonObject], pod_restart_policy: str, path: str) -> list[FieldError]:
-    """`resizePolicy` of a container; what it does not name is NotRequired."""
+    """Validate a container's `resizePolicy`. Resources that it does not list default to NotRequired."""
     errors: list[FieldError] = []
     seen: set[str] = set()
     for index, policy in enumerate(policies):
@@ -43,13 +43,13 @@ def validate_policies(policies: list[JsonObject], pod_restart_policy: str, path:
 
 
 def apply_resize(sent: JsonObject, old: JsonObject) -> JsonObject:
-    """The old pod with the resources and resize policies that were sent; nothing else of `sent` counts."""
+    """Return a copy of the old pod with the container resources and resize policies of `sent`, ignoring the rest."""
     new = meta.copy_object(old)
     given, spec = meta.spec(sent), new["spec"]
     for group in GROUPS:
         before, after = spec.get(group) or [], given.get(group) or []
         if [item.get("name") for item in before] != [item.get("name") for item in after]:
-            spec[group] = meta.copy(after)  # for validation to refuse
+            spec[group] = meta.copy(after)  # Keep the mismatch so that validation rejects it.
             continue
         for container, asked in zip(before, after, strict=True):
             for field in ("resources", "resizePolicy"):
@@ -85,7 +85,7 @@ def _check_removed(container: JsonObject, before: JsonObject, path: str) -> list
 
 
 def _immutable_part(container: JsonObject) -> JsonObject:
-    """All of a container that a resize cannot change; absent and empty are the same."""
+    """Return the container fields that a resize cannot change, dropping empty values to treat them as unset."""
     resources = dict(container.get("resources") or {})
     for side in SIDES:
         resources[side] = {name: text for name, text in (resources.get(side) or {}).items() if name not in COMPUTE}
@@ -113,7 +113,10 @@ def _has_own(spec: JsonObject) -> bool:
 
 
 def _node_resizes(pod: JsonObject) -> bool:
-    """A node that can resize says what its running containers have; none running tells nothing."""
+    """Return whether the pod's node supports resizing, which shows as resources in a running container's status.
+
+    If no container is running, assume that it does.
+    """
     for status in (pod.get("status") or {}).get("containerStatuses") or ():
         if "running" in (status.get("state") or {}):
             return status.get("resources") is not None

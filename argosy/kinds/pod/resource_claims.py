@@ -1,6 +1,6 @@
-"""Rules for what a pod asks of dynamic resource allocation: `spec.resourceClaims`, and its containers' part in them.
+"""Validates a pod's `spec.resourceClaims` and its containers' references to them (dynamic resource allocation).
 
-Upstream: pkg/apis/core/validation, validatePodResourceClaim and validateResourceClaimNames.
+Upstream: validatePodResourceClaim and validateResourceClaimNames in pkg/apis/core/validation.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ SOURCES: Final = ("resourceClaimName", "resourceClaimTemplateName")
 
 
 def validate(spec: JsonObject, path: str) -> list[FieldError]:
-    """Of a pod's spec at `path`."""
+    """Validate the resource claims, and the references to them, in the PodSpec at `path`."""
     claims = spec.get("resourceClaims") or []
     errors: list[FieldError] = []
     claim_names: dict[str, None] = {}
@@ -55,7 +55,7 @@ def _validate_source(claim: JsonObject, path: str) -> list[FieldError]:
 
 
 def _validate_asked(asked: Iterable[JsonObject], claim_names: Iterable[str], path: str) -> Iterator[FieldError]:
-    """A container may ask for a whole claim or for some of its requests, each once."""
+    """Validate `resources.claims`, which can name either a whole claim or some of its requests, each only once."""
     seen: set[tuple[str, str]] = set()
     seen_names: set[str] = set()
     for index, item in enumerate(asked):

@@ -1,6 +1,6 @@
-"""Rules for what is reported of a pod's addresses, users and devices (pkg/apis/core/validation).
+"""Validates the IPs, container users and devices in a pod's status (upstream: pkg/apis/core/validation).
 
-Node agents write statuses all the time: each rule looks at its field only where it is given.
+Kubelets update pod status very often, so each check runs only if its field is set.
 """
 
 from __future__ import annotations
@@ -15,12 +15,12 @@ from argosy.objects.types import JsonObject
 HEALTH: Final = ("Healthy", "Unhealthy", "Unknown")
 STATUS_LISTS: Final = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
 GROUPS: Final = {"containerStatuses": "containers", "initContainerStatuses": "initContainers"}
-"""Of those that can have devices."""
+"""Maps each status list to its spec list, for the container types that can have devices."""
 _MAX_ID: Final = (1 << 31) - 1
 
 
 def validate_addresses(status: JsonObject) -> list[FieldError]:
-    """One of a family, and hostIP is the first of hostIPs."""
+    """Validate that podIPs and hostIPs have at most one IP per family, and that hostIP is the first of hostIPs."""
     errors: list[FieldError] = []
     hosts = status.get("hostIPs") or []
     if hosts and hosts[0].get("ip", "") != status.get("hostIP", ""):
@@ -40,7 +40,7 @@ def validate_addresses(status: JsonObject) -> list[FieldError]:
 
 
 def validate_claims(status: JsonObject, spec: JsonObject) -> list[FieldError]:
-    """Of dynamic resource allocation: reported are claims of the pod's, and extended resources that it asks for."""
+    """Validate that resource claim statuses refer only to the pod's own claims and requested extended resources."""
     errors: list[FieldError] = []
     asked = {claim.get("name") for claim in spec.get("resourceClaims") or ()}
     seen: set[str] = set()
@@ -119,7 +119,7 @@ def _validate_user(user: JsonObject, path: str) -> list[FieldError]:
 def _validate_resource(
     resource: JsonObject, container: str, containers: Sequence[JsonObject], path: str
 ) -> list[FieldError]:
-    """It is one that the container asks for, and each of its devices is told once, with its health."""
+    """Validate an allocatedResourcesStatus entry: a requested resource, with unique devices and valid health."""
     errors: list[FieldError] = []
     found = next((item for item in containers if item.get("name") == container), None)
     name = resource.get("name", "")

@@ -1,4 +1,4 @@
-"""What the registry does to a pod on create and update (pkg/registry/core/pod/strategy.go)."""
+"""The registry strategy for creating, updating and deleting pods (upstream: pkg/registry/core/pod/strategy.go)."""
 
 from __future__ import annotations
 
@@ -23,21 +23,21 @@ _SPECS: Final[Mapping[str, tuple[str, ...]]] = {
         ("spec", "template", "spec"),
     ),
 }
-"""Where kinds have a pod's."""
+"""The path to the PodSpec in each kind that has one."""
 
 
 def drop_unreleased(kind: Kind, obj: JsonObject) -> None:
-    """Fields of features that are off, in place: whoever sets them owns them nevertheless."""
+    """Drop the PodSpec fields of disabled features in place. The field manager that set them still owns them."""
     path = _SPECS.get(kind.kind)
     if path is None or kind.custom:
         return
     spec = columns.at(obj, *path)
     if isinstance(spec, dict):
-        spec.pop("schedulingGroup", None)  # GenericWorkload
+        spec.pop("schedulingGroup", None)  # Behind upstream's GenericWorkload feature gate.
 
 
 def prepare_create(pod: JsonObject) -> None:
-    """A new pod is Pending; its QoS class follows from its resources and never changes."""
+    """Prepare a new pod: normalize its spec, and set its phase to Pending and its immutable QoS class."""
     status: JsonObject = {"phase": "Pending", "qosClass": qos_class(pod)}
     spec = pod.get("spec") or {}
     _end_in_time(spec)
@@ -57,9 +57,9 @@ def prepare_create(pod: JsonObject) -> None:
 
 
 def _join_label_keys(spec: JsonObject, labels: Mapping[str, str]) -> None:
-    """Selectors get the pod's own values of their `matchLabelKeys`, where every scheduler looks for them.
+    """Merge the pod's values for `matchLabelKeys` and `mismatchLabelKeys` into the selectors, which schedulers read.
 
-    The copy of a pod has them already.
+    Requirements that are already present, as in a copy of an existing pod, are not added again.
     """
     terms = list(spec.get("topologySpreadConstraints") or ())
     for name in ("podAffinity", "podAntiAffinity") if spec.get("affinity") else ():
@@ -83,7 +83,7 @@ def _join_label_keys(spec: JsonObject, labels: Mapping[str, str]) -> None:
 
 
 def _end_in_time(spec: JsonObject) -> None:
-    """No pod ends before it is asked to: what is negative becomes the shortest period."""
+    """Replace a negative terminationGracePeriodSeconds with 1, the shortest graceful period."""
     if int(spec.get("terminationGracePeriodSeconds") or 0) < 0:
         spec["terminationGracePeriodSeconds"] = 1
 
@@ -94,7 +94,7 @@ def prepare_update(new: JsonObject, old: JsonObject) -> None:
 
 
 def prepare_status_update(new: JsonObject, old: JsonObject, _now: str) -> None:
-    """What an old or careless writer of status leaves out stays: the QoS class, and which generation was seen."""
+    """Keep the QoS class and observedGeneration values if a status update omits them, as older clients do."""
     status, before = new.setdefault("status", {}), old.get("status") or {}
     for field in ("qosClass", "observedGeneration"):
         if not status.get(field) and before.get(field):
@@ -110,7 +110,7 @@ def prepare_status_update(new: JsonObject, old: JsonObject, _now: str) -> None:
 
 
 def grace_period_s(pod: JsonObject, wanted_s: int | None) -> int:
-    """Pods that never ran, or have finished, need none."""
+    """Return the pod's deletion grace period in seconds, which is 0 if the pod is unscheduled or has finished."""
     if not meta.spec(pod).get("nodeName") or meta.status(pod).get("phase") in ("Succeeded", "Failed"):
         return 0
     if wanted_s is not None:

@@ -1,6 +1,6 @@
-"""How `kubectl get pods` sums a pod up: ready containers, one word of status, restarts.
+"""Computes the columns of `kubectl get pods`, such as Ready, Status and Restarts.
 
-Rules: pkg/printers/internalversion, printPod.
+Upstream: printPod in pkg/printers/internalversion.
 """
 
 from __future__ import annotations
@@ -18,17 +18,17 @@ FINAL_PHASES = ("Succeeded", "Failed")
 
 @dataclass
 class Summary:
-    """What the columns show of one pod."""
+    """The values of one pod's Ready, Status and Restarts columns."""
 
     reason: str
     ready: int = 0
     total: int = 0
     restarts: int = 0
     last_restart: str = ""
-    """RFC 3339; empty when no container ended before."""
+    """The RFC 3339 time of the latest previous container termination, or empty if there was none."""
 
     def count(self, status: JsonObject) -> None:
-        """Take a container's restarts into account."""
+        """Add a container's restarts to the summary."""
         self.restarts += int(status.get("restartCount", 0))
         ended = columns.text_at(status, "lastState", "terminated", "finishedAt")
         self.last_restart = max(self.last_restart, ended)
@@ -43,7 +43,7 @@ def _exit_reason(terminated: JsonObject) -> str:
 
 
 def _initialising(pod: JsonObject, summary: Summary, sidecars: Summary) -> bool:
-    """Go through the init containers up to the first that is not done; true when there is one."""
+    """Summarize the init containers up to the first unfinished one, and return whether there is such a container."""
     spec = meta.spec(pod)
     kept_running = {
         item["name"] for item in spec.get("initContainers") or () if item.get("restartPolicy") == "Always"

@@ -1,7 +1,7 @@
-"""Rules for a pod's operating system: which fields go with `spec.os`, and the options of Windows.
+"""Validates which pod fields are allowed for `spec.os`, and the Windows security options.
 
-Upstream: pkg/apis/core/validation (validateLinux, validateWindows, validateWindowsHostProcessPod). No node runs
-Windows here; the rules are for those who write such pods for other clusters.
+Argosy has no Windows nodes; these rules serve users who write Windows pods for other clusters. Upstream:
+validateLinux, validateWindows and validateWindowsHostProcessPod in pkg/apis/core/validation.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ def validate(spec: JsonObject, path: str) -> list[FieldError]:
 
 
 def _has_options(spec: JsonObject) -> bool:
-    """Asked of every pod, so without making paths."""
+    """Return whether any security context has windowsOptions. It runs for every pod, so it builds no paths."""
     holders = [spec]
     for group in ("initContainers", "containers", "ephemeralContainers"):
         holders += spec.get(group) or ()
@@ -97,7 +97,7 @@ def _validate_options(options: JsonObject, path: str) -> Iterator[FieldError]:
 
 
 def _check_user(name: str) -> list[str]:
-    """Of `DOMAIN\\user` or `user`."""
+    """Return the problems with a Windows user name, which may be prefixed with a domain and a backslash."""
     if not name:
         return [" cannot be an empty string"]
     if _CONTROL.search(name):
@@ -118,7 +118,7 @@ def _check_user(name: str) -> list[str]:
 
 
 def _validate_host_process(spec: JsonObject, contexts: Contexts, path: str) -> Iterator[FieldError]:
-    """All of a pod's containers are processes of the host, on its network, or none is."""
+    """Validate that all containers or none are HostProcess containers, and that such a pod uses hostNetwork."""
     (_, shared), *said = [(where, (each.get("windowsOptions") or {}).get("hostProcess")) for where, each in contexts]
     for where, own in said:
         if None not in (shared, own) and own != shared:

@@ -1,4 +1,4 @@
-"""What may change of an existing pod (pkg/apis/core/validation, ValidatePodUpdate and its relatives)."""
+"""Validates updates to a pod and its status (upstream: ValidatePodUpdate and others in pkg/apis/core/validation)."""
 
 from __future__ import annotations
 
@@ -66,7 +66,10 @@ def _node_terms(spec: JsonObject) -> list[JsonObject]:
 
 
 def _check_narrowing(new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """While a pod is gated, the nodes that it may go to can become fewer (KEP-3838); its preferences are free."""
+    """Validate that a gated pod's node selector and required node affinity only get stricter (KEP-3838).
+
+    Its preferred node affinity can change freely.
+    """
     errors: list[FieldError] = []
     selector = new.get("nodeSelector") or {}
     if not (old.get("nodeSelector") or {}).items() <= selector.items():
@@ -85,7 +88,7 @@ def _check_narrowing(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def _is_narrower(new: JsonObject, old: JsonObject) -> bool:
-    """A term without requirements matches no node: it cannot get any."""
+    """Return whether the new term only appends requirements. An empty term matches no node, so it must stay empty."""
     pairs = [(new.get(field) or [], old.get(field) or []) for field in ("matchExpressions", "matchFields")]
     if not any(before for _, before in pairs):
         return not any(after for after, _ in pairs)
@@ -93,7 +96,7 @@ def _is_narrower(new: JsonObject, old: JsonObject) -> bool:
 
 
 def _with_old(new: JsonObject, old: JsonObject) -> JsonObject:
-    """`new` with everything that may change taken from `old`: what is left must be equal."""
+    """Return `new` with its mutable fields reset to those of `old`, so that any remaining difference is forbidden."""
     result = dict(new)
     for group in GROUPS:
         if group in new:
@@ -140,7 +143,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def _check_transitions(new: JsonObject, old: JsonObject, spec: JsonObject, group: str) -> list[FieldError]:
-    """What has ended for good does not run again."""
+    """Reject moving a terminated container that must not restart back to a non-terminated state."""
     field = f"{group[:-1]}Statuses"
     now = {item.get("name"): item for item in new.get(field) or ()}
     containers = {item["name"]: item for item in spec.get(group) or ()}

@@ -1,4 +1,4 @@
-"""Rules for pods and pod templates (pkg/apis/core/validation, ValidatePodSpec)."""
+"""Validates pods and pod templates (upstream: ValidatePodSpec in pkg/apis/core/validation)."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ POLICIES = {
     "seLinuxChangePolicy": ("Recursive",),
     "supplementalGroupsPolicy": ("Merge", "Strict"),
 }
-"""Of a pod's security context."""
+"""The allowed values of the policy fields in a pod's security context."""
 RESTART_POLICIES = ("Always", "OnFailure", "Never")
 DNS_POLICIES = ("ClusterFirstWithHostNet", "ClusterFirst", "Default", "None")
 MAX_INT32 = (1 << 31) - 1
@@ -52,7 +52,7 @@ MAX_NAMESERVERS = 3
 MAX_SEARCHES = 32
 MAX_SEARCH_CHARS = 2048
 MAX_SYSCTL_CHARS = 253
-MAX_OVERRIDE_BYTES = 64  # what Linux takes for a host name
+MAX_OVERRIDE_BYTES = 64  # Linux's limit on the length of a hostname.
 _SYSCTL = re.compile(r"([a-z0-9]([-_a-z0-9]*[a-z0-9])?[\./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?")
 _IPC_SYSCTL = re.compile(r"fs\.mqueue\..*|kernel\.(msg(max|mnb|mni)?|sem|shm(_rmid_forced|all|max|mni)?)")
 NO_SIDECAR = "may not be set for init containers without restartPolicy=Always"
@@ -171,7 +171,10 @@ def _validate_host_network(spec: JsonObject, path: str, is_pod: bool) -> list[Fi
 
 
 def _validate_host_users(spec: JsonObject, path: str) -> list[FieldError]:
-    """Users of its own go with no other part of the host, and only they may see all of /proc."""
+    """Validate that `hostUsers: false` is not used with host namespaces or block devices.
+
+    It is also required for `procMount: Unmasked`.
+    """
     if spec.get("hostUsers") is not False:
         detail = "`hostUsers` must be false to use `Unmasked`"
         return [
@@ -224,7 +227,7 @@ def _validate_dns(spec: JsonObject, path: str) -> list[FieldError]:
 
 
 def _host_field(sysctl: str) -> str:
-    """The field by which a pod shares this parameter with its node; empty when there is none."""
+    """Return the field (hostNetwork or hostIPC) that would share this sysctl with the node, or an empty string."""
     name = sysctl.replace("/", ".")
     if name.startswith("net."):
         return "hostNetwork"
@@ -302,7 +305,8 @@ def _validate_names(spec: JsonObject, path: str) -> list[FieldError]:
     errors: list[FieldError] = []
     for field in ("serviceAccountName", "nodeName", "priorityClassName", "runtimeClassName"):
         value = spec.get(field)
-        if value or (value == "" and field == "runtimeClassName"):  # which alone is a pointer in Go
+        # Only runtimeClassName is a pointer in Go, so only there is an empty string different from unset.
+        if value or (value == "" and field == "runtimeClassName"):
             errors += [invalid_value(f"{path}.{field}", value, text) for text in names.check_subdomain(value)]
     for field in ("hostname", "subdomain"):
         value = spec.get(field)
@@ -319,7 +323,7 @@ def _validate_names(spec: JsonObject, path: str) -> list[FieldError]:
 
 
 def validate_spec(spec: JsonObject, path: str, *, is_pod: bool) -> list[FieldError]:
-    """A pod's spec, or (`is_pod` false) a template's, which some rules spare."""
+    """Validate the spec of a pod, or of a template if `is_pod` is false. Templates are exempt from some rules."""
     errors: list[FieldError] = []
     if spec.get("terminationGracePeriodSeconds") is None:
         errors.append(required(f"{path}.terminationGracePeriodSeconds"))
@@ -362,7 +366,7 @@ def _validate_image_spaces(container: JsonObject, path: str) -> list[FieldError]
 
 
 def _validate_claim_names(pod: JsonObject) -> list[FieldError]:
-    """An ephemeral volume's claim is named after pod and volume; without a name yet, that is judged later."""
+    """Validate the PVC names generated for ephemeral volumes. This is skipped while the pod has no name yet."""
     errors: list[FieldError] = []
     volumes = (pod.get("spec") or {}).get("volumes") or ()
     made: set[str] = set()
@@ -391,7 +395,8 @@ def validate(pod: JsonObject) -> list[FieldError]:
             errors += _validate_image_spaces(container, f"spec.{group}[{index}]")
     errors += _validate_claim_names(pod)
     for index, volume in enumerate(spec.get("volumes") or ()):
-        if "image" in volume and not (volume["image"] or {}).get("reference"):  # a template may leave it to a webhook
+        # Only pods need the reference: a template may leave it for a webhook to fill in.
+        if "image" in volume and not (volume["image"] or {}).get("reference"):
             errors.append(required(f"spec.volumes[{index}].image.reference"))
     if not spec.get("serviceAccountName"):
         for index, volume in enumerate(spec.get("volumes") or ()):
@@ -403,7 +408,7 @@ def validate(pod: JsonObject) -> list[FieldError]:
 
 
 def validate_create(pod: JsonObject) -> list[FieldError]:
-    """What only a new pod must not have."""
+    """Apply the validation that runs only when a pod is created."""
     spec = pod.get("spec") or {}
     errors: list[FieldError] = []
     if spec.get("ephemeralContainers"):
@@ -415,7 +420,7 @@ def validate_create(pod: JsonObject) -> list[FieldError]:
 
 
 def validate_template(template: JsonObject, path: str) -> list[FieldError]:
-    """A PodTemplateSpec, as workloads hold it."""
+    """Validate a workload's PodTemplateSpec."""
     metadata, spec = template.get("metadata") or {}, template.get("spec") or {}
     errors = validate_labels(metadata.get("labels"), f"{path}.labels")
     errors += validate_annotations(metadata.get("annotations"), f"{path}.annotations")

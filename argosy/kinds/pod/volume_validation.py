@@ -1,4 +1,4 @@
-"""Rules for a pod's volumes (pkg/apis/core/validation, ValidateVolumes)."""
+"""Validates a pod's volumes (upstream: ValidateVolumes in pkg/apis/core/validation)."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ POD_FIELDS = frozenset(
         "status.podIP", "status.podIPs",
     )
 )  # fmt: skip
-"""What the downward API knows of a pod; volumes and variables may each name some of it."""
+"""All pod fields known to the downward API. Volumes and environment variables each support a subset."""
 PULL_POLICIES = ("Always", "IfNotPresent", "Never")
 MIN_TOKEN_S = 600
 MAX_TOKEN_S = 1 << 32
@@ -58,13 +58,13 @@ def validate_no_backsteps(text: str, path: str) -> list[FieldError]:
 
 
 def validate_local_path(text: str, path: str) -> list[FieldError]:
-    """A path below some directory."""
+    """Validate that a path is relative and has no `..` component."""
     errors = [invalid_value(path, text, "must be a relative path")] if text.startswith("/") else []
     return errors + validate_no_backsteps(text, path)
 
 
 def validate_file_path(text: str, path: str) -> list[FieldError]:
-    """As a local path, and not a name that the volume writer keeps for itself."""
+    """Validate a relative file path. It must not start with `..`, a prefix that the volume writer reserves."""
     errors = validate_local_path(text, path)
     if text.startswith("..") and not text.startswith("../"):
         errors.append(invalid_value(path, text, "must not start with '..'"))
@@ -86,7 +86,7 @@ def _validate_items(source: JsonObject, path: str) -> list[FieldError]:
 
 
 def validate_field_reference(reference: JsonObject, allowed: tuple[str, ...], path: str) -> list[FieldError]:
-    """A fieldRef of the downward API: one of `allowed`, or one label or annotation by name."""
+    """Validate a downward API fieldRef, which must name a field in `allowed` or a single label or annotation."""
     if not reference.get("apiVersion"):
         return [required(f"{path}.apiVersion")]
     field = reference.get("fieldPath", "")
@@ -271,12 +271,13 @@ def _validate_source(volume: JsonObject, path: str) -> list[FieldError]:
         case "image":
             errors += validate_pull_policy(source.get("pullPolicy") or "", f"{where}.pullPolicy")
         case _:
-            errors += validate_remote(name, source, path)  # the node agent says by name what it cannot mount
+            # Sources that Argosy cannot mount are valid here. The kubelet rejects them with an error that names them.
+            errors += validate_remote(name, source, path)
     return errors
 
 
 def validate_volumes(volumes: list[JsonObject], path: str) -> tuple[Mapping[str, JsonObject], list[FieldError]]:
-    """The good volumes by name, and what is wrong with the others."""
+    """Return the valid volumes by name, and the errors of the invalid ones."""
     errors: list[FieldError] = []
     good: dict[str, JsonObject] = {}
     for index, volume in until_enough(errors, volumes):

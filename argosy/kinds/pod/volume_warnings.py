@@ -1,4 +1,4 @@
-"""What is odd in a pod's volumes: kinds that nothing mounts any more, and files in each other's way."""
+"""API warnings about a pod's volumes, such as removed volume types and overlapping file paths."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ GONE: Final = {
     "rbd": "deprecated in v1.28, non-functional in v1.31+",
 }
 MOST: Final = 100
-"""Further ones would not be shown."""
+"""The number of overlaps after which the search stops, because further warnings would not be shown."""
 _WITH_FILES: Final = (
     ("configMap", "ConfigMap", "name"),
     ("secret", "Secret", "secretName"),
     ("downwardAPI", "DownwardAPI", ""),
 )
-"""The source, its kind, and the field that names the object."""
+"""The volume sources that project files, as (source field, display name, field that names the object)."""
 _SHOWN: Final = {"storageos": "storageOS"}
 
 
@@ -49,7 +49,7 @@ def of_volumes(volumes: Sequence[JsonObject], path: str) -> list[str]:
 
 
 def of_claim(spec: JsonObject, path: str) -> list[str]:
-    """About the specification of a claim, on its own or in a template."""
+    """Return warnings about fractional storage sizes in the spec of a PVC or PVC template."""
     amounts = spec.get("resources") or {}
     return [
         text
@@ -102,10 +102,10 @@ def _projected_files(source: JsonObject) -> list[_File]:
 
 
 def _clashes(where: str, files: Sequence[_File]) -> list[str]:
-    """Files that are one, or lie in one another."""
+    """Return warnings for file paths that are equal or nested inside one another."""
     pairs: list[tuple[int, int]] = []
     around: list[tuple[str, int]] = []
-    # In this order a path comes right after those that it lies in.
+    # Sorting puts each path right after the paths that contain it.
     for path, index in sorted((f"{file.path}/", index) for index, file in enumerate(files) if file.path):
         while around and not path.startswith(around[-1][0]):
             around.pop()

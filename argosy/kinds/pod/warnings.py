@@ -1,4 +1,4 @@
-"""What is odd in a pod or in a template of pods, and taken nevertheless (upstream `pkg/api/pod/warnings.go`)."""
+"""API warnings for valid but questionable pods and pod templates (upstream: `pkg/api/pod/warnings.go`)."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ OLD_ANNOTATIONS: Final = {
     "security.alpha.kubernetes.io/sysctls": ("v1.11+", "sysctls"),
     "security.alpha.kubernetes.io/unsafe-sysctls": ("v1.11+", "sysctls"),
 }
-"""Since when they do nothing, and the field that does it now."""
+"""Obsolete annotations, each with the version in which it stopped working and the field that replaces it."""
 BYTES: Final = ("memory", "ephemeral-storage")
 MOST_COMPARED: Final = 30
-"""Definitions of one port and protocol."""
+"""The maximum number of earlier definitions of the same port and protocol that a port is compared with."""
 NO_SELECTOR: Final = "a null labelSelector results in matching no pod"
 
 Containers = list[tuple[str, JsonObject]]
@@ -30,7 +30,7 @@ def of_pod(pod: JsonObject) -> list[str]:
 
 
 def of_template(template: JsonObject | None, path: str) -> list[str]:
-    """`path` is the template's, with a dot after it; empty for a pod."""
+    """Return the warnings for a pod template. `path` is its field path with a trailing dot, or empty for a pod."""
     template = template or {}
     spec = meta.spec(template)
     containers = list(each_container(spec, f"{path}spec"))
@@ -72,7 +72,7 @@ def _nodes(spec: JsonObject, path: str) -> list[str]:
 
 
 def _odd_values(expressions: list[JsonObject], path: str) -> list[str]:
-    """Where nodes are only preferred, a value that no label can have is taken."""
+    """Return warnings for invalid label values, which validation accepts in preferred node affinity."""
     return [
         f"{path}[{index}].values[{place}]: {value} is invalid, {complaint}"
         for index, expression in enumerate(expressions)
@@ -99,7 +99,8 @@ def _annotations(template: JsonObject, path: str, containers: Containers, *, is_
         if SECCOMP_CONTAINER + name in given and not own.get("seccompProfile"):
             found.append(f"{path}[{SECCOMP_CONTAINER}{name}]: {seccomp}")
         has_field = security.get("appArmorProfile") or (own.get("appArmorProfile") and not is_pod)
-        if APPARMOR + name in given and not has_field:  # a pod's container has got its field from the annotation
+        # In a pod, the container's field may have been copied from the annotation, so it does not count.
+        if APPARMOR + name in given and not has_field:
             found.append(f'{path}[{APPARMOR}{name}]: deprecated since v1.30; use the "appArmorProfile" field instead')
     return found
 
@@ -162,7 +163,7 @@ def _ports(containers: Containers) -> list[str]:
 
 
 def _clash(port: JsonObject, other: JsonObject) -> str:
-    """What two definitions of one port and protocol are to each other; empty when both can be."""
+    """Return how two definitions of the same port and protocol conflict, or an empty string if they do not."""
     numbers = port.get("hostPort") or 0, other.get("hostPort") or 0
     addresses = port.get("hostIP") or "", other.get("hostIP") or ""
     if numbers[0] == numbers[1] and addresses[0] == addresses[1]:

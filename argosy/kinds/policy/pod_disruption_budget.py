@@ -1,4 +1,4 @@
-"""PodDisruptionBudget: how many of an application's pods may be evicted at once."""
+"""The PodDisruptionBudget (PDB) kind, which limits how many of an application's pods can be evicted at once."""
 
 from __future__ import annotations
 

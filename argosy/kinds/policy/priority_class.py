@@ -1,4 +1,4 @@
-"""PriorityClass: a name for a pod priority."""
+"""The PriorityClass kind, which maps a name to a pod priority."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ def default(obj: JsonObject) -> None:
 
 
 def prepare_create(obj: JsonObject) -> None:
-    obj.setdefault("metadata", {})["generation"] = 1  # and never more, whatever changes
+    obj.setdefault("metadata", {})["generation"] = 1  # Updates never increment it.
 
 
 def validate_create(obj: JsonObject) -> list[FieldError]:
-    """Of a changed one nobody asks again: what these rules are about cannot change."""
+    """Validate the name, value and preemptionPolicy. They are immutable, so this is needed only on create."""
     errors: list[FieldError] = []
     name = (obj.get("metadata") or {}).get("name", "")
     value = obj.get("value", 0)

@@ -1,4 +1,4 @@
-"""RuntimeClass: a name for a handler of the container runtime, with its overhead and where it runs."""
+"""The RuntimeClass kind, which names a container runtime handler with its overhead and scheduling constraints."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""CSIDriver: what a CSI driver can do and wants to be told."""
+"""The CSIDriver kind, which declares a CSI driver's capabilities and the information it needs from Kubernetes."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 UNKNOWN: Final = "preventPodSchedulingIfMissing"
-"""Upstream drops it by default, and so do new objects here; no pod waits for a driver."""
+"""A field that new objects drop, as upstream does by default. Argosy's scheduler never waits for a driver."""
 
 
 def prepare_create(obj: JsonObject) -> None:
@@ -95,7 +95,7 @@ def prepare_update(new: JsonObject, old: JsonObject) -> None:
     if meta.spec(old).get(UNKNOWN) is None:
         meta.spec(new).pop(UNKNOWN, None)
     if meta.spec(new) != meta.spec(old):
-        new["metadata"]["generation"] = meta.generation(old) + 1  # the first is 0, and not written
+        new["metadata"]["generation"] = meta.generation(old) + 1  # A new object has generation 0, which is omitted.
 
 
 def warn(obj: JsonObject) -> list[str]:
@@ -109,7 +109,7 @@ def warn(obj: JsonObject) -> list[str]:
 
 
 def _flag(name: str, field: str, description: str) -> Column:
-    """Of an absent field: what it means."""
+    """Return a boolean column for a spec field, which shows the default if the field is unset."""
 
     def value(obj: JsonObject) -> bool:
         found = meta.spec(obj).get(field)

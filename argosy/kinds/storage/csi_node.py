@@ -1,4 +1,4 @@
-"""CSINode: the CSI drivers of one node, as they have registered with its agent."""
+"""The CSINode kind, which lists the CSI drivers registered with one node's kubelet."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ MAX_NODE_ID_CHARS: Final = 256
 
 
 def default(obj: JsonObject) -> None:
-    """Go writes null where there are no keys."""
+    """Set missing topologyKeys to null, which is how Go serializes them."""
     for driver in meta.spec(obj).get("drivers") or ():
         driver.setdefault("topologyKeys", None)
 
@@ -54,7 +54,7 @@ def _validate_driver(driver: JsonObject, path: str) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """A driver may be added, and tell anew how many volumes it attaches."""
+    """Reject changes to an existing driver entry except for `allocatable`. Drivers can be added and removed."""
 
     def fixed(driver: JsonObject) -> JsonObject:
         return {key: value for key, value in driver.items() if key != "allocatable" and value}

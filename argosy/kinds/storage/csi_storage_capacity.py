@@ -1,4 +1,4 @@
-"""CSIStorageCapacity: how much a storage class can still give in one part of the cluster."""
+"""The CSIStorageCapacity kind, which reports a StorageClass's available capacity in one topology segment."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""StorageClass: a kind of storage that claims ask for by name, and who makes volumes of it."""
+"""The StorageClass kind: a type of storage that PVCs request by name, and the provisioner of its volumes."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def _validate_topologies(terms: list[JsonObject]) -> list[FieldError]:
                 errors.append(required(f"{where}.values"))
             errors += [duplicate(f"{where}.values[{at}]", values[at]) for at in sorted(repeated(values))]
         same = frozenset(seen.items())
-        if same in wanted:  # as is one that wants nothing
+        if same in wanted:  # An empty term also counts as a duplicate.
             errors.append(duplicate(f"{path}.matchLabelExpressions", ""))
         wanted.add(same)
     return errors

@@ -1,4 +1,4 @@
-"""VolumeAttachment: that a volume is to be attached to a node, and whether it is."""
+"""The VolumeAttachment kind: a request to attach a volume to a node, and the status of that attachment."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""VolumeAttributesClass: properties of volumes that a CSI driver can change while they are in use."""
+"""The VolumeAttributesClass kind: volume parameters that a CSI driver can change while the volume is in use."""
 
 from __future__ import annotations
 
