@@ -1,1 +1,1 @@
-"""The fields of the API's objects with their types, as tables; pure. The API server and node agents read them."""
+"""Tables of the Kubernetes API's fields and their types, read by the API server and the kubelet. No I/O."""

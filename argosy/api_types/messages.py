@@ -1,15 +1,17 @@
-"""The messages of the API: field numbers, JSON names and types, read from `tables` when first needed.
+"""Protobuf message definitions of the Kubernetes API (field numbers, JSON names, types), parsed lazily from `tables`.
 
-The notation, one message after the other:
+A table lists one message after another in this notation:
 
     PodSpec
       1 volumes []Volume; 4 terminationGracePeriodSeconds *int64; 7 nodeSelector map[string]string;
 
-A field is `NUMBER NAME TYPE` in Go's words. `*` is a Go pointer: its zero is kept, while the zero of a plain scalar
-means absent (Go writes it always). `~` for a name: the message's fields belong to the one around it. `=` before the
-names: the message is one of these in JSON, the last that is there. Types of other packages are `package.Type`. These
-have a JSON form of their own: Quantity, Time, MicroTime, Duration, IntOrString, RawExtension, FieldsV1, JSON, and
-Strings (a message around a list of strings).
+- A field is `NUMBER NAME TYPE`, with the type in Go syntax. Types of other packages are written `package.Type`.
+- `*` marks a Go pointer, whose zero value is kept. The zero value of a plain scalar means that the field is absent,
+  because Go always encodes it.
+- The name `~` marks an inlined message: in JSON its fields belong to the enclosing message.
+- `=` before the names marks a union: in JSON the message is the value of the last of these fields that is set.
+- These types have a special JSON encoding: Quantity, Time, MicroTime, Duration, IntOrString, RawExtension, FieldsV1,
+  JSON, and Strings (a message that wraps a list of strings).
 """
 
 from __future__ import annotations
@@ -42,21 +44,21 @@ PACKAGES = {
     "networking.k8s.io/v1": "networking",
     "node.k8s.io/v1": "node",
     "policy/v1": "policy",
-    "policy/v1beta1": "policy",  # its Eviction is still taken
+    "policy/v1beta1": "policy",  # Eviction is still accepted in this version.
     "rbac.authorization.k8s.io/v1": "rbac",
     "resource.k8s.io/v1": "resource",
     "scheduling.k8s.io/v1": "scheduling",
     "storage.k8s.io/v1": "storage",
 }
-"""The table of each apiVersion."""
+"""The name of the module in `tables` for each apiVersion."""
 
 META = "meta"
 META_KINDS = frozenset(("APIGroup", "APIGroupList", "APIResourceList", "APIVersions", "DeleteOptions", "Status"))
-"""Kinds of meta/v1 that go under any apiVersion."""
+"""The meta/v1 kinds that can appear under any apiVersion."""
 
 
 class Form(Enum):
-    """How a value travels and what its JSON is."""
+    """How a value is encoded in protobuf and in JSON."""
 
     STRING = auto()
     BYTES = auto()
@@ -71,7 +73,7 @@ class Form(Enum):
     DURATION = auto()
     INT_OR_STRING = auto()
     RAW = auto()
-    """Embedded JSON under field 1."""
+    """A message that holds embedded JSON in field 1."""
     STRINGS = auto()
 
 
@@ -97,15 +99,15 @@ _FORMS = {
 @dataclass(slots=True)
 class ProtoField:
     name: str
-    """In JSON; `~` for a message whose fields belong to the one around it."""
+    """The JSON name, or `~` for a message whose fields are inlined into the enclosing message."""
     form: Form
     pointer: bool
     repeated: bool
     is_map: bool
     message: str
-    """`package.Type` of a MESSAGE; empty otherwise."""
+    """The qualified type name (`package.Type`) if `form` is MESSAGE, otherwise empty."""
     absent_when_empty: bool = False
-    """A plain scalar whose zero says nothing."""
+    """True for a plain scalar, whose zero value means that the field is unset."""
 
 
 @dataclass(slots=True)
@@ -113,12 +115,12 @@ class Message:
     name: str
     fields: dict[int, ProtoField] = field(default_factory=dict)
     choice: bool = False
-    """In JSON one of its fields, not an object around them."""
+    """True for a union: its JSON is the value of one of its fields instead of an object."""
 
 
 @cache
 def package(name: str) -> dict[str, Message]:
-    """The messages of one table by their short names. Raises KeyError for an unknown table."""
+    """Return the messages of one table, keyed by unqualified name. Raises KeyError if the table is unknown."""
     if name not in PACKAGES.values():
         raise KeyError(name)
     text: str = importlib.import_module(f"argosy.api_types.tables.{name}").MESSAGES
@@ -138,13 +140,13 @@ def package(name: str) -> dict[str, Message]:
 
 
 def message(qualified: str) -> Message:
-    """The message `package.Type`. Raises KeyError."""
+    """Return the message named `package.Type`. Raises KeyError if it does not exist."""
     owner, _, short = qualified.rpartition(".")
     return package(owner)[short]
 
 
 def for_kind(api_version: str, kind: str) -> Message | None:
-    """The message of an envelope's type; None when there is none."""
+    """Return the message for an apiVersion and kind, or None if there is none."""
     table = PACKAGES.get(api_version)
     if kind in META_KINDS:
         table = META
@@ -152,21 +154,21 @@ def for_kind(api_version: str, kind: str) -> Message | None:
 
 
 def has_form(api_version: str, kind: str) -> bool:
-    """Whether objects of a kind can be written in protobuf; custom resources cannot."""
+    """Return whether objects of this kind can be encoded as protobuf. Custom resources cannot."""
     table = PACKAGES.get(api_version)
     return table is not None and kind in package(table)
 
 
 @dataclass(frozen=True, slots=True)
 class GoFields:
-    """How Go holds a struct's fields, by JSON name."""
+    """The JSON names of a Go struct's non-pointer fields, grouped by how Go serializes them when unset."""
 
     structs: frozenset[str] = frozenset()
-    """Structs themselves, not pointers: always there."""
+    """Nested structs, which are always present."""
     zeros: frozenset[str] = frozenset()
-    """Scalars, lists and maps whose zero value cannot be told from absence."""
+    """Scalars, lists and maps, whose zero value is indistinguishable from an absent field."""
     times: frozenset[str] = frozenset()
-    """Moments themselves, not pointers: null where there is none."""
+    """Timestamps, which are null when unset."""
 
 
 _API = "io.k8s.api."
@@ -175,11 +177,11 @@ _ELSEWHERE = {
     "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1": "apiextensions",
     "io.k8s.kube-aggregator.pkg.apis.apiregistration.v1": "apiregistration",
 }
-"""The tables of definitions that are not below `_API`."""
+"""The tables for OpenAPI packages whose names do not start with `_API`."""
 
 
 def go_fields(definition: str) -> GoFields:
-    """Of an OpenAPI definition's name; empty for one without a table."""
+    """Return the Go field groups of the named OpenAPI definition. They are empty if no table describes it."""
     package_name, _, short = definition.rpartition(".")
     if package_name in _ELSEWHERE:
         table = _ELSEWHERE[package_name]
@@ -209,7 +211,7 @@ _PLAIN = frozenset((Form.STRING, Form.BYTES, Form.BOOL, Form.INT32, Form.INT64))
 
 
 def json_fields(wanted: Message) -> Iterator[ProtoField]:
-    """The fields as JSON has them: those of inlined messages among them."""
+    """Yield a message's fields as they appear in JSON, with inlined messages flattened."""
     for item in wanted.fields.values():
         if item.name == "~":
             yield from json_fields(message(item.message))
