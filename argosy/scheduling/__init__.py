@@ -1,1 +1,1 @@
-"""Pure rules of where a pod may run: for the scheduler, the node agent's admission, daemon sets and autoscalers."""
+"""Pod placement rules without I/O, shared by the scheduler, kubelet admission, DaemonSets and the autoscalers."""

@@ -1,6 +1,6 @@
-"""Whether one pod fits one node, and why not: the node agent's own check before it takes a pod.
+"""Checks whether one pod fits on one node, which the kubelet does before it admits a pod.
 
-The scheduler asks the same of all nodes at once (control_plane/scheduler); its messages are the same.
+The scheduler (control_plane/scheduler) runs the same checks on all nodes at once and uses the same messages.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ NODE_AFFINITY = "node(s) didn't match Pod's node affinity/selector"
 NODE_PORTS = "node(s) didn't have free ports for the requested pod ports"
 UNSCHEDULABLE = "node(s) were unschedulable"
 TAINTS = "node(s) had untolerated taint(s)"
-"""Since 1.34 without the taint's name: a message with every node's own taints told nothing any more."""
+"""As upstream since 1.34, this omits the taint's name, because listing each node's taints made it unreadable."""
 TOO_MANY_PODS = "Too many pods"
 
 
@@ -27,7 +27,7 @@ def insufficient(resource: str) -> str:
 def lacking(
     wanted: Mapping[str, int], allocatable: Mapping[str, int], used: Mapping[str, int], pod_count: int
 ) -> list[str]:
-    """Names of resources that do not suffice for one more pod, `pods` among them."""
+    """Return the names of the resources that are insufficient for one more pod, which can include `pods`."""
     result = []
     if pod_count + 1 > allocatable.get(resources.PODS, 0):
         result.append(resources.PODS)
@@ -38,7 +38,7 @@ def lacking(
 
 
 def used_by(pods: Iterable[JsonObject]) -> tuple[resources.Amounts, int]:
-    """What pods take together, and how many they are."""
+    """Return the pods' total requests and the number of pods."""
     total: resources.Amounts = {}
     count = 0
     for pod in pods:
@@ -49,9 +49,10 @@ def used_by(pods: Iterable[JsonObject]) -> tuple[resources.Amounts, int]:
 
 
 def reasons(pod: JsonObject, node: JsonObject, pods: Iterable[JsonObject]) -> list[str]:
-    """Why `pod` cannot run on `node` beside `pods`; empty when it can. Taints other than NoExecute are not asked:
+    """Return the reasons why `pod` cannot run on `node` alongside `pods`, or an empty list if it can.
 
-    a node agent takes what was bound to it (static pods, daemon sets), as upstream's does.
+    Only NoExecute taints are checked. As upstream, the kubelet admits pods bound to it despite other taints, such as
+    static pods and DaemonSet pods.
     """
     spec, name = meta.spec(pod), meta.name(node)
     result: list[str] = []

@@ -1,6 +1,6 @@
-"""Which nodes a pod asks for: nodeSelector, and required and preferred node affinity.
+"""Matches nodes against a pod's nodeSelector and its required and preferred node affinity.
 
-Rules: k8s.io/component-helpers `scheduling/corev1/nodeaffinity`.
+Upstream: k8s.io/component-helpers `scheduling/corev1/nodeaffinity`.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ def _integer(text: object) -> int | None:
 
 
 def expression_matches(expression: JsonObject, labels: Mapping[str, str]) -> bool:
-    """One NodeSelectorRequirement."""
+    """Return whether the labels satisfy one NodeSelectorRequirement."""
     key, values = expression.get("key", ""), expression.get("values") or ()
     value = labels.get(key)
     match expression.get("operator"):
@@ -43,7 +43,7 @@ def expression_matches(expression: JsonObject, labels: Mapping[str, str]) -> boo
 
 
 def term_matches(term: JsonObject, labels: Mapping[str, str], name: str) -> bool:
-    """All parts of a NodeSelectorTerm; an empty one matches nothing."""
+    """Return whether a node satisfies every requirement of a NodeSelectorTerm. An empty term matches nothing."""
     expressions, fields = term.get("matchExpressions") or (), term.get("matchFields") or ()
     if not expressions and not fields:
         return False
@@ -53,12 +53,12 @@ def term_matches(term: JsonObject, labels: Mapping[str, str], name: str) -> bool
 
 
 def selector_matches(selector: JsonObject, labels: Mapping[str, str], name: str) -> bool:
-    """Any term of a NodeSelector."""
+    """Return whether a node matches any term of a NodeSelector."""
     return any(term_matches(term, labels, name) for term in selector.get("nodeSelectorTerms") or ())
 
 
 def named_nodes(selector: JsonObject) -> set[str] | None:
-    """The only nodes that a NodeSelector can mean, by their names, as with a DaemonSet's pods; None: any."""
+    """Return the node names to which a NodeSelector is limited, as in DaemonSet pods, or None if unlimited."""
     terms = selector.get("nodeSelectorTerms") or ()
     found: set[str] = set()
     for term in terms:
@@ -80,7 +80,7 @@ def required_selector(pod: JsonObject) -> JsonObject | None:
 
 
 def matches(pod: JsonObject, labels: Mapping[str, str], name: str) -> bool:
-    """Whether a node of that name and those labels is one that the pod asks for."""
+    """Return whether the node with this name and labels satisfies the pod's nodeSelector and required affinity."""
     wanted = (pod.get("spec") or {}).get("nodeSelector") or {}
     if any(labels.get(key) != value for key, value in wanted.items()):
         return False
@@ -94,7 +94,7 @@ def preferred_terms(pod: JsonObject) -> list[JsonObject]:
 
 
 def preference(pod: JsonObject, labels: Mapping[str, str], name: str) -> int:
-    """The sum of the weights of the preferred terms that match."""
+    """Return the total weight of the pod's preferred node affinity terms that the node matches."""
     return sum(
         int(term.get("weight", 0))
         for term in preferred_terms(pod)

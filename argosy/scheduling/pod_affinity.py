@@ -1,6 +1,6 @@
-"""Terms by which pods ask for, or shun, the company of other pods.
+"""Parses a pod's inter-pod affinity and anti-affinity terms.
 
-Rules: k8s.io/kube-scheduler `framework/types.go` (AffinityTerm) and the InterPodAffinity plugin.
+Upstream: AffinityTerm in k8s.io/kube-scheduler `framework/types.go`, and the InterPodAffinity plugin.
 """
 
 from __future__ import annotations
@@ -19,12 +19,12 @@ PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
 
 @dataclass(frozen=True)
 class PodGroup:
-    """A set of pods: those in certain namespaces that a selector matches. Hashable, to be an index's key."""
+    """The pods in certain namespaces that match a selector. It is hashable so that it can be an index key."""
 
     selector: Selector
     namespaces: frozenset[str]
     namespace_selector: Selector
-    """Namespaces by their labels, besides those by name."""
+    """Selects namespaces by label, in addition to those named in `namespaces`."""
 
     def __hash__(self) -> int:
         return self._hash
@@ -47,11 +47,11 @@ class AffinityTerm:
     group: PodGroup
     topology_key: str
     weight: int = 0
-    """Of preferred terms."""
+    """The weight of a preferred term, or 0 for a required one."""
 
 
 def with_label_keys(selector: Selector, pod: JsonObject, same: list[str], other: list[str]) -> Selector:
-    """matchLabelKeys and mismatchLabelKeys: the pod's own values of some labels join the selector."""
+    """Extend the selector with the pod's values for matchLabelKeys (`same`) and mismatchLabelKeys (`other`)."""
     labels = meta.labels(pod)
     extra = [Requirement(key, Operator.IN, frozenset({labels[key]})) for key in same if key in labels]
     extra += [Requirement(key, Operator.NOT_IN, frozenset({labels[key]})) for key in other if key in labels]
@@ -62,7 +62,10 @@ def with_label_keys(selector: Selector, pod: JsonObject, same: list[str], other:
 
 
 def term(pod: JsonObject, written: JsonObject, weight: int = 0) -> AffinityTerm:
-    """A PodAffinityTerm of `pod`. Without namespaces it means the pod's own. Raises SelectorError."""
+    """Parse one of the pod's PodAffinityTerms, which defaults to the pod's own namespace.
+
+    Raises SelectorError if a selector is invalid.
+    """
     space_selector = written.get("namespaceSelector")
     spaces = frozenset(written.get("namespaces") or ())
     if not spaces and space_selector is None:
@@ -79,7 +82,7 @@ def term(pod: JsonObject, written: JsonObject, weight: int = 0) -> AffinityTerm:
 
 @dataclass(frozen=True)
 class Terms:
-    """Everything that a pod says about others."""
+    """All of a pod's affinity and anti-affinity terms."""
 
     required: tuple[AffinityTerm, ...] = ()
     required_anti: tuple[AffinityTerm, ...] = ()
@@ -95,7 +98,7 @@ NO_TERMS = Terms()
 
 
 def terms(pod: JsonObject) -> Terms:
-    """Raises SelectorError."""
+    """Parse the pod's affinity and anti-affinity terms. Raises SelectorError if a selector is invalid."""
     affinity = (pod.get("spec") or {}).get("affinity")
     if not affinity:
         return NO_TERMS

@@ -1,4 +1,4 @@
-"""Host ports: two pods on a node may not claim the same one on the same address."""
+"""Detects host port conflicts: two pods on a node cannot use the same port, protocol and address."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ class HostPort(NamedTuple):
     protocol: str
     port: int
     address: str
-    """ANY claims the port on every address."""
+    """The host IP. `ANY` reserves the port on every address."""
 
 
 def host_ports(pod: JsonObject) -> tuple[HostPort, ...]:
-    """What the pod's containers (and sidecars) claim of its node."""
+    """Return the host ports of the pod's regular and sidecar containers."""
     spec = pod.get("spec") or {}
     containers = list(spec.get("containers") or ())
     containers += [item for item in spec.get("initContainers") or () if item.get("restartPolicy") == "Always"]

@@ -1,8 +1,8 @@
-"""How much a pod asks for, and how much a node has to give.
+"""Computes a pod's effective resource requests and a node's allocatable resources.
 
-Amounts are integers: thousandths for cpu, whole units for the rest (bytes, counts). Rules:
-k8s.io/component-helpers `resource`, with sidecars (KEP-753), pod-level resources (KEP-2837) and resizes (KEP-1287):
-while a running pod is resized, it counts for the most of what it asks for, was granted and has.
+Amounts are integers: millicores for cpu, and whole units (bytes, counts) for everything else. The rules follow
+k8s.io/component-helpers `resource`, including sidecars (KEP-753), pod-level resources (KEP-2837) and in-place resize
+(KEP-1287). During a resize, a pod counts as the maximum of its desired, allocated and actual requests.
 """
 
 from __future__ import annotations
@@ -18,13 +18,13 @@ MEMORY = "memory"
 PODS = "pods"
 DEFAULT_CPU_MILLI = 100
 DEFAULT_MEMORY_BYTES = 200 << 20
-"""What a container without requests counts for when nodes are compared, so that such pods spread too."""
+"""The requests assumed for a container that has none when nodes are scored, so that such pods also spread out."""
 
 Amounts = dict[str, int]
 
 
 def amount(name: str, text: object) -> int:
-    """In thousandths for cpu, else in whole units, rounded up; 0 for what is no quantity."""
+    """Convert a quantity to millicores for cpu, else to whole units, rounding up. Return 0 if it is invalid."""
     try:
         parsed = quantity.parse(text)
     except quantity.QuantityError:
@@ -42,17 +42,17 @@ INFEASIBLE = "Infeasible"
 DEFERRED = "Deferred"
 
 Granted = dict[str, tuple[Mapping[str, object], ...]]
-"""Requests in force and requests allocated, by container name."""
+"""The actual requests and the allocated requests, by container name."""
 
 
 def is_infeasible(pod: JsonObject) -> bool:
-    """Its node will never grant what the pod asks for: it goes on with what it has."""
+    """Return whether the kubelet marked the pod's resize as infeasible, so the pod keeps its current resources."""
     listed = (pod.get("status") or {}).get("conditions") or ()
     return any(item.get("type") == RESIZE_PENDING and item.get("reason") == INFEASIBLE for item in listed)
 
 
 def allocated_resources(pod: JsonObject) -> Granted:
-    """What the node says of containers that it has not given just what they ask for; mostly none."""
+    """Return the actual and allocated requests of the containers where they differ from the spec, usually none."""
     spec, status = pod.get("spec") or {}, pod.get("status") or {}
     found: Granted = {}
     for group, field in (("containers", "containerStatuses"), ("initContainers", "initContainerStatuses")):
@@ -86,23 +86,23 @@ def _pod_requests(pod: JsonObject, defaults: Mapping[str, int], held: Granted) -
 
 
 def pod_requests(pod: JsonObject) -> Amounts:
-    """What the pod needs at its peak: its containers together, or an init container with its sidecars."""
+    """Return the pod's peak requests: those of all containers together, or of an init container with its sidecars."""
     return _pod_requests(pod, {}, allocated_resources(pod))
 
 
 def spec_requests(pod: JsonObject) -> Amounts:
-    """The same by the pod's specification alone, whatever its node granted."""
+    """Return the pod's peak requests from its spec alone, ignoring what the kubelet has allocated."""
     return _pod_requests(pod, {}, {})
 
 
 def pod_requests_for_scores(pod: JsonObject) -> tuple[int, int]:
-    """(cpu thousandths, memory bytes), with a default for each container that names none."""
+    """Return the pod's (CPU millicores, memory bytes) for scoring, with defaults for containers without requests."""
     total = _pod_requests(pod, {CPU: DEFAULT_CPU_MILLI, MEMORY: DEFAULT_MEMORY_BYTES}, allocated_resources(pod))
     return total.get(CPU, 0), total.get(MEMORY, 0)
 
 
 def allocatable(node: JsonObject) -> Amounts:
-    """What a node has for pods; its capacity where it does not say."""
+    """Return the node's allocatable resources, or its capacity if it reports no allocatable."""
     status = node.get("status") or {}
     listed = status.get("allocatable")
     return amounts(status.get("capacity") if listed is None else listed)

@@ -1,4 +1,4 @@
-"""Taints keep pods off a node, tolerations let them on all the same (k8s.io/api core/v1 `ToleratesTaint`)."""
+"""Matches a pod's tolerations against a node's taints (upstream: `ToleratesTaint` in k8s.io/api core/v1)."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ NOT_READY = "node.kubernetes.io/not-ready"
 UNREACHABLE = "node.kubernetes.io/unreachable"
 OUT_OF_SERVICE = "node.kubernetes.io/out-of-service"
 LOST = (NOT_READY, UNREACHABLE)
-"""What a node is tainted with that says it is not Ready, or says nothing any more."""
+"""The taint keys of a node that is not Ready or has stopped reporting its status."""
 
 
 def parse_taint(text: str) -> JsonObject:
-    """`KEY=VALUE:EFFECT` or `KEY:EFFECT`, as flags have it. Raises ValueError."""
+    """Parse a taint from the flag syntax `KEY=VALUE:EFFECT` or `KEY:EFFECT`. Raises ValueError if it is malformed."""
     pair, colon, effect = text.rpartition(":")
     key, equals, value = pair.partition("=")
     if not colon or not key or not effect:
@@ -46,7 +46,7 @@ def tolerated(taint: JsonObject, tolerations: Iterable[JsonObject]) -> bool:
 def first_untolerated(
     taints: Iterable[JsonObject], tolerations: Sequence[JsonObject], effects: Sequence[str] = HARD
 ) -> JsonObject | None:
-    """The first taint with one of `effects` that keeps the pod away."""
+    """Return the first taint with one of `effects` that is not tolerated, or None."""
     for taint in taints:
         if taint.get("effect") in effects and not tolerated(taint, tolerations):
             return taint
@@ -54,10 +54,10 @@ def first_untolerated(
 
 
 def count_untolerated_preferences(taints: Iterable[JsonObject], tolerations: Sequence[JsonObject]) -> int:
-    """How many PreferNoSchedule taints the pod does not tolerate."""
+    """Return the number of PreferNoSchedule taints that are not tolerated."""
     return sum(taint.get("effect") == PREFER_NO_SCHEDULE and not tolerated(taint, tolerations) for taint in taints)
 
 
 def node_tolerates_unschedulable(tolerations: Sequence[JsonObject]) -> bool:
-    """Whether a pod may go to a cordoned node."""
+    """Return whether the tolerations allow a pod on a cordoned node."""
     return tolerated({"key": UNSCHEDULABLE, "effect": NO_SCHEDULE}, tolerations)

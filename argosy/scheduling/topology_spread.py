@@ -1,6 +1,6 @@
-"""Topology spread constraints: how evenly a group of pods is to lie over zones, nodes or other domains.
+"""Parses topology spread constraints, which spread a group of pods evenly over zones, nodes or other domains.
 
-Rules: KEP-895 and the PodTopologySpread plugin.
+Upstream: KEP-895 and the PodTopologySpread plugin.
 """
 
 from __future__ import annotations
@@ -25,11 +25,11 @@ class Constraint:
     hard: bool
     min_domains: int = 1
     honour_affinity: bool = True
-    """Only nodes that the pod's own node affinity allows are counted."""
+    """Whether to count only nodes that match the pod's node affinity."""
     honour_taints: bool = False
-    """Only nodes whose taints the pod tolerates are counted."""
+    """Whether to count only nodes whose taints the pod tolerates."""
     default: bool = False
-    """Built in: it also ranks nodes that lack its label."""
+    """Whether this is a built-in default constraint, which also scores nodes that lack the topology label."""
 
 
 def _group(pod: JsonObject, selector: Selector) -> PodGroup:
@@ -49,7 +49,7 @@ def _constraint(written: JsonObject, group: PodGroup) -> Constraint:
 
 
 def constraints(pod: JsonObject) -> tuple[Constraint, ...]:
-    """What the pod asks for. Raises SelectorError."""
+    """Parse the pod's topologySpreadConstraints. Raises SelectorError if a selector is invalid."""
     result = []
     for item in (pod.get("spec") or {}).get("topologySpreadConstraints") or ():
         selector = with_label_keys(
@@ -62,9 +62,9 @@ def constraints(pod: JsonObject) -> tuple[Constraint, ...]:
 def default_constraints(
     pod: JsonObject, selector: Selector, listed: list[JsonObject] | None = None
 ) -> tuple[Constraint, ...]:
-    """What pods without constraints of their own get: those `listed`, or the wish to lie evenly over zones and nodes.
+    """Return the constraints for a pod that has none: those in `listed`, or else a soft spread over nodes and zones.
 
-    `selector` stands for the services and the controller that the pod belongs to.
+    `selector` is the combined selector of the Services and the controller that the pod belongs to.
     """
     if selector.nothing or selector.everything:
         return ()

@@ -1,6 +1,6 @@
-"""Which volume a claim can have: what the volume binder and the scheduler must agree on.
+"""Matches PVCs to PVs. The volume binder and the scheduler share this code because they must agree.
 
-Rules: k8s.io/component-helpers `storage/volume` (FindMatchingVolume) and the volume controller's
+Upstream: FindMatchingVolume in k8s.io/component-helpers `storage/volume`, and the PV controller's
 checkVolumeSatisfyClaim.
 """
 
@@ -19,7 +19,7 @@ NO_ROOM = "node(s) did not have enough free storage"
 
 @dataclass(frozen=True)
 class NodeView:
-    """What of a node a volume asks for."""
+    """The parts of a Node that volume topology is matched against."""
 
     name: str
     labels: Mapping[str, str]
@@ -31,7 +31,7 @@ def claim_reference(volume: JsonObject) -> JsonObject | None:
 
 
 def is_bound_to(volume: JsonObject, claim: JsonObject) -> bool:
-    """Whether the volume names this claim: for good, or as the one that it is kept for."""
+    """Return whether the PV's claimRef refers to this PVC, either bound (with its UID) or pre-bound (without)."""
     reference = claim_reference(volume)
     if reference is None:
         return False
@@ -41,7 +41,7 @@ def is_bound_to(volume: JsonObject, claim: JsonObject) -> bool:
 
 
 def bound_to(volume: JsonObject, claim: JsonObject) -> JsonObject:
-    """The volume as it is written to give it to the claim."""
+    """Return a copy of the PV whose claimRef binds it to the PVC."""
     reference = {
         "kind": "PersistentVolumeClaim",
         "namespace": meta.namespace(claim),
@@ -57,7 +57,7 @@ def bound_to(volume: JsonObject, claim: JsonObject) -> JsonObject:
 
 
 def node_fits(volume: JsonObject, node: NodeView) -> bool:
-    """Whether pods on the node can use the volume."""
+    """Return whether the node satisfies the PV's node affinity."""
     needed = (meta.spec(volume).get("nodeAffinity") or {}).get("required")
     return not isinstance(needed, dict) or selector_matches(needed, node.labels, node.name)
 
@@ -72,7 +72,7 @@ def attributes_class(obj: JsonObject) -> str:
 
 
 def mismatch(volume: JsonObject, claim: JsonObject) -> str:
-    """Why a volume that a claim names is not good enough for it; empty when it is."""
+    """Return why a PV that the PVC names does not satisfy it, or an empty string if it does."""
     if meta.is_deleting(volume):
         return f'the volume is marked for deletion "{meta.name(volume)}"'
     if storage.volume_bytes(volume) < storage.claim_bytes(claim):
@@ -96,10 +96,12 @@ def find_volume(
     excluded: Collection[str] = (),
     delayed: bool = False,
 ) -> JsonObject | None:
-    """The volume that a claim without one gets: one that is kept for it, else the smallest that will do.
+    """Return the best PV for an unbound PVC, or None.
 
-    `node`: pods will run there. `excluded`: names of volumes that are promised to others. `delayed`: only one that is
-    kept for the claim, as the scheduler is to choose. Among equal sizes those with fewer access modes come first.
+    A pre-bound PV wins. Otherwise the PV with the fewest access modes wins, and among those the smallest.
+
+    `node` is the node on which the pod will run. `excluded` names PVs that are reserved for other PVCs. With
+    `delayed`, only a pre-bound PV is returned, because otherwise the scheduler chooses.
     """
     wanted_bytes, wanted_class = storage.claim_bytes(claim), storage.claim_class(claim)
     selector = selectors.from_object(meta.spec(claim).get("selector") or {})
@@ -129,7 +131,7 @@ def find_volume(
 
 
 def topology_fits(storage_class: JsonObject, node: NodeView) -> bool:
-    """Whether the class makes volumes for this node (allowedTopologies)."""
+    """Return whether the StorageClass's allowedTopologies permit provisioning for this node."""
     terms = storage_class.get("allowedTopologies") or ()
     return not terms or any(
         all(

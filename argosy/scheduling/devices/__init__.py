@@ -1,1 +1,1 @@
-"""Dynamic resource allocation: which devices a pod's claims get on a node. Pure."""
+"""Dynamic resource allocation (DRA): chooses the devices for a pod's ResourceClaims on a node. No I/O."""

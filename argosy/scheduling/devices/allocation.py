@@ -1,4 +1,4 @@
-"""From the devices that were picked for a claim to its `status.allocation`, and whether pods can use that yet."""
+"""Builds a ResourceClaim's `status.allocation` from the chosen devices, and checks their binding conditions."""
 
 from __future__ import annotations
 
@@ -22,13 +22,13 @@ def of_picks(
     classes: Callable[[str], JsonObject | None],
     new_id: Callable[[], str],
 ) -> JsonObject:
-    """`new_id` names shares of devices."""
+    """Build a claim's `status.allocation` from the chosen devices. `new_id` generates shareIDs for shared devices."""
     devices = {"results": [_result(pick, new_id) for pick in picks], "config": _config(claim, picks, classes)}
     return _filled({"nodeSelector": _node_selector(picks, node_name)}) | {"devices": _filled(devices)}
 
 
 def preference(picks: Iterable[Pick]) -> int:
-    """The higher, the earlier the alternatives that were taken stand in their lists."""
+    """Return a score that is higher the earlier the chosen subrequests appear in their `firstAvailable` lists."""
     ranks = {pick.option.name: pick.option.rank for pick in picks}
     return sum(MAX_ALTERNATIVES - rank for rank in ranks.values() if rank is not None)
 
@@ -56,7 +56,7 @@ def _result(pick: Pick, new_id: Callable[[], str]) -> JsonObject:
 def _config(
     claim: JsonObject, picks: Sequence[Pick], classes: Callable[[str], JsonObject | None]
 ) -> list[JsonObject]:
-    """That of the classes first: drivers let the later one win."""
+    """Return the driver configuration, with class entries before claim entries because later ones take precedence."""
     taken = {pick.option.name: pick.option for pick in picks}
     by_class: dict[str, list[str]] = {}
     for option in taken.values():
@@ -74,7 +74,7 @@ def _config(
 
 
 def _node_selector(picks: Sequence[Pick], node_name: str) -> JsonObject | None:
-    """Of the nodes that reach all the devices; None for any."""
+    """Return a selector for the nodes that can access all the chosen devices, or None if every node can."""
     term: JsonObject = {}
     for device in (pick.candidate.device for pick in picks):
         if device.place.node or device.offer.get("bindsToNode"):
@@ -86,7 +86,7 @@ def _node_selector(picks: Sequence[Pick], node_name: str) -> JsonObject | None:
     return {"nodeSelectorTerms": [term]} if term else None
 
 
-# Devices that are attached after their allocation (KEP-5007)
+# Binding conditions, for devices that are attached after they are allocated (KEP-5007).
 
 
 def _true_conditions(claim: JsonObject, result: JsonObject) -> dict[str, JsonObject]:
@@ -100,7 +100,7 @@ def _true_conditions(claim: JsonObject, result: JsonObject) -> dict[str, JsonObj
 
 
 def awaited_conditions(claim: JsonObject) -> list[str]:
-    """What drivers have yet to report before a pod is bound."""
+    """Return the binding conditions that drivers must still report as True before the pod can be bound."""
     return [
         name
         for result in claims.results(claims.allocation(claim))
@@ -110,7 +110,7 @@ def awaited_conditions(claim: JsonObject) -> list[str]:
 
 
 def binding_failure(claim: JsonObject) -> str:
-    """What a driver said that gave up, or nothing."""
+    """Return a message for the first binding failure that a driver reported, or an empty string if there is none."""
     for result in claims.results(claims.allocation(claim)):
         for name in result.get("bindingFailureConditions") or ():
             if failed := _true_conditions(claim, result).get(name):

@@ -1,8 +1,8 @@
-"""The search for devices that satisfy all of a pod's claims on one node.
+"""Searches for devices that satisfy all of a pod's ResourceClaims on one node.
 
-Requests are served in order, each with the first devices that will do; a dead end takes the last choice back. That is
-upstream's order (k8s.io/dynamic-resource-allocation `structured`), so that both find the same devices. Unlike
-upstream's, this search tries only one of several devices that nothing in the claims tells apart.
+Requests are satisfied in order, each with the first suitable devices, and the search backtracks at a dead end. This
+is upstream's order (k8s.io/dynamic-resource-allocation `structured`), so both find the same devices. Unlike upstream,
+it tries only one of several devices that are interchangeable for these claims.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ from argosy.scheduling.devices.pools import Counters, Device, DeviceId, Pool, Po
 from argosy.scheduling.devices.requests import AllocationError, Candidate, Cluster, Option
 
 MAX_STEPS: Final = 200_000
-"""Devices that are tried for one node: about a second."""
+"""The maximum number of device attempts for one node, which take about a second."""
 
 
 class TooManySteps(Exception):
-    """The search was given up."""
+    """The search was abandoned because it reached its step limit."""
 
 
 class Pick(NamedTuple):
@@ -38,7 +38,7 @@ class _Constraint:
     is_distinct: bool
     requests: Sequence[str]
     values: list[object] = field(default_factory=list)
-    """Of the devices picked so far."""
+    """The attribute's values for the devices chosen so far."""
 
     def allows(self, device: Device) -> bool:
         value = device.attribute(self.attribute)
@@ -49,7 +49,7 @@ class _Constraint:
 
 @dataclass
 class _Demand:
-    """One option of a request of the claim with that number."""
+    """A request or subrequest with its candidate devices. `claim` is the index of its claim."""
 
     claim: int
     option: Option
@@ -61,12 +61,18 @@ class _Demand:
 def allocate(
     claims: Sequence[JsonObject], pools: Sequence[Pool], cluster: Cluster, max_steps: int = MAX_STEPS
 ) -> list[list[Pick]] | None:
-    """For each claim its devices; None when the pools cannot serve them all. Raises AllocationError, TooManySteps."""
+    """Return the chosen devices for each claim, or None if the pools cannot satisfy all claims.
+
+    Raises AllocationError if a claim cannot be evaluated, and TooManySteps if the search exceeds `max_steps`.
+    """
     return _Search(claims, pools, cluster, max_steps).run()
 
 
 def _demands(number: int, claim: JsonObject, pools: Sequence[Pool], cluster: Cluster) -> list[list[_Demand]]:
-    """By request. Raises AllocationError."""
+    """Return a demand for each option of each of the claim's requests.
+
+    Raises AllocationError if the claim needs too many devices, or a request for all devices cannot be evaluated.
+    """
     constraints = [
         _Constraint(
             item.get("matchAttribute") or item["distinctAttribute"],
@@ -95,7 +101,10 @@ def _demands(number: int, claim: JsonObject, pools: Sequence[Pool], cluster: Clu
 
 
 def _all_of(found: Sequence[Candidate], pools: Sequence[Pool], who: str) -> list[Candidate]:
-    """What is meant by all devices: those that are in use, too. Raises AllocationError."""
+    """Return the devices that `allocationMode: All` covers, including those that are in use.
+
+    Raises AllocationError if a pool is incomplete or invalid, or if a selector failed to evaluate.
+    """
     for pool in pools:
         if pool.state:
             name = "/".join(pool.id)
@@ -107,7 +116,7 @@ def _all_of(found: Sequence[Candidate], pools: Sequence[Pool], who: str) -> list
 
 
 class _Search:
-    """Each generator yields with its devices taken, and gives them back when it goes on."""
+    """A backtracking search. Each generator takes its devices before it yields and releases them when resumed."""
 
     def __init__(self, claims: Sequence[JsonObject], pools: Sequence[Pool], cluster: Cluster, max_steps: int) -> None:
         self._claims = claims
@@ -116,13 +125,13 @@ class _Search:
         self._requests = [each for at, claim in enumerate(claims) for each in _demands(at, claim, pools, cluster)]
         self._picks: list[list[Pick]] = [[] for _ in claims]
         self._holders: dict[DeviceId, list[int]] = {}
-        """The numbers of the claims that have a device in this search."""
+        """For each device, the indexes of the claims that hold it in this search."""
         self._consumed: dict[DeviceId, Counter[str]] = {}
         self._counters: dict[PoolId, Counters] = {}
         self._likeness: dict[DeviceId, Hashable] = {}
 
     def run(self) -> list[list[Pick]] | None:
-        """With a stack of its own: a pod may have more requests than Python has frames."""
+        """Run the search. It uses an explicit stack, because a pod's requests can exceed Python's recursion limit."""
         if any(all(_is_hopeless(each) for each in options) for options in self._requests) and not self._has_errors():
             return None
         served: list[Iterator[bool]] = []
@@ -179,7 +188,7 @@ class _Search:
                 failed.add(self._like(device))
 
     def _like(self, device: Device) -> Hashable:
-        """The same for devices that can stand for each other in any solution."""
+        """Return a key that is equal for devices that are interchangeable in any solution."""
         if not self._likeness:
             traits: dict[Device, list[Hashable]] = {}
             for at, demand in enumerate(demand for options in self._requests for demand in options):
@@ -192,12 +201,12 @@ class _Search:
         return self._likeness[device.id]
 
     def _is_held(self, demand: _Demand, device: Device) -> bool:
-        """For admin access only another request of the same claim is in the way."""
+        """Return whether this search already took an exclusive device. For admin access, only its claim counts."""
         holders = self._holders.get(device.id, ())
         return bool(holders) and not device.is_shareable and (not demand.option.is_admin or demand.claim in holders)
 
     def _is_free(self, demand: _Demand, candidate: Candidate) -> bool:
-        """Raises TooManySteps."""
+        """Return whether the demand can take the candidate now. Raises TooManySteps if the step limit is exceeded."""
         self._steps_left -= 1
         if self._steps_left < 0:
             raise TooManySteps
@@ -213,7 +222,7 @@ class _Search:
         return all(amount <= left[key] for key, amount in device.consumes.items())
 
     def _draws(self, device: Device) -> bool:
-        """Whether one more holder takes from the counters: only the first one does."""
+        """Return whether taking the device consumes shared counters, which only its first holder does."""
         return bool(device.consumes) and device.id not in self._holders and not self._usage.is_used(device.id)
 
     def _counters_left(self, pool: Pool) -> Counters:

@@ -1,4 +1,4 @@
-"""How much of a device's capacity a request takes: what it asks for, rounded up by the device's policy (KEP-5075)."""
+"""Computes how much of a device's capacity a request consumes, rounded up by the requestPolicy (KEP-5075)."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ Share = dict[str, Quantity]
 
 
 def share_of(device: Device, asked: Mapping[str, object]) -> Share | None:
-    """Of each capacity; None when the device cannot give that even to one request alone."""
+    """Return how much of each capacity a request consumes, or None if even an unused device cannot satisfy it."""
     capacities = device.offer.get("capacity") or {}
     if not asked.keys() <= capacities.keys():
         return None

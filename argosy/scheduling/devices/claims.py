@@ -1,4 +1,4 @@
-"""Which ResourceClaims are a pod's, and what they hold.
+"""Finds a pod's ResourceClaims, and reads and updates their allocations and reservations.
 
 Upstream: k8s.io/dynamic-resource-allocation `resourceclaim`.
 """
@@ -12,7 +12,7 @@ from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 FINALIZER: Final = "resource.kubernetes.io/delete-protection"
-"""On claims that the scheduler allocated."""
+"""The finalizer on claims that the scheduler has allocated."""
 ENTRY_ANNOTATION: Final = "resource.kubernetes.io/pod-claim-name"
 EXTENDED_ANNOTATION: Final = "resource.kubernetes.io/extended-resource-claim"
 MAX_CONSUMERS: Final = 256
@@ -20,16 +20,16 @@ MAX_DEVICES: Final = 32
 
 
 class Entry(NamedTuple):
-    """One of a pod's `spec.resourceClaims`."""
+    """One entry of a pod's `spec.resourceClaims`."""
 
     name: str
     claim: str | None
-    """The claim's name; None while it is still to be made from the template."""
+    """The ResourceClaim's name, or None if it has not been created from the template yet."""
     template: str = ""
 
 
 def entries(pod: JsonObject) -> Iterator[Entry]:
-    """Without those of which the pod's status says that they need no claim."""
+    """Yield the pod's `spec.resourceClaims`, skipping entries that need no claim according to the pod's status."""
     for item in meta.spec(pod).get("resourceClaims") or ():
         template = item.get("resourceClaimTemplateName")
         if not template:
@@ -42,12 +42,12 @@ def entries(pod: JsonObject) -> Iterator[Entry]:
 
 
 def extended_claim(pod: JsonObject) -> str:
-    """The name of the claim that the scheduler made for the pod's extended resources, or nothing."""
+    """Return the name of the claim the scheduler created for the pod's extended resources, or an empty string."""
     return str((meta.status(pod).get("extendedResourceClaimStatus") or {}).get("resourceClaimName") or "")
 
 
 def extended_mappings(pod: JsonObject) -> list[JsonObject]:
-    """Which container has which request of that claim for which resource."""
+    """Return the mappings from container and extended resource to a request in the pod's extended resource claim."""
     return (meta.status(pod).get("extendedResourceClaimStatus") or {}).get("requestMappings") or []
 
 
@@ -56,13 +56,13 @@ def has_claims(pod: JsonObject) -> bool:
 
 
 def claim_names(pod: JsonObject) -> list[str]:
-    """Of all that it has by now, each once."""
+    """Return the names of all the pod's ResourceClaims that are known so far, without duplicates."""
     names = [entry.claim for entry in entries(pod)]
     return [name for name in dict.fromkeys([*names, extended_claim(pod)]) if name]
 
 
 def claim_keys(pod: JsonObject) -> list[str]:
-    """For an index of pods."""
+    """Return the `namespace/name` keys of the pod's ResourceClaims, for indexing pods by claim."""
     return [f"{meta.namespace(pod)}/{name}" for name in claim_names(pod)] if has_claims(pod) else []
 
 
@@ -71,14 +71,14 @@ def not_created(pod: JsonObject) -> str:
 
 
 def not_owned(pod: JsonObject, entry: Entry, claim: JsonObject) -> str:
-    """A complaint when the claim should have been made for the pod and was not; else nothing."""
+    """Return an error message if the entry uses a template but the pod does not own the claim, else `""`."""
     if not entry.template or meta.is_controlled_by(claim, pod):
         return ""
     return f"ResourceClaim {meta.key(claim)} was not created for Pod {meta.key(pod)} (Pod is not owner)"
 
 
 def owned_by(pod: JsonObject) -> list[JsonObject]:
-    """The owner references of a claim that is made for the pod. It does not hold up the pod's deletion."""
+    """Return the ownerReferences for a claim created for the pod. They do not block the pod's deletion."""
     return [{"apiVersion": "v1", "kind": "Pod", "name": meta.name(pod), "uid": meta.uid(pod), "controller": True}]
 
 
@@ -87,7 +87,7 @@ def allocation(claim: JsonObject) -> JsonObject | None:
 
 
 def results(allocated: JsonObject | None) -> list[JsonObject]:
-    """The devices of an allocation."""
+    """Return an allocation's results, one for each allocated device."""
     return ((allocated or {}).get("devices") or {}).get("results") or []
 
 
@@ -114,7 +114,7 @@ def without_finalizer(claim: JsonObject) -> JsonObject:
 
 
 def tolerates(toleration: JsonObject, taint: JsonObject) -> bool:
-    """As for nodes, but that a toleration without a key may compare values."""
+    """Return whether a toleration matches a device taint. Unlike for nodes, one without a key can match by value."""
     if any(toleration.get(field) not in (None, "", taint.get(field)) for field in ("effect", "key")):
         return False
     return toleration.get("operator") == "Exists" or (toleration.get("value") or "") == (taint.get("value") or "")

@@ -1,6 +1,6 @@
-"""Extended resources that a DeviceClass stands for: `example.com/gpu: 1` becomes a claim of the pod's (KEP-5004).
+"""Turns requests for DeviceClass-backed extended resources (`example.com/gpu: 1`) into a ResourceClaim (KEP-5004).
 
-Upstream: pkg/scheduler/framework/plugins/dynamicresources, extendeddynamicresources.go.
+Upstream: extendeddynamicresources.go in pkg/scheduler/framework/plugins/dynamicresources.
 """
 
 from __future__ import annotations
@@ -13,11 +13,11 @@ from argosy.objects.types import JsonObject
 from argosy.scheduling.devices import claims
 
 IMPLICIT: Final = "deviceclass.resource.kubernetes.io/"
-"""Before a class's name: the resource that every class has."""
+"""The prefix that, followed by a DeviceClass's name, forms the class's implicit extended resource."""
 
 
 def resources_of(classes: Iterable[JsonObject]) -> dict[str, str]:
-    """By resource the name of its class. Of several that want one, the newest has it, then the first by name."""
+    """Map extended resources to DeviceClass names. In a conflict the newest class wins, then the first by name."""
     found: dict[str, str] = {}
     by_name = sorted(classes, key=meta.name, reverse=True)
     for item in sorted(by_name, key=lambda item: meta.metadata(item).get("creationTimestamp") or ""):
@@ -32,7 +32,7 @@ def is_for(claim: JsonObject, pod: JsonObject) -> bool:
 
 
 def claim_for(pod: JsonObject, classes: Mapping[str, str]) -> tuple[JsonObject, list[JsonObject]]:
-    """The claim for the resources that `classes` names, and which container uses which of its requests."""
+    """Build the ResourceClaim for the pod's extended resources in `classes`, and its request mappings."""
     requests: list[JsonObject] = []
     mappings: list[JsonObject] = []
     for resource in sorted(classes):
@@ -51,10 +51,10 @@ def claim_for(pod: JsonObject, classes: Mapping[str, str]) -> tuple[JsonObject, 
 
 
 def _requests(pod: JsonObject, resource: str) -> tuple[dict[str, int], list[tuple[str, str]]]:
-    """Devices by request, and containers with their requests.
+    """Return the device count of each request for one resource, and the (container, request) pairs that use them.
 
-    An init container borrows the devices of containers that start after it, and init containers share one request for
-    what they need beyond those.
+    An init container reuses the devices of containers that start after it. Init containers share one extra request
+    for whatever they need beyond that.
     """
     inits = meta.spec(pod).get("initContainers") or []
     lasting: list[tuple[int, str, str, int]] = []

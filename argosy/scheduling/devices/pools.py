@@ -1,7 +1,7 @@
-"""The devices that ResourceSlices offer, and the pools in which a node sees them.
+"""Indexes the devices in ResourceSlices and groups them into the pools that are visible to each node.
 
-A pool counts by its newest generation, and only when all slices of that are there. Upstream:
-k8s.io/dynamic-resource-allocation `structured`, GatherPools.
+Only a pool's newest generation is used, and only once all slices of that generation exist. Upstream: GatherPools in
+k8s.io/dynamic-resource-allocation `structured`.
 """
 
 from __future__ import annotations
@@ -16,17 +16,17 @@ from argosy.objects.types import JsonObject
 from argosy.scheduling.node_affinity import selector_matches
 
 PoolId = tuple[str, str]
-"""Driver and pool."""
+"""The driver name and pool name."""
 DeviceId = tuple[str, str, str]
-"""Driver, pool and device."""
+"""The driver name, pool name and device name."""
 Counters = dict[tuple[str, str], int]
-"""By counter set and counter, in nano units."""
+"""Counter values in nano units, keyed by counter set name and counter name."""
 INCOMPLETE: Final = "being updated"
 INVALID: Final = "invalid"
 
 
 class Place(NamedTuple):
-    """The nodes that reach a device: one, those of a selector, or all."""
+    """The nodes that can access a device: one named node, those matching a selector, or all if both are empty."""
 
     node: str = ""
     selector_text: str = ""
@@ -48,11 +48,11 @@ EVERYWHERE: Final = Place()
 class Device:
     id: DeviceId
     offer: JsonObject
-    """As the slice has it."""
+    """The device's entry in its ResourceSlice."""
     place: Place
     consumes: Counters
     selected_by: dict[str, bool | str] = field(default_factory=dict)
-    """What expressions said of it, or their errors."""
+    """A cache of selector results for this device, by CEL expression. A string is an evaluation error."""
 
     def __str__(self) -> str:
         return "/".join(self.id)
@@ -62,7 +62,7 @@ class Device:
         return bool(self.offer.get("allowMultipleAllocations"))
 
     def attribute(self, name: str) -> tuple[str, object] | None:
-        """Type and value, by the name with its domain; the driver's own may be offered without."""
+        """Return the type and value of a fully qualified attribute, or None. Slices may omit the driver's domain."""
         attributes = self.offer.get("attributes") or {}
         domain, _, short = name.partition("/")
         found = attributes.get(name) or (attributes.get(short) if domain == self.id[0] else None) or {}
@@ -70,7 +70,7 @@ class Device:
 
 
 def device_id(result: JsonObject) -> DeviceId:
-    """Of an allocated device."""
+    """Return the ID of the device in an allocation result."""
     return result["driver"], result["pool"], result["device"]
 
 
@@ -106,21 +106,21 @@ class Slice:
 
 @dataclass(frozen=True)
 class Pool:
-    """As one node sees it."""
+    """A resource pool as seen from one node."""
 
     id: PoolId
     devices: Sequence[Device] = ()
     counters: Mapping[tuple[str, str], int] = field(default_factory=dict)
     consumers: Sequence[Device] = ()
-    """All that draw on the counters, other nodes' too."""
+    """All devices that consume the pool's counters, including those on other nodes."""
     state: str = ""
-    """INCOMPLETE or INVALID: it has no devices then."""
+    """INCOMPLETE or INVALID if the pool is unusable, in which case it has no devices. Otherwise empty."""
     detail: str = ""
     needs_binding: bool = False
 
 
 def _fault(slices: Sequence[Slice], counters: Counters) -> str:
-    """What the API server cannot see in a single slice."""
+    """Return an inconsistency across slices, which the API server cannot detect, or an empty string."""
     devices = [device for item in slices for device in item.devices]
     sets = [name for item in slices for name in item.counter_sets]
     for sort, names in (("device", [device.id[2] for device in devices]), ("counter set", sets)):
@@ -137,7 +137,7 @@ def _fault(slices: Sequence[Slice], counters: Counters) -> str:
 
 
 def _pool(slices: Sequence[Slice], places: frozenset[Place]) -> Pool | None:
-    """None when the pool has left these places with a newer generation."""
+    """Build a pool as seen from `places`, or return None if a newer generation no longer covers them."""
     near = [item for item in slices if item.places & places or item.counter_sets]
     newest = max(near, key=lambda item: item.generation)
     whole = [item for item in near if item.generation == newest.generation]
@@ -158,7 +158,7 @@ def _pool(slices: Sequence[Slice], places: frozenset[Place]) -> Pool | None:
 
 
 class Pools:
-    """All slices, by pool and by place: what a node sees costs only that node's."""
+    """All ResourceSlices, indexed by pool and by place so that a lookup for a node reads only that node's pools."""
 
     def __init__(self) -> None:
         self._slices: dict[str, Slice] = {}
@@ -166,10 +166,10 @@ class Pools:
         self._by_place: dict[Place, dict[str, Slice]] = {}
         self._views: dict[PoolId, dict[frozenset[Place], Pool | None]] = {}
         self.selectors: dict[Place, JsonObject] = {}
-        """Of the places that are one."""
+        """The parsed node selectors of the places that have one."""
 
     def put(self, obj: JsonObject) -> set[Place]:
-        """A slice is new or changed. Gives the places where that may be felt."""
+        """Add or update a ResourceSlice, and return the places that the change may affect."""
         felt, new = self.remove(meta.name(obj)), Slice(obj)
         self._slices[new.name] = new
         self._by_pool.setdefault(new.pool, {})[new.name] = new
@@ -200,11 +200,11 @@ class Pools:
         return {place for item in self._by_pool.get(pool, {}).values() for place in item.places}
 
     def has_own(self, node_name: str) -> bool:
-        """Whether a slice or a device names the node."""
+        """Return whether any slice or device names this node in its nodeName."""
         return Place(node_name) in self._by_place
 
     def of_node(self, node_name: str, labels: Mapping[str, str]) -> list[Pool]:
-        """In the order in which they are tried: devices that must first be attached come last."""
+        """Return the node's pools in the order to try them. Pools with binding conditions come last."""
         places = [place for place, wanted in self.selectors.items() if selector_matches(wanted, labels, node_name)]
         reached: dict[PoolId, set[Place]] = {}
         for place in (EVERYWHERE, Place(node_name), *places):

@@ -1,7 +1,7 @@
-"""What a ResourceClaim counts for in quotas: the most devices that it may get, by class.
+"""Computes a ResourceClaim's quota usage: the maximum number of devices it could get from each DeviceClass.
 
-They count as the class's extended resources too, or a claim would be a way around a quota on those. Upstream:
-pkg/quota/v1/evaluator/core, resource_claims.go.
+The devices also count as the class's extended resources, or else a claim could bypass a quota on those. Upstream:
+resource_claims.go in pkg/quota/v1/evaluator/core.
 """
 
 from __future__ import annotations
@@ -23,9 +23,9 @@ PER_CLASS: Final = ".deviceclass.resource.k8s.io/devices"
 class Lookups:
     device_class: Callable[[str], JsonObject | None]
     pod: Callable[[str], JsonObject | None]
-    """By its key."""
+    """Looks up a pod by its `namespace/name` key."""
     siblings: Callable[[JsonObject], Iterable[JsonObject]]
-    """At least the claims that a pod owns."""
+    """Returns the claims that a pod owns, and possibly others."""
 
 
 NOTHING_KNOWN: Final = Lookups(lambda _name: None, lambda _key: None, lambda _pod: ())
@@ -53,8 +53,10 @@ def usage_of(claim: JsonObject, lookups: Lookups) -> dict[str, int]:
 
 
 def _paid_by_pod(claim: JsonObject, lookups: Lookups) -> resources.Amounts:
-    """The scheduler's claim for a pod's extended resources is not charged twice. A pod has only one such: anybody can
-    write the annotation."""
+    """Return the requests already charged to the pod if this is its extended resource claim, to count them once.
+
+    Only one claim per pod gets this discount, because any client can set the annotation.
+    """
     owner = meta.controller_of(claim)
     pod = lookups.pod(f"{meta.namespace(claim)}/{owner.get('name')}") if owner else None
     if pod is None or not extended.is_for(claim, pod):
@@ -67,6 +69,6 @@ def _paid_by_pod(claim: JsonObject, lookups: Lookups) -> resources.Amounts:
 
 
 def _age(claim: JsonObject) -> tuple[str, str]:
-    """One that is being made is the youngest."""
+    """Return a key that sorts claims oldest first. A claim that is still being created sorts last."""
     made = meta.metadata(claim).get("creationTimestamp") if meta.resource_version(claim) else None
     return made or "~", meta.name(claim)

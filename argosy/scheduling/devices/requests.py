@@ -1,4 +1,4 @@
-"""A claim's requests, each with the devices of one node that it could have."""
+"""Parses a ResourceClaim's requests and finds the candidate devices for each on one node."""
 
 from __future__ import annotations
 
@@ -13,23 +13,23 @@ from argosy.scheduling.devices.pools import Device, Pool
 from argosy.scheduling.devices.usage import Usage
 
 REMEMBERED_EXPRESSIONS: Final = 64
-"""By each device."""
+"""The maximum number of CEL selector results cached per device."""
 NOT_SELECTED: Final = "not selected"
 TOO_SMALL: Final = "too small"
 TAINTED: Final = "tainted"
 IN_USE: Final = "in use"
 
 Evaluate = Callable[[str, str, JsonObject], bool | str]
-"""Whether an expression selects a driver's device, or its error."""
+"""Takes (expression, driver, device) and returns whether the CEL expression matches, or an error message."""
 
 
 class AllocationError(Exception):
-    """Waiting for devices will not help; the message is for the pod's owner."""
+    """An allocation failure that waiting for free devices will not fix. The message is meant for the pod's owner."""
 
 
 @dataclass(frozen=True)
 class Cluster:
-    """What allocation goes by, beside a node's pools."""
+    """The cluster-wide inputs to allocation, besides the node's pools."""
 
     classes: Callable[[str], JsonObject | None]
     usage: Usage
@@ -37,13 +37,13 @@ class Cluster:
 
 
 class Option(NamedTuple):
-    """A request, or one of the alternatives that it lists."""
+    """An exact request, or one subrequest from a request's `firstAvailable` list."""
 
     name: str
-    """`request` or `request/alternative`."""
+    """The name as `request` or `request/subrequest`."""
     spec: JsonObject
     rank: int | None = None
-    """Among the alternatives."""
+    """The index in `firstAvailable`, or None for an exact request."""
 
     @property
     def class_name(self) -> str:
@@ -58,7 +58,7 @@ class Option(NamedTuple):
         return bool(self.spec.get("adminAccess"))
 
     def is_named(self, names: Sequence[str] | None) -> bool:
-        """By a constraint or a configuration, which without names is for all."""
+        """Return whether a constraint's or configuration's `requests` cover this option. An empty list covers all."""
         return not names or self.name in names or self.name.partition("/")[0] in names
 
 
@@ -67,9 +67,9 @@ class Candidate(NamedTuple):
     pool: Pool
     share: capacity.Share
     obstacle: str = ""
-    """Why the option cannot have it, whatever else the pod gets."""
+    """Why the option cannot use this device, regardless of the pod's other devices. Empty if it can."""
     error: str = ""
-    """Of a selector. It counts only when the search comes to the device."""
+    """A selector's evaluation error. It fails the allocation only if the search reaches this device."""
 
 
 def wishes(claim: JsonObject) -> JsonObject:
@@ -77,7 +77,7 @@ def wishes(claim: JsonObject) -> JsonObject:
 
 
 def requests_of(claim: JsonObject) -> Iterator[list[Option]]:
-    """For each request its options, the preferred one first."""
+    """Yield the options of each of the claim's requests, most preferred first."""
     for request in wishes(claim).get("requests") or ():
         listed = request.get("firstAvailable") or ()
         options = [Option(f"{request['name']}/{item['name']}", item, rank) for rank, item in enumerate(listed)]
@@ -85,7 +85,7 @@ def requests_of(claim: JsonObject) -> Iterator[list[Option]]:
 
 
 def missing_class(claim: JsonObject, classes: Callable[[str], JsonObject | None]) -> str:
-    """A complaint about the first one, or nothing."""
+    """Return an error message for the first DeviceClass in the claim that does not exist, or an empty string."""
     for option in (option for options in requests_of(claim) for option in options):
         if classes(option.class_name) is None:
             return f"request {option.name}: device class {option.class_name} does not exist"
@@ -93,7 +93,7 @@ def missing_class(claim: JsonObject, classes: Callable[[str], JsonObject | None]
 
 
 def candidates(claim: JsonObject, option: Option, pools: Sequence[Pool], cluster: Cluster) -> Iterator[Candidate]:
-    """Every device of the pools, with what stands in its way."""
+    """Yield every device in the pools as a candidate for the option, with the reason if it cannot be used."""
     of_class = meta.spec(cluster.classes(option.class_name) or {})
     selectors = [
         (f"{owner}: selector #{index}", (selector.get("cel") or {}).get("expression", ""))
@@ -135,7 +135,7 @@ def _obstacle(option: Option, device: Device, share: capacity.Share | None, usag
 
 
 def untolerated(device: Device, option: Option) -> JsonObject | None:
-    """The first taint that keeps the device from the option. Other effects only inform."""
+    """Return the device's first NoSchedule or NoExecute taint that the option does not tolerate, or None."""
     for taint in device.offer.get("taints") or ():
         if taint.get("effect") in ("NoSchedule", "NoExecute") and not any(
             claims.tolerates(toleration, taint) for toleration in option.spec.get("tolerations") or ()

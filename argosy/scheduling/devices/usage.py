@@ -1,4 +1,4 @@
-"""What allocated claims take of devices: all of one, or a share of its capacity."""
+"""Tracks which devices allocated ResourceClaims use, either exclusively or as a share of their capacity."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ class Usage:
         self._consumed: dict[DeviceId, Counter[str]] = {}
 
     def put(self, holder: str, results: Sequence[JsonObject]) -> tuple[list[JsonObject], list[JsonObject]]:
-        """All that a claim has now. Gives what it gave back, and what it took. Admin access takes nothing."""
+        """Replace a claim's allocation results, and return the (old, new) results, or empty lists if nothing changed.
+
+        Results with admin access are ignored, because they consume nothing.
+        """
         old, new = self._held.pop(holder, []), [result for result in results if not result.get("adminAccess")]
         if new:
             self._held[holder] = new
@@ -46,11 +49,11 @@ class Usage:
         return device in self.whole or device in self.shares
 
     def consumed(self, device: DeviceId) -> Mapping[str, int]:
-        """By capacity, in nano units."""
+        """Return the device's consumed capacity in nano units, by capacity name."""
         return self._consumed.get(device, {})
 
     def counters_left(self, pool: Pool) -> Counters:
-        """A device draws on them once, however many share it."""
+        """Return the pool's remaining counters. A device consumes counters once, however many claims share it."""
         left = dict(pool.counters)
         for device in pool.consumers:
             if self.is_used(device.id):
