@@ -1,1 +1,1 @@
-"""What network policies say, for the node agent that enforces them and for `argosy why`; pure."""
+"""A model of NetworkPolicy semantics without I/O, shared by the enforcement on nodes and by `argosy why`."""

@@ -1,9 +1,11 @@
-"""What serves a cluster without being a pod, as the pods that policies elsewhere know it by; pure.
+"""Lets NetworkPolicies select Argosy's built-in DNS and ingress as if they were the usual pods.
 
-DNS and the ingress run beside the API servers. Policies name them by namespace and label all the same, as in
-`k8s-app: kube-dns`. Their addresses come from EndpointSlices in kube-system, where only administrators write; who
-they are taken for stands here, so that no other object can put an address into a namespace. As others answer at the
-same addresses, they are peers by address and port, and as clients only by addresses that nobody else has.
+These components run next to the API servers instead of in pods, but policies still select them by namespace and
+label, such as `k8s-app: kube-dns`. Their addresses come from EndpointSlices in kube-system, which only administrators
+can write. Their identities are hard-coded here so that no other object can add an address to a namespace.
+
+Other servers listen on the same addresses, so these components match as destinations by address and port, and as
+sources only by addresses that they alone use.
 """
 
 from __future__ import annotations
@@ -21,14 +23,14 @@ from argosy.objects.types import JsonObject
 
 @dataclass(frozen=True)
 class PodIdentity:
-    """The pods of a usual installation."""
+    """The namespace, labels and ports that a component's pods have in a typical Kubernetes cluster."""
 
     namespace: str
     labels: Mapping[str, str]
     namespace_labels: Mapping[str, str]
-    """Where there is no such namespace."""
+    """The namespace labels to assume if the namespace does not exist."""
     ports: Mapping[str, int]
-    """By name, what their containers listen on."""
+    """The container ports by name."""
 
 
 _INGRESS: Final = {"app.kubernetes.io/name": "ingress-nginx", "app.kubernetes.io/instance": "ingress-nginx"}
@@ -42,13 +44,16 @@ IDENTITIES: Final[Mapping[str, PodIdentity]] = {
     DNS_SLICE: PodIdentity("kube-system", {"k8s-app": "kube-dns"}, {}, {"dns": 53, "dns-tcp": 53, "metrics": 9153}),
     **dict.fromkeys(INGRESS_SLICES, _NGINX),
 }
-"""By the name of their slice."""
+"""The identities by EndpointSlice name."""
 
 
 @dataclass(frozen=True)
 class Served:
-    """One port at one address. Policies see addresses and ports behind Services, where `number` is what there is;
-    they may ask for `usual`."""
+    """One port of a built-in component at one address.
+
+    Policies apply to the backend address and port behind a Service. `number` is the actual port, and `usual` is the
+    port of a typical installation, which a policy may name instead.
+    """
 
     address: str
     protocol: str
@@ -62,10 +67,10 @@ class BuiltIn:
     identity: PodIdentity
     served: tuple[Served, ...] = ()
     clients: tuple[str, ...] = ()
-    """Addresses from which it, and nobody else, dials."""
+    """The source addresses that only this component connects from."""
 
     def is_in(self, peer: Peer, namespace_labels: Mapping[str, str] | None) -> bool:
-        """`namespace_labels` are those of its namespace; None: there is none."""
+        """Return whether `peer` selects this component. `namespace_labels` is None if its namespace is missing."""
         if peer.namespaces is None:
             inside = self.identity.namespace == peer.namespace
         else:
@@ -75,7 +80,7 @@ class BuiltIn:
 
 
 def built_in_of(slice_: JsonObject) -> BuiltIn | None:
-    """None for a slice of something else."""
+    """Return the built-in component that an EndpointSlice describes, or None for any other slice."""
     identity = IDENTITIES.get(meta.name(slice_))
     if identity is None:
         return None
@@ -92,7 +97,10 @@ def built_in_of(slice_: JsonObject) -> BuiltIn | None:
 
 
 def allowed(rule: Rule, found: BuiltIn, namespace_labels: Mapping[str, str] | None) -> list[Served]:
-    """The ports of it that an egress rule means. One without peers and ports means everything as it stands."""
+    """Return the component's ports that an egress rule allows.
+
+    A rule without peers and ports returns nothing, because it already allows all traffic.
+    """
     if rule.peers is None and rule.ports is None:
         return []
     return [
@@ -125,7 +133,7 @@ def _holds(block: Block, address: ipaddress.IPv4Address | ipaddress.IPv6Address)
 
 
 def clients(peers: Iterable[Peer | Block], found: BuiltIn, namespace_labels: Mapping[str, str] | None) -> list[Block]:
-    """Where it dials from, if the peers of an ingress rule mean it."""
+    """Return the component's source addresses if an ingress rule's peers select it, otherwise an empty list."""
     if any(isinstance(peer, Peer) and found.is_in(peer, namespace_labels) for peer in peers):
         return [host(address) for address in found.clients]
     return []

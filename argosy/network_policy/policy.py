@@ -1,7 +1,8 @@
-"""What network policies say, as values: pods, peers, ports and rules, read from API objects; pure.
+"""Parses NetworkPolicies and Pods into immutable values: pods, peers, ports and rules.
 
-Semantics: `k8s.io/api/networking/v1`, types.go. Pods of the host's network and pods that are over are neither
-selected nor peers. `Enforcer` reads objects by it, and `PolicyCompiler` makes a node's rules of them.
+`Enforcer` reads API objects with this module, and `PolicyCompiler` turns the values into a node's rules. Pods that
+use the host network or have finished are neither selected by a policy nor matched as peers. The semantics are those
+of types.go in `k8s.io/api/networking/v1`.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ LAST_PORT: Final = 65535
 
 @dataclass(frozen=True)
 class NamedPort:
-    """A container port with a name; also what a policy asks for (`number` 0)."""
+    """A named container port, or a policy's reference to one, in which case `number` is 0."""
 
     protocol: str
     name: str
@@ -41,7 +42,7 @@ class Pod:
 
 @dataclass(frozen=True)
 class Peer:
-    """Pods by label, of one namespace or, with `namespaces`, of those by label."""
+    """Pods selected by label, either in `namespace` or, if set, in the namespaces that `namespaces` selects."""
 
     namespace: str
     pods: Selector
@@ -60,7 +61,7 @@ class Block:
 
 @dataclass(frozen=True)
 class Ports:
-    """One port of a rule: a range of numbers, or a name."""
+    """One entry of a rule's ports: a range of port numbers, or a port name."""
 
     protocol: str
     first: int = 0
@@ -70,7 +71,7 @@ class Ports:
 
 @dataclass(frozen=True)
 class Rule:
-    """Allows what matches one of the peers and one of the ports; None is any."""
+    """A rule, which allows traffic that matches one of its peers and one of its ports. None matches everything."""
 
     peers: tuple[Peer | Block, ...] | None
     ports: tuple[Ports, ...] | None
@@ -78,7 +79,7 @@ class Rule:
 
 @dataclass(frozen=True)
 class Policy:
-    """Per direction its rules; None where it says nothing about the direction."""
+    """A parsed NetworkPolicy. `ingress` or `egress` is None if the policy does not apply to that direction."""
 
     key: str
     namespace: str
@@ -88,7 +89,7 @@ class Policy:
 
 
 def slim(pod: JsonObject) -> JsonObject:
-    """What is kept of a pod of which a node holds thousands."""
+    """Return only the pod fields that policies need, to save memory on nodes that cache thousands of pods."""
     found = meta.metadata(pod)
     kept = ("name", "namespace", "uid", "resourceVersion", "labels")
     spec, status = meta.spec(pod), meta.status(pod)
@@ -108,7 +109,7 @@ def slim(pod: JsonObject) -> JsonObject:
 
 
 def pod_of(obj: JsonObject) -> Pod | None:
-    """None for a pod that policies do not know: of the host's network, over, or not on a node yet."""
+    """Parse a Pod, or return None if policies ignore it: it uses hostNetwork, has finished or is unscheduled."""
     spec, status = meta.spec(obj), meta.status(obj)
     if spec.get("hostNetwork") or status.get("phase") in OVER or not spec.get("nodeName"):
         return None
@@ -130,7 +131,7 @@ def pod_of(obj: JsonObject) -> Pod | None:
 
 
 def policy_of(obj: JsonObject) -> Policy:
-    """Raises SelectorError or ValueError for one that the API server would not have let in."""
+    """Parse a NetworkPolicy. Raises SelectorError or ValueError for one that the API server would have rejected."""
     spec, space = meta.spec(obj), meta.namespace(obj)
     types = spec.get("policyTypes") or ["Ingress"]
     return Policy(
@@ -175,7 +176,7 @@ def _ports(port: JsonObject) -> Ports:
 
 
 def _collapse(texts: Iterable[str], version: int) -> tuple[str, ...]:
-    """Without overlaps: nftables refuses sets that have some."""
+    """Merge overlapping CIDRs of one IP version, because nftables rejects sets with overlaps."""
     networks = [ipaddress.ip_network(text, strict=False) for text in texts]
     if version == 4:
         found = ipaddress.collapse_addresses(item for item in networks if isinstance(item, ipaddress.IPv4Network))
