@@ -1,8 +1,8 @@
-"""The few things of HTTP/1.1 that streaming needs of a client: a request, both bodies as they come, an upgrade.
+"""A minimal HTTP/1.1 client that supports streamed request and response bodies and protocol upgrades.
 
-argosy/wire/http.py is the client for everything else; this one hands out the connection itself, which exec, attach
-and port-forward take over. Used by the API server towards node agents and by the node agent towards the runtime;
-argosy/wire/http_pool.py keeps such connections for the next request.
+Unlike the general client in argosy/wire/http.py, it exposes the raw connection, which exec, attach and port-forward
+take over. The API server uses it to reach kubelets, and the kubelet to reach the container runtime.
+argosy/wire/http_pool.py pools these connections for reuse.
 """
 
 from __future__ import annotations
@@ -21,40 +21,41 @@ CONNECT_TIMEOUT_S: Final = 10.0
 HEAD_TIMEOUT_S: Final = 60.0
 MAX_HEAD_BYTES: Final = 64 << 10
 MAX_REQUEST_LINE_BYTES: Final = 1 << 20
-"""What Go's servers take of a request, upstream's API server and kubelet too: the words of `exec` are in its URL."""
+"""The request size that Go servers accept, including upstream's. It is large because exec has its command in the URL.
+"""
 MAX_ERROR_BYTES: Final = 64 << 10
 
 HeaderList = Sequence[tuple[str, str]]
 Body = bytes | AsyncIterator[bytes]
-"""A request's: whole, or as it comes. What comes is sent as it is, framed by headers that the caller gives."""
+"""A request body, either complete or streamed. A stream is sent unchanged, so the caller sets the framing headers."""
 
 
 class HttpFailure(OSError):
-    """No answer, or one that is not HTTP."""
+    """The request got no response, or the response is not valid HTTP."""
 
 
 class DialFailure(HttpFailure):
-    """There was no connection: nothing was asked."""
+    """The connection could not be established, so the request was not sent."""
 
 
 class NoAnswer(HttpFailure):
-    """The connection ended before the first byte of an answer."""
+    """The connection closed before the first byte of the response."""
 
 
 class AnswerTooLarge(HttpFailure):
-    """The answer has more bytes than were wanted."""
+    """The response body exceeds the caller's size limit."""
 
 
 @dataclass(frozen=True)
 class Target:
-    """Where to connect. `check` sees the TLS connection before anything is sent, and raises HttpFailure."""
+    """A server to connect to. `check` inspects the TLS connection before any request and may raise HttpFailure."""
 
     host: str
     port: int
     tls: ssl.SSLContext | None = None
     check: Callable[[ssl.SSLObject], None] | None = None
     server_name: str = ""
-    """Whose certificate is expected, where it is not `host`'s."""
+    """The name to verify the server's certificate against, if it differs from `host`."""
 
 
 @dataclass(frozen=True)
@@ -62,17 +63,17 @@ class Connection:
     reader: asyncio.StreamReader
     writer: asyncio.StreamWriter
     made_s: float
-    """By the event loop's clock."""
+    """When the connection was opened, in seconds on the event loop's clock."""
 
 
 Keep = Callable[[Connection], None]
 
 
 class Response:
-    """An answer's head, and its body as it comes. `close` when done.
+    """A response's status and headers, with its body still to be streamed. Call `close` when done.
 
-    `keep`, where given, takes the connection at the end when it can serve another request. `sending` still sends the
-    request's body, which a server may answer before it has all.
+    If `keep` is set, `close` passes it the connection when that can be reused. `sending` is the task that is still
+    sending the request body, because a server may respond before it has read all of it.
     """
 
     def __init__(
@@ -93,15 +94,15 @@ class Response:
         self._finished = self._bodyless
 
     def header(self, name: str) -> str:
-        """The first of that name, or empty."""
+        """Return the first header with this lowercase name, or an empty string."""
         return next((value for key, value in self.headers if key == name), "")
 
     def pipe(self) -> StreamPipe:
-        """The connection itself, after 101."""
+        """Return the raw connection, for use after a 101 Switching Protocols response."""
         return StreamPipe(self._reader, self._writer)
 
     async def body(self) -> AsyncIterator[bytes]:
-        """Chunks as they come. Raises HttpFailure when it breaks off."""
+        """Yield the body's chunks as they arrive. Raises HttpFailure if the body is truncated."""
         if self._finished:
             return
         try:
@@ -143,7 +144,7 @@ class Response:
             await self._reader.readexactly(2)
 
     async def read(self, max_bytes: int) -> bytes:
-        """The whole body. Raises HttpFailure for one that breaks off or is longer."""
+        """Read the whole body. Raises HttpFailure if it is truncated or longer than `max_bytes`."""
         parts = bytearray()
         async for chunk in self.body():
             parts += chunk
@@ -152,7 +153,7 @@ class Response:
         return bytes(parts)
 
     async def text(self) -> str:
-        """A short body whole (an error's)."""
+        """Read up to `MAX_ERROR_BYTES` of the body as text for an error message, ignoring truncation and timeouts."""
         parts: list[bytes] = []
         with contextlib.suppress(HttpFailure, TimeoutError):
             async with asyncio.timeout(HEAD_TIMEOUT_S):
@@ -178,7 +179,7 @@ def _is_well_done(task: asyncio.Task[None]) -> bool:
 
 
 async def connect(target: Target) -> Connection:
-    """Raises DialFailure, and HttpFailure when `check` does."""
+    """Open a connection. Raises DialFailure if that fails, and HttpFailure if the target's `check` rejects it."""
     name = (target.server_name or None) if target.tls is not None else None
     try:
         async with asyncio.timeout(CONNECT_TIMEOUT_S):
@@ -206,7 +207,10 @@ def _address(target: Target) -> str:
 
 
 def request_head(target: Target, method: str, path: str, headers: HeaderList = (), body: Body = b"") -> bytes:
-    """A request's head; `headers` may name another Host. Raises HttpFailure for what cannot stand in one."""
+    """Encode the request line and headers. `headers` can override Host.
+
+    Raises HttpFailure if any part contains a line break or a NUL.
+    """
     for text in (method, path, *(part for pair in headers for part in pair)):
         if any(char in text for char in "\r\n\0"):
             raise HttpFailure("a line break in a request")
@@ -221,7 +225,7 @@ def request_head(target: Target, method: str, path: str, headers: HeaderList = (
 
 
 async def encode_chunks(parts: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
-    """A body of unknown length, for a request with `Transfer-Encoding: chunked`."""
+    """Encode a request body of unknown length for `Transfer-Encoding: chunked`."""
     async for part in parts:
         if part:
             yield b"%x\r\n%b\r\n" % (len(part), part)
@@ -234,7 +238,7 @@ async def _send_body(writer: asyncio.StreamWriter, parts: AsyncIterator[bytes]) 
             writer.write(part)
             await writer.drain()
     except BaseException:
-        # Half a body must not pass for a whole one.
+        # Abort, so that the server cannot mistake a partial body for a complete one.
         writer.transport.abort()
         raise
 
@@ -248,7 +252,7 @@ async def exchange(
     bodyless: bool = False,
     head_timeout_s: float | None = HEAD_TIMEOUT_S,
 ) -> Response:
-    """Send a request and wait for the head of its answer. Raises HttpFailure, the connection closed."""
+    """Send a request and wait for the response headers. On failure, close the connection and raise HttpFailure."""
     reader, writer = connection.reader, connection.writer
     sending: asyncio.Task[None] | None = None
     try:
@@ -284,16 +288,16 @@ async def exchange(
 
 
 async def send(target: Target, method: str, path: str, headers: HeaderList = ()) -> Response:
-    """One request without a body on a connection of its own. Raises HttpFailure.
+    """Send one request without a body on a new connection. Raises HttpFailure if there is no valid response.
 
-    `path` is sent as it is, with its query; names in `headers` may repeat.
+    `path` includes the query and is sent unchanged. Names in `headers` may repeat.
     """
     head = request_head(target, method, path, headers)
     return await exchange(await connect(target), head, bodyless=method == "HEAD")
 
 
 def parse_head(head: bytes) -> tuple[int, HeaderList]:
-    """(status, headers with lower-case names). Raises ValueError."""
+    """Parse a response's status code and headers, lowercasing the names. Raises ValueError if they are malformed."""
     first, *lines = head.decode("latin-1").rstrip("\r\n").split("\r\n")
     version, status, *_ = [*first.split(" ", 2), ""]
     if not version.startswith("HTTP/1."):
@@ -308,6 +312,6 @@ def parse_head(head: bytes) -> tuple[int, HeaderList]:
 
 
 def head(status: int, reason: str, headers: Mapping[str, str]) -> bytes:
-    """An answer's head, for connections that were taken over."""
+    """Encode a response's status line and headers, for a connection taken over from the HTTP server."""
     lines = [f"HTTP/1.1 {status} {reason}", *(f"{name}: {value}" for name, value in headers.items())]
     return ("\r\n".join(lines) + "\r\n\r\n").encode()

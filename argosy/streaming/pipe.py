@@ -1,6 +1,6 @@
-"""A two-way stream of bytes, whatever carries it: a socket, TLS, an HTTP connection taken over, WebSocket messages.
+"""Defines `Pipe`, a bidirectional byte stream over a socket, TLS, a hijacked HTTP connection or WebSocket messages.
 
-The SPDY session, the relay and the tunnels are written against `Pipe`, so that any two can be joined.
+The SPDY session, the relay and the tunnels all use `Pipe`, so any two transports can be connected.
 """
 
 from __future__ import annotations
@@ -16,20 +16,20 @@ CHUNK_BYTES: Final = 64 << 10
 
 class Pipe(Protocol):
     async def read(self) -> bytes:
-        """What came, up to CHUNK_BYTES; empty at the end. Raises OSError."""
+        """Return up to CHUNK_BYTES of data, or empty bytes at EOF. Raises OSError if the connection fails."""
 
     async def write(self, data: bytes) -> None:
-        """Returns once there is room for more. Raises OSError."""
+        """Write data and wait until there is room for more. Raises OSError if the connection fails."""
 
     async def end(self) -> None:
-        """Nothing more will be written; where the carrier cannot say so, this closes."""
+        """Close the write side, or the whole pipe if the transport does not support half-close."""
 
     def close(self) -> None:
-        """Give it up, both ways; idempotent."""
+        """Close both directions. This is idempotent."""
 
 
 class StreamPipe:
-    """A pipe over asyncio's streams; `first` are bytes already read."""
+    """A pipe over asyncio streams. `first` holds bytes that were already read, which `read` returns first."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, first: bytes = b"") -> None:
         self._reader, self._writer, self._first = reader, writer, first
@@ -60,9 +60,9 @@ class StreamPipe:
 
 
 def take_over(transport: asyncio.Transport, previous: asyncio.BaseProtocol) -> StreamPipe:
-    """A connection that an HTTP server accepted, from now on as a plain stream.
+    """Take over a connection that an HTTP server accepted, and return it as a raw stream.
 
-    `previous`, the server's own protocol, is told when the connection ends.
+    `previous`, the server's own protocol object, is still notified when the connection closes.
     """
     reader = asyncio.StreamReader(limit=CHUNK_BYTES)
     protocol = _Handover(reader, previous)
@@ -84,7 +84,7 @@ class _Handover(asyncio.StreamReaderProtocol):
 
 
 async def relay(one: Pipe, two: Pipe) -> None:
-    """Pass bytes both ways until either side ends; then close both. What came before the end is delivered."""
+    """Copy bytes both ways until either side ends, then close both. Data sent before the EOF is delivered."""
 
     async def forward(source: Pipe, target: Pipe) -> None:
         with contextlib.suppress(OSError):

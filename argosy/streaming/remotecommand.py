@@ -1,6 +1,6 @@
-"""The words of Kubernetes' exec, attach and port-forward: protocols, channels, options, exit statuses. Pure.
+"""Protocol names, channels, options and exit statuses of Kubernetes' exec, attach and port-forward. No I/O.
 
-Source of the names: k8s.io/apimachinery `pkg/util/remotecommand/constants.go`, k8s.io/api/core/v1 `PodExecOptions`,
+Upstream: k8s.io/apimachinery `pkg/util/remotecommand/constants.go`, k8s.io/api/core/v1 `PodExecOptions` and
 k8s.io/client-go `tools/remotecommand`.
 """
 
@@ -17,13 +17,13 @@ from argosy.objects.booleans import FALSE, TRUE
 from argosy.objects.types import JsonObject
 
 STDIN, STDOUT, STDERR, ERROR, RESIZE, CLOSE = 0, 1, 2, 3, 4, 255
-"""Channels of the WebSocket protocols; CLOSE (v5) is followed by the channel that ends."""
+"""The channel numbers of the WebSocket protocols. A CLOSE message (v5) carries the number of the channel to close."""
 
 V1, V2, V3 = "channel.k8s.io", "v2.channel.k8s.io", "v3.channel.k8s.io"
 V4, V5 = "v4.channel.k8s.io", "v5.channel.k8s.io"
 WEBSOCKET_PROTOCOLS: Final = (V5, V4, V1, "v4.base64.channel.k8s.io", "base64.channel.k8s.io")
 LOG_PROTOCOLS: Final = ("binary.k8s.io", "base64.binary.k8s.io")
-"""Of a log in WebSocket messages."""
+"""The WebSocket subprotocols for streaming logs."""
 SPDY_PROTOCOLS: Final = (V4, V3, V2, V1)
 PORT_FORWARD: Final = "portforward.k8s.io"
 PORT_FORWARD_TUNNEL: Final = "SPDY/3.1+portforward.k8s.io"
@@ -37,7 +37,7 @@ NON_ZERO_EXIT: Final = "NonZeroExitCode"
 
 @dataclass(frozen=True)
 class ExecOptions:
-    """PodExecOptions and PodAttachOptions."""
+    """The options of an exec or attach request (PodExecOptions and PodAttachOptions)."""
 
     container: str = ""
     command: Sequence[str] = ()
@@ -47,7 +47,7 @@ class ExecOptions:
     tty: bool = False
 
     def channels(self) -> tuple[int, ...]:
-        """The channels in use, in the order in which their streams are opened."""
+        """Return the channels in use, in the order in which their streams are opened."""
         result = [ERROR]
         result += [STDIN] if self.stdin else []
         result += [STDOUT] if self.stdout else []
@@ -56,7 +56,7 @@ class ExecOptions:
         return tuple(result)
 
     def query(self, *, numbers: bool = False) -> str:
-        """As the API server (`stdin=true`) or the kubelet (`input=1`) takes it."""
+        """Encode the query string for the API server (`stdin=true`) or, with `numbers`, the kubelet (`input=1`)."""
         pairs = [("command", word) for word in self.command]
         names = ("input", "output", "error") if numbers else ("stdin", "stdout", "stderr")
         wanted = (self.stdin, self.stdout, self.stderr)
@@ -67,7 +67,7 @@ class ExecOptions:
 
 
 def options(values: Mapping[str, Sequence[str]]) -> ExecOptions:
-    """From the API server's query. Raises ValueError."""
+    """Parse the options from an API server request's query. Raises ValueError if a boolean is invalid."""
     return ExecOptions(
         container=_last(values, "container"),
         command=tuple(values.get("command", ())),
@@ -84,7 +84,10 @@ def _last(values: Mapping[str, Sequence[str]], name: str) -> str:
 
 
 def flag(values: Mapping[str, Sequence[str]], name: str) -> bool:
-    """Go's strconv.ParseBool as the API uses it: absent is false, present and empty is true. Raises ValueError."""
+    """Parse a boolean query parameter like Go's strconv.ParseBool, except that absent is false and empty is true.
+
+    Raises ValueError if the value is not a boolean.
+    """
     if name not in values:
         return False
     text = _last(values, name)
@@ -96,12 +99,12 @@ def flag(values: Mapping[str, Sequence[str]], name: str) -> bool:
 
 
 def choose(offered: Sequence[str], supported: Sequence[str]) -> str:
-    """The first offered protocol that is known; empty for none."""
+    """Return the first offered protocol that is supported, or an empty string."""
     return next((name for name in offered if name in supported), "")
 
 
 def split_offers(values: Sequence[str]) -> list[str]:
-    """The names in header lines that may hold several, comma-separated."""
+    """Split comma-separated header values into a list of protocol names."""
     return [name.strip() for value in values for name in value.split(",") if name.strip()]
 
 
@@ -110,7 +113,7 @@ def success() -> JsonObject:
 
 
 def exit_status(code: int, message: str = "") -> JsonObject:
-    """The Status that tells a command's exit code."""
+    """Return the Status object that reports a command's exit code."""
     if code == 0:
         return success()
     text = message or f"command terminated with non-zero exit code: exit status {code}"
@@ -124,7 +127,7 @@ def exit_status(code: int, message: str = "") -> JsonObject:
 
 
 def failure(message: str) -> JsonObject:
-    """The Status of a command that could not run to its end."""
+    """Return the Status object for a command that could not run to completion."""
     return {
         "metadata": {},
         "status": "Failure",
@@ -136,7 +139,7 @@ def failure(message: str) -> JsonObject:
 
 
 def status_from(data: bytes) -> JsonObject:
-    """What came on an error stream: a Status (v4, v5), or a plain message (v1 to v3); empty means success."""
+    """Parse an error stream into a Status. It holds a Status (v4, v5), text (v1 to v3), or nothing on success."""
     if not data:
         return success()
     try:
@@ -149,7 +152,7 @@ def status_from(data: bytes) -> JsonObject:
 
 
 def exit_code(status: JsonObject) -> int | None:
-    """The command's exit code; None when it did not end by itself."""
+    """Return the command's exit code from a Status, or None if the command did not exit by itself."""
     if status.get("status") == "Success":
         return 0
     if status.get("reason") == NON_ZERO_EXIT:

@@ -1,11 +1,11 @@
-"""Streams over one SPDY connection, for either role.
+"""Multiplexes streams over one SPDY connection, as either client or server.
 
     session = Session(pipe, client=True); task = create_task(session.run())
     stream = await session.open({"streamtype": "stdout"})
     while data := await stream.read(): ...
 
-Each stream holds a bounded amount of unread data; when one is full the whole connection waits, which is what the
-peers do too. So whoever opens streams reads them all.
+Each stream buffers a bounded amount of unread data. When one buffer is full the whole connection blocks, as it does
+in the peers' implementations, so callers must read every stream that they open.
 """
 
 from __future__ import annotations
@@ -24,23 +24,25 @@ BUFFER_BYTES: Final = 256 << 10
 MAX_STREAMS: Final = 1024
 MAX_UNACCEPTED: Final = 64
 WRITE_BYTES: Final = 32 << 10
-"""Larger writes are split, so that streams take turns."""
+"""Larger writes are split into frames of this size, so that one stream cannot starve the others."""
 REPLY_TIMEOUT_S: Final = 30.0
 
 
 class Closed(ConnectionError):
-    """The session or the stream is over."""
+    """The session or the stream is closed."""
 
 
 class Stream:
-    """One stream. Reading ends with empty bytes when the peer finished or reset it, and raises Closed when the
-    connection was lost: Kubernetes' servers reset every stream at the end, with all that matters already sent.
+    """One SPDY stream.
+
+    `read` returns empty bytes once the peer has finished or reset the stream, and raises Closed if the connection was
+    lost. A reset counts as EOF because Kubernetes' servers reset every stream after sending all their data.
     """
 
     def __init__(self, session: Session, number: int, headers: spdy.Headers) -> None:
         self.number = number
         self.headers = headers
-        """Those that it was opened with."""
+        """The headers that the stream was opened with."""
         self._session = session
         self._chunks: deque[bytes] = deque()
         self._unread_bytes = 0
@@ -51,9 +53,9 @@ class Stream:
         self._reset = False
         self.replied = asyncio.Event()
         self.accepted = False
-        """The peer agreed to it."""
+        """Whether the peer accepted the stream."""
         self.ended = False
-        """We finished writing."""
+        """Whether this side has finished writing."""
 
     async def read(self) -> bytes:
         while not self._chunks:
@@ -70,9 +72,10 @@ class Stream:
         return chunk
 
     async def read_all(self, limit_bytes: int) -> bytes:
-        """Until the end; what is beyond the limit is dropped. Raises Closed when it was reset before any data.
+        """Read until EOF, discarding data beyond the limit. Raises Closed if the stream is reset before any data.
 
-        Upstream's servers end a connection by resetting its streams, written out or not: what came before is whole.
+        A later reset is not an error: upstream's servers end a connection by resetting all its streams, and the data
+        received before that is complete.
         """
         parts: list[bytes] = []
         size = 0
@@ -87,14 +90,14 @@ class Stream:
         return b"".join(parts)
 
     async def write(self, data: bytes) -> None:
-        """Raises Closed."""
+        """Write data to the stream. Raises Closed if the stream or the session is closed."""
         for start in range(0, len(data), WRITE_BYTES):
             if self._reset or self.ended:
                 raise Closed(f"stream {self.number} is closed")
             await self._session.send(spdy.Data(self.number, data[start : start + WRITE_BYTES]))
 
     async def end(self) -> None:
-        """We write no more; the peer may."""
+        """Close this side for writing. The peer can still write."""
         if not self.ended and not self._reset:
             self.ended = True
             await self._session.send(spdy.Data(self.number, b"", fin=True))
@@ -107,13 +110,13 @@ class Stream:
         self._session.forget(self)
 
     def close(self) -> None:
-        """Without waiting: drops what is unread; a `reset` follows by itself when the session goes on."""
+        """Discard unread data without blocking, and reset the stream in the background if it is still open."""
         self._chunks.clear()
         self._unread_bytes = 0
         self._session.reset_later(self)
 
     async def receive(self, data: bytes, fin: bool) -> None:
-        """The session's: waits while too much is unread."""
+        """Buffer data that the session received for this stream, and block while the buffer is full."""
         if self._reset or self._finished:
             return
         if data:
@@ -127,19 +130,19 @@ class Stream:
             await self._room.wait()
 
     def lose(self) -> None:
-        """We reset it, or the connection went."""
+        """Mark the stream as lost, because this side reset it or the connection dropped."""
         self._reset = not (self._finished and self.ended)
         self._changed.set()
         self._room.set()
         self.replied.set()
 
     def cancelled(self) -> None:
-        """The peer reset it."""
+        """Handle a reset from the peer, which ends the stream in both directions."""
         self.ended = True
         self.finish()
 
     def finish(self) -> None:
-        """The connection ended in order: what was read stays, then it ends."""
+        """Handle an orderly end of the connection: `read` returns the buffered data and then EOF."""
         self._finished = True
         self._changed.set()
         self._room.set()
@@ -155,7 +158,7 @@ class Stream:
 
 
 class Session:
-    """`run` reads until the connection ends; nothing arrives without it."""
+    """A SPDY session. Nothing is received unless `run` is running."""
 
     def __init__(self, pipe: Pipe, *, client: bool) -> None:
         self._pipe = pipe
@@ -170,9 +173,10 @@ class Session:
         self.closed = asyncio.Event()
 
     async def run(self) -> None:
-        """Raises SpdyError for a peer that does not speak SPDY; OSErrors just end it.
+        """Read and dispatch frames until the connection ends or fails with an OSError.
 
-        Only after a GOAWAY is the end of the connection an end of its streams; else they are lost.
+        Raises SpdyError if the peer violates the protocol. Open streams end with EOF only after a GOAWAY; otherwise
+        they are lost.
         """
         orderly = False
         try:
@@ -247,14 +251,14 @@ class Session:
         self._incoming.put_nowait(stream)
 
     async def accept(self) -> Stream | None:
-        """The next stream that the peer opened; None when the session is over."""
+        """Return the next stream that the peer opened, or None once the session has ended."""
         stream = await self._incoming.get()
         if stream is None:
             self._incoming.put_nowait(None)
         return stream
 
     async def open(self, headers: spdy.Headers) -> Stream:
-        """Open a stream and wait for the peer's reply. Raises Closed."""
+        """Open a stream and wait for the reply. Raises Closed on refusal, timeout or a closed session."""
         if self.closed.is_set():
             raise Closed("the session is closed")
         number, self._next = self._next, self._next + 2
@@ -270,7 +274,7 @@ class Session:
         return stream
 
     async def send(self, frame: spdy.Frame) -> None:
-        """Raises Closed."""
+        """Send one frame. Raises Closed if the session is closed or the write fails."""
         if self.closed.is_set():
             raise Closed("the session is closed")
         async with self._writing:
@@ -299,7 +303,7 @@ class Session:
         task.add_done_callback(self._resets.discard)
 
     async def close(self) -> None:
-        """Say goodbye and end."""
+        """Send GOAWAY and close the connection."""
         if not self.closed.is_set():
             with contextlib.suppress(Closed):
                 await self.send(spdy.GoAway(self._last_remote))

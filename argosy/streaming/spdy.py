@@ -1,10 +1,10 @@
-"""SPDY/3.1 frames: bytes to frames and back. Pure: no sockets.
+"""Encodes and decodes SPDY/3.1 frames, without I/O. `session.py` builds streams on top of this.
 
-kubectl before 1.30, containerd's and CRI-O's streaming servers and every port-forward speak SPDY for exec, attach and
-port-forward. `session.py` builds streams on this. Layout: chromium.org/spdy/spdy-protocol/spdy-protocol-draft3-1.
+SPDY carries exec and attach for kubectl before 1.30 and for the streaming servers of containerd and CRI-O, and it
+carries every port-forward. Specification: chromium.org/spdy/spdy-protocol/spdy-protocol-draft3-1.
 
-Window updates are read and ignored and none is sent, as Kubernetes' own implementation (moby/spdystream) does: with
-it on the other side, a sender that waits for window would wait for ever. TCP's own flow control bounds both sides.
+Window updates are ignored and never sent, as in Kubernetes' implementation (moby/spdystream): a sender that waited
+for one from such a peer would block forever. TCP flow control bounds both sides instead.
 """
 
 from __future__ import annotations
@@ -40,21 +40,21 @@ _TAIL: Final = (
 DICTIONARY: Final = (
     b"".join(len(word).to_bytes(4, "big") + word.replace("_", " ").encode() for word in _WORDS) + _TAIL
 )
-"""What both sides' header compression starts from."""
+"""The preset zlib dictionary that both sides use for header compression."""
 
 SYN_STREAM, SYN_REPLY, RST_STREAM, SETTINGS, PING, GOAWAY, HEADERS, WINDOW_UPDATE = 1, 2, 3, 4, 6, 7, 8, 9
 FLAG_FIN: Final = 1
 FLAG_UNIDIRECTIONAL: Final = 2
 
 PROTOCOL_ERROR, INVALID_STREAM, REFUSED_STREAM, UNSUPPORTED_VERSION, CANCEL, INTERNAL_ERROR = 1, 2, 3, 4, 5, 6
-"""Reasons of RST_STREAM."""
+"""The status codes of RST_STREAM."""
 
 Headers = Mapping[str, str]
-"""Lower-case names."""
+"""SPDY headers, with lowercase names."""
 
 
 class SpdyError(Exception):
-    """Bytes that are not SPDY/3.1, or beyond the limits here; the connection cannot go on."""
+    """The peer sent invalid SPDY/3.1 or exceeded this module's limits. The connection is no longer usable."""
 
 
 @dataclass(frozen=True)
@@ -81,7 +81,7 @@ class Reset:
 
 @dataclass(frozen=True)
 class Settings:
-    """Read and ignored."""
+    """A SETTINGS frame, which is read and ignored."""
 
 
 @dataclass(frozen=True)
@@ -104,7 +104,7 @@ class MoreHeaders:
 
 @dataclass(frozen=True)
 class WindowUpdate:
-    """Read and ignored."""
+    """A WINDOW_UPDATE frame, which is read and ignored."""
 
     stream: int
     delta: int
@@ -121,7 +121,7 @@ Frame = SynStream | SynReply | Reset | Settings | Ping | GoAway | MoreHeaders | 
 
 
 class Codec:
-    """One side of one connection; header compression has state, so frames go through it in order."""
+    """The codec for one side of a connection. Header compression is stateful, so frame order matters."""
 
     def __init__(self) -> None:
         self._buffer = bytearray()
@@ -129,7 +129,7 @@ class Codec:
         self._decompress = zlib.decompressobj(zdict=DICTIONARY)
 
     def feed(self, data: bytes) -> Iterator[Frame]:
-        """The frames that are complete now. Raises SpdyError."""
+        """Buffer received bytes and yield the frames that are now complete. Raises SpdyError for invalid input."""
         self._buffer += data
         while len(self._buffer) >= 8:
             first, second = struct.unpack_from(">II", self._buffer)
@@ -155,7 +155,7 @@ class Codec:
                 yield frame
 
     def _control(self, kind: int, flags: int, body: bytes) -> Frame | None:
-        """None for a kind of frame that there is not: SPDY says to skip it."""
+        """Decode a control frame. Return None for an unknown type, which SPDY requires to be skipped."""
         fin = bool(flags & FLAG_FIN)
         try:
             match kind:
