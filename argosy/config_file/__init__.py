@@ -1,1 +1,1 @@
-"""Configuration files that people write by hand: read with their lines, and judged by a table of fields."""
+"""Parsing and schema validation of hand-written configuration files, with line numbers in error messages."""

@@ -1,6 +1,6 @@
-"""YAML and JSON with the line of every value, and complaints that name it.
+"""Parses YAML and JSON configuration files and records the line number of every value.
 
-Configuration files are written by hand: whoever mistypes one is told the file, the line and the field.
+These files are written by hand, so every error message should name the file, the line and the field.
 """
 
 from __future__ import annotations
@@ -15,29 +15,29 @@ from argosy import yaml_io
 from argosy.errors import UserError
 
 Path = tuple[str | int, ...]
-"""Keys and positions from the document's root to a value."""
+"""The keys and list indexes that lead from the document's root to a value."""
 STANDARD_INPUT: Final = "-"
 MAX_BYTES: Final = 4 << 20
 _START: Final = yaml_io.Position(1)
 
 
 class Mistake(UserError, ValueError):
-    """A configuration that cannot be; the message names file, line and field."""
+    """An invalid configuration. The message names the file, line and field."""
 
 
 @dataclass(frozen=True)
 class Document:
-    """One document of a file."""
+    """One YAML or JSON document in a configuration file."""
 
     file: str
-    """As the user named it."""
+    """The file name as the user wrote it."""
     data: Any
     position: yaml_io.Position = _START
     source: tuple[str, int] | None = field(default=None, compare=False, repr=False)
     """The file's text and this document's index in it."""
 
     def where(self, path: Path) -> str:
-        """`cluster.yaml line 7, nodes[0].role`."""
+        """Return the location of `path` for an error message, such as `cluster.yaml line 7, nodes[0].role`."""
         place = f"{shown(self.file)} line {self._positions(path)[-1].line}"
         return f"{place}, {dotted(path)}" if path else place
 
@@ -66,7 +66,7 @@ class Document:
         return next(islice(yaml_io.parse(text, as_written=True), index, None)).data
 
     def beside(self, path: str) -> str:
-        """A path in the file: relative ones are of the folder that the command runs in, as kind has it."""
+        """Return the absolute form of a path in the file. As in kind, it is relative to the working directory."""
         return os.path.abspath(os.path.expanduser(path))
 
 
@@ -75,7 +75,7 @@ def shown(file: str) -> str:
 
 
 def dotted(path: Path) -> str:
-    """`nodes[0].labels`."""
+    """Format a path in dotted notation, such as `nodes[0].labels`."""
     text = ""
     for part in path:
         text += f"[{part}]" if isinstance(part, int) else f".{part}" if text else str(part)
@@ -83,7 +83,10 @@ def dotted(path: Path) -> str:
 
 
 def read_text(file: str) -> str:
-    """Raises Mistake, and OSError, which names the file."""
+    """Read a file, or standard input for `-`, as text.
+
+    Raises Mistake if it is too large or cannot be decoded, and OSError (which names the file) if it cannot be read.
+    """
     if file == STANDARD_INPUT:
         data = sys.stdin.buffer.read(MAX_BYTES + 1)
     else:
@@ -93,7 +96,7 @@ def read_text(file: str) -> str:
 
 
 def decoded(file: str, data: bytes) -> str:
-    """Raises Mistake."""
+    """Decode a file's contents. Raises Mistake if they exceed `MAX_BYTES` or are not valid text."""
     if len(data) > MAX_BYTES:
         raise Mistake(f"{shown(file)}: more than {MAX_BYTES >> 20} MiB")
     try:
@@ -103,7 +106,10 @@ def decoded(file: str, data: bytes) -> str:
 
 
 def documents(file: str, text: str) -> list[Document]:
-    """Return the documents that are not empty. Raises Mistake, also for a repeated key, which would lose a value."""
+    """Parse `text` and return its non-empty documents.
+
+    Raises Mistake for invalid YAML, and for a duplicate key because one of its values would be lost.
+    """
     found = []
     try:
         for index, parsed in enumerate(yaml_io.parse(text, with_positions=True)):

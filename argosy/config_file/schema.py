@@ -1,7 +1,7 @@
-"""What a configuration file may hold, as data: its fields with type, meaning and default.
+"""Declarative schemas for configuration files: each field's type, description and default.
 
-`check` judges a document by it and says everything that is wrong at once; `argosy.deploy.config.reference` makes the
-fields' table of docs/reference/configuration.md from the same data.
+`check` validates a document against a schema and collects all errors, so that they can be reported together.
+`argosy.deploy.config.reference` generates the field table in docs/reference/configuration.md from the same schemas.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ _FORMERLY_TEXT = re.compile(r"[yYnN]|0[0-7]*+[89][0-9]*|0o[0-7]+|[0-9]+[eE][-+]?
 
 @dataclass(frozen=True)
 class Text:
-    """Without `choices` any text; `check` raises ValueError saying what is wrong with one."""
+    """A string, limited to `choices` if there are any. `check` raises ValueError for an invalid value."""
 
     choices: Sequence[str] = ()
     check: Callable[[str], object] | None = None
@@ -53,7 +53,7 @@ class Boolean:
 
 @dataclass(frozen=True)
 class Anything:
-    """What somebody else judges."""
+    """A value of any type, which is validated elsewhere."""
 
     def name(self) -> str:
         return "any"
@@ -61,7 +61,7 @@ class Anything:
 
 @dataclass(frozen=True)
 class Many:
-    """A list."""
+    """A list whose items have the type `of`."""
 
     of: Type
 
@@ -71,7 +71,7 @@ class Many:
 
 @dataclass(frozen=True)
 class Table:
-    """Keys that the user chooses."""
+    """A mapping with user-chosen keys. `check` validates the keys, and the values have the type `of`."""
 
     of: Type
     check: Callable[[str], object] | None = None
@@ -86,17 +86,17 @@ class Field:
     type: Type
     help: str
     default: str = ""
-    """In words."""
+    """A description of the default value, for the documentation."""
     flag: str = ""
-    """Of `argosy up`, which wins over it."""
+    """The `argosy up` flag that overrides this field."""
     needed: bool = False
     refuse: Callable[[Any], str] | None = None
-    """For what is valid, but not to be had here: why, or nothing."""
+    """A function that returns why Argosy does not support a valid value, or an empty string if it does."""
 
 
 @dataclass(frozen=True)
 class Record:
-    """Named fields, and no others."""
+    """A mapping with a fixed set of named fields. Unknown fields are errors."""
 
     fields: Sequence[Field] = field(default=())
 
@@ -111,7 +111,7 @@ Type = Text | Number | Boolean | Anything | Many | Table | Record
 
 
 class Findings:
-    """What is wrong with a file, what Argosy lacks of what it asks for, and what has no effect here."""
+    """The results of validating a file: errors, unsupported settings, and notes about settings without effect."""
 
     def __init__(self, document: Document) -> None:
         self.document = document
@@ -130,18 +130,21 @@ class Findings:
         self._add(self.lacking, path, text)
 
     def note(self, path: Path, text: str) -> None:
-        """Not a reason to refuse the file."""
+        """Record a note, which does not make the file invalid."""
         self._add(self.notes, path, text)
 
     def _add(self, lines: list[str], path: Path, text: str) -> None:
-        """Once, though a patch is read for every node."""
+        """Append a message with its location. Duplicates are skipped, because a patch is read once per node."""
         line = f"{self.document.where(path)}: {text}"
         if line not in self._seen:
             self._seen.add(line)
             lines.append(line)
 
     def close(self, skip: bool = False) -> None:
-        """Raises Mistake naming everything that was found. With `skip` what Argosy lacks is a note."""
+        """Finish validation, and raise Mistake listing all errors and unsupported settings if there are any.
+
+        With `skip`, unsupported settings become notes instead.
+        """
         if skip:
             self.notes += [f"{line}; left out" for line in self.lacking]
         found = self.mistakes + ([] if skip else self.lacking)
@@ -154,7 +157,7 @@ class Findings:
 
 
 def check(found: Findings, kind: Type, value: Any, path: Path = ()) -> Any:
-    """The value as its type has it; what is wrong goes to `found`, and None comes back."""
+    """Validate `value` and return it converted to its type. If invalid, record why in `found` and return None."""
     try:
         return _checked(found, kind, value, path)
     except ValueError as error:
@@ -163,7 +166,7 @@ def check(found: Findings, kind: Type, value: Any, path: Path = ()) -> Any:
 
 
 def _checked(found: Findings, kind: Type, value: Any, path: Path) -> Any:
-    """Raises ValueError saying what is wrong with the value itself; what is wrong in it is in `found` already."""
+    """Validate and convert `value`. Raises ValueError if the value itself is invalid; nested errors go to `found`."""
     if isinstance(kind, Record):
         return _record(found, kind, value, path)
     if isinstance(kind, Many):
@@ -252,7 +255,7 @@ def names(kind: Record) -> list[str]:
 
 
 def suggestion(given: str, known: Sequence[str]) -> str:
-    """`; did you mean …?`, or nothing."""
+    """Return `; did you mean …?` with the closest known name, or an empty string if none is close."""
     lower = {name.lower(): name for name in known}
     close = difflib.get_close_matches(given.lower(), lower, n=1, cutoff=0.7)
     return f"; did you mean {lower[close[0]]}?" if close else ""
