@@ -39,8 +39,8 @@ async def evict(context: Context, request: Request) -> ObjectAnswer:
     pod = (await context.newest(request)).obj
     if not _free(pod):
         budget = _budget(context, pod, request)
-        if budget is not None and not parsed.dry_run:
-            await _spend(context, request, budget, pod)
+        if budget is not None:
+            await _spend(context, request, budget, pod, dry_run=parsed.dry_run)
     if not parsed.dry_run:
         parsed = await _mark(context, request, parsed)
     await delete_object(context, deletion, parsed, admit=False)
@@ -107,7 +107,7 @@ def _budget(context: Context, pod: JsonObject, request: Request) -> Entry | None
     return found[0]
 
 
-async def _spend(context: Context, request: Request, budget: Entry, pod: JsonObject) -> None:
+async def _spend(context: Context, request: Request, budget: Entry, pod: JsonObject, *, dry_run: bool) -> None:
     """Decrement the PDB's allowed disruptions, so that concurrent evictions cannot use the same one."""
     served = context.resources.require("policy", "poddisruptionbudgets")
     spending = replace(
@@ -116,7 +116,7 @@ async def _spend(context: Context, request: Request, budget: Entry, pod: JsonObj
         verb="update",
         name=meta.name(budget.obj),
         subresource="status",
-        write=WriteOptions(field_manager="eviction"),
+        write=WriteOptions(dry_run=dry_run, field_manager="eviction"),
     )
 
     async def build(old: Entry) -> JsonObject:

@@ -27,8 +27,8 @@ async def test_eviction_is_refused_by_a_spent_budget(api) -> None:
         "metadata": {"name": "p", "namespace": "default"},
     }
 
-    async def evict():
-        return await api.pods.create(eviction, name="p", subresource="eviction")
+    async def evict(**more):
+        return await api.pods.create({**eviction, **more}, name="p", subresource="eviction")
 
     async def budget(allowed):
         healthy = {"currentHealthy": 1, "desiredHealthy": 1, "expectedPods": 1}
@@ -39,7 +39,10 @@ async def test_eviction_is_refused_by_a_spent_budget(api) -> None:
     await budget(0)
     error = await refused(evict(), 429)
     assert error.status["details"]["causes"][0]["reason"] == "DisruptionBudget"
+    await refused(evict(deleteOptions={"dryRun": ["All"]}), 429)
     await budget(1)
+    await evict(deleteOptions={"dryRun": ["All"]})
+    assert (await budgets.get("b", namespace="default"))["status"]["disruptionsAllowed"] == 1
     await evict()
     assert (await api.pods.get("p", namespace="default"))["metadata"]["deletionTimestamp"]
     spent = (await budgets.get("b", namespace="default"))["status"]
