@@ -17,9 +17,9 @@ from argosy.deploy.spec.layout import MAX_HOLLOW_NODES, MAX_MEMBERS, MAX_SEGMENT
 VERSION: Final = "argosy.dev/v1"
 LEAST_CPUS: Final = 0.1
 
-_SIZE: Final = Text(check=checks.size, example="size, such as 4Gi")
+_SIZE: Final = Text(check=checks.size, example="quantity")
 _PORT: Final = Number(1, 65535)
-_SUBNET: Final = Text(check=checks.subnets, example="range, or two with a comma")
+_SUBNET: Final = Text(check=checks.subnets, example="CIDR[,CIDR]")
 _MAPPING: Final = Text(check=port_mapping.parse, example="[ADDRESS:]PORT:NODE_PORT[/udp][@NODE]")
 _LABELS: Final = Table(Text(check=checks.label_value), checks.label_key)
 _TAINTS: Final = Many(Text(check=checks.taint, example="KEY=VALUE:EFFECT"))
@@ -32,94 +32,94 @@ MOUNT: Final = Record(
         Field(
             "from",
             Text(example="path"),
-            "file or folder of this machine; made as a folder where it is missing",
+            "Host path; created as a directory if missing.",
             needed=True,
         ),
-        Field("to", Text(example="path"), "where the node has it", needed=True),
-        Field("readOnly", Boolean(), "whether the node may not write there", "false"),
+        Field("to", Text(example="path"), "Path in the node.", needed=True),
+        Field("readOnly", Boolean(), "Mount read-only.", "false"),
     )
 )
 NODE: Final = Record(
     (
-        Field("name", Text(check=check_node_name, example="name"), "of the Node", "node-1, …"),
-        Field("count", Number(1, MAX_MEMBERS), "so many alike, without a name of their own", "1"),
-        Field("cpus", _CPUS, "", "the machine's", "--node-cpus"),
-        Field("memory", _SIZE, "", "its share of the machine's", "--node-memory"),
-        Field("disk", _SIZE, "a file system of its own", "the machine's", "--node-disk"),
-        Field("labels", _LABELS, "of the Node"),
-        Field("taints", _TAINTS, "of the Node"),
-        Field("mounts", Many(MOUNT), "files and folders of this machine"),
-        Field("kubelet", _KUBELET, "its own [settings](#settings-of-nodes), which win over those of all"),
+        Field("name", Text(check=check_node_name, example="name"), "Node name.", "node-N"),
+        Field("count", Number(1, MAX_MEMBERS), "Number of identical, unnamed nodes.", "1"),
+        Field("cpus", _CPUS, "CPUs.", "the host's", "--node-cpus"),
+        Field("memory", _SIZE, "Memory.", "a share of the host's", "--node-memory"),
+        Field("disk", _SIZE, "Size of a separate file system.", "", "--node-disk"),
+        Field("labels", _LABELS, "Node labels."),
+        Field("taints", _TAINTS, "Node taints."),
+        Field("mounts", Many(MOUNT), "Host paths to mount."),
+        Field("kubelet", _KUBELET, "This node's [kubelet settings](#kubelet-settings)."),
     )
 )
 GROUP: Final = Record(
     (
-        Field("name", Text(check=check_name, example="name"), "", needed=True),
-        Field("min", Number(0, MAX_MEMBERS), "nodes at least", needed=True),
-        Field("max", Number(1, MAX_MEMBERS), "nodes at most", needed=True),
-        Field("cpus", _CPUS, "of each", "the machine's"),
-        Field("memory", _SIZE, "of each", "its share of the machine's"),
-        Field("labels", Table(Text(check=checks.label_value), checks.label_key), "of their Nodes"),
-        Field("taints", _TAINTS, "of their Nodes"),
+        Field("name", Text(check=check_name, example="name"), "Group name.", needed=True),
+        Field("min", Number(0, MAX_MEMBERS), "Minimum size.", needed=True),
+        Field("max", Number(1, MAX_MEMBERS), "Maximum size.", needed=True),
+        Field("cpus", _CPUS, "CPUs per node.", "the host's"),
+        Field("memory", _SIZE, "Memory per node.", "a share of the host's"),
+        Field("labels", Table(Text(check=checks.label_value), checks.label_key), "Node labels."),
+        Field("taints", _TAINTS, "Node taints."),
     )
 )
 ETCD: Final = Record(
     (
-        Field("servers", Many(Text(example="URL")), "", needed=True, flag="--etcd-servers"),
-        Field("ca", Text(example="file"), "the authority of https servers", flag="--etcd-ca"),
-        Field("certificate", Text(example="file"), "shown to them", flag="--etcd-certificate"),
-        Field("key", Text(example="file"), "its key", flag="--etcd-key"),
+        Field("servers", Many(Text(example="URL")), "Client endpoints.", needed=True, flag="--etcd-servers"),
+        Field("ca", Text(example="file"), "CA certificate.", flag="--etcd-ca"),
+        Field("certificate", Text(example="file"), "Client certificate.", flag="--etcd-certificate"),
+        Field("key", Text(example="file"), "Client key.", flag="--etcd-key"),
     )
 )
 FAULT: Final = Record(
     (
-        Field("kind", Text(example="name"), "as `argosy chaos` has it", needed=True),
-        Field("targets", Many(Text(example="component")), "as `argosy status` names them"),
-        Field("at_s", _SECONDS, "seconds after the cluster is up", "0"),
-        Field("for_s", _SECONDS, "seconds until it heals", "until `argosy chaos heal`"),
-        Field("settings", Table(Anything()), "of its kind, as `argosy chaos random -o json` has them"),
+        Field("kind", Text(example="name"), "An `argosy chaos` fault.", needed=True),
+        Field("targets", Many(Text(example="component")), "Names from `argosy status`."),
+        Field("at_s", _SECONDS, "Seconds after startup.", "0"),
+        Field("for_s", _SECONDS, "Duration in seconds.", "until healed"),
+        Field("settings", Table(Anything()), "The fault's parameters."),
     )
 )
 CLUSTER: Final = Record(
     (
         Field("apiVersion", Text((VERSION,)), "", needed=True),
         Field("kind", Text(("Cluster",)), "", needed=True),
-        Field("name", Text(check=check_cluster_name, example="name"), "of the cluster", "argosy", "--name"),
-        Field("nodes", Many(NODE), "", "3 alike", "--nodes"),
-        Field("nodeGroups", Many(GROUP), "nodes that come and go by need", "none", "--node-group"),
-        Field("hollowNodes", Number(0, MAX_HOLLOW_NODES), "nodes that only pretend", "0", "--hollow-nodes"),
-        Field("stores", Number(1, 5, choices=(1, 3, 5)), "store members", "3", "--stores"),
-        Field("storeDisk", _SIZE, "a file system of its own for each store member", "the machine's", "--store-disk"),
-        Field("etcd", ETCD, "an etcd cluster as the store"),
-        Field("apiServers", Number(1, 5), "", "1", "--apiservers"),
-        Field("apiOnly", Boolean(), "no nodes and no containers, and no need of root", "false", "--api-only"),
-        Field("inMemory", Boolean(), "of such a cluster: nothing is kept on disk", "false", "--in-memory"),
-        Field("port", _PORT, "of the API on this machine", "the first free from 6443", "--port"),
-        Field("address", Text(check=checks.address, example="address"), "where the API listens", "127.0.0.1"),
-        Field("apiNames", Many(Text(example="name or address")), "further ones in the API server's certificate"),
-        Field("uplink", Boolean(), "a way out for nodes and pods", "if there is one", "--uplink"),
-        Field("proxyMode", Text(PROXY_MODES), "how Services are routed", "iptables", "--proxy-mode"),
-        Field("cni", Text(CNIS), "pods' network; `none`: you install one", "auto", "--cni"),
-        Field("segments", Number(1, MAX_SEGMENTS), "of the network, with a router between them", "1", "--segments"),
-        Field("ipFamily", Text(("ipv4", "ipv6", "dual")), "of nodes, pods and Services", "ipv4", "--ip-family"),
-        Field("podSubnet", _SUBNET, "addresses of pods", "10.244.0.0/16"),
-        Field("serviceSubnet", _SUBNET, "addresses of Services", "10.96.0.0/16"),
-        Field("dnsSearch", Many(Text(example="domain")), "domains in which nodes look names up"),
-        Field("gateway", Boolean(), "the Gateway API", "false", "--gateway"),
-        Field("snapshots", Boolean(), "VolumeSnapshots", "false", "--snapshots"),
-        Field("ingress", Boolean(), "an ingress controller", "false", "--ingress"),
-        Field("ingressPort", _PORT, "its HTTP port on this machine", "none", "--ingress-port"),
-        Field("ports", Many(_MAPPING), "ports of this machine that lead to nodes", flag="--publish"),
-        Field("registries", REGISTRIES, "as k3s' registries.yaml has them", flag="--registries"),
-        Field("localRegistry", Boolean(), "a registry on this machine", "false", "--local-registry"),
-        Field("localRegistryPort", _PORT, "its port", "5001", "--local-registry-port"),
-        Field("manifests", Many(Text(example="file or folder")), "applied at start", flag="--manifests"),
-        Field("auditPolicy", Text(example="file"), "an audit.k8s.io/v1 Policy", flag="--audit-policy"),
-        Field("schedulerConfig", Text(example="file"), "a KubeSchedulerConfiguration", flag="--scheduler-config"),
-        Field("kubelet", _KUBELET, "[settings](#settings-of-nodes) of all nodes", flag="--kubelet-config"),
-        Field("flags", Table(Many(Text(example="--flag=value"))), "further ones by process", flag="--flag"),
-        Field("containerd", Many(Text(example="TOML")), "patches of the nodes' containerd configuration"),
-        Field("faults", Many(FAULT), "to begin once the cluster is up"),
+        Field("name", Text(check=check_cluster_name, example="name"), "Cluster name.", "argosy", "--name"),
+        Field("nodes", Many(NODE), "", "3 nodes", "--nodes"),
+        Field("nodeGroups", Many(GROUP), "Autoscaled node groups.", "", "--node-group"),
+        Field("hollowNodes", Number(0, MAX_HOLLOW_NODES), "Simulated nodes.", "0", "--hollow-nodes"),
+        Field("stores", Number(1, 5, choices=(1, 3, 5)), "etcd members.", "3", "--stores"),
+        Field("storeDisk", _SIZE, "Size of each member's separate file system.", "", "--store-disk"),
+        Field("etcd", ETCD, "Use an external etcd."),
+        Field("apiServers", Number(1, 5), "API servers.", "1", "--apiservers"),
+        Field("apiOnly", Boolean(), "Run without nodes or root.", "false", "--api-only"),
+        Field("inMemory", Boolean(), "With `apiOnly`, keep data in memory.", "false", "--in-memory"),
+        Field("port", _PORT, "API port.", "first free from 6443", "--port"),
+        Field("address", Text(check=checks.address, example="address"), "API listen address.", "127.0.0.1"),
+        Field("apiNames", Many(Text(example="host")), "Extra SANs for the API server's certificate."),
+        Field("uplink", Boolean(), "Outbound network access.", "if available", "--uplink"),
+        Field("proxyMode", Text(PROXY_MODES), "kube-proxy mode.", "iptables", "--proxy-mode"),
+        Field("cni", Text(CNIS), "Pod network.", "auto", "--cni"),
+        Field("segments", Number(1, MAX_SEGMENTS), "Routed node subnets.", "1", "--segments"),
+        Field("ipFamily", Text(("ipv4", "ipv6", "dual")), "IP family.", "ipv4", "--ip-family"),
+        Field("podSubnet", _SUBNET, "Pod CIDR.", "10.244.0.0/16"),
+        Field("serviceSubnet", _SUBNET, "Service CIDR.", "10.96.0.0/16"),
+        Field("dnsSearch", Many(Text(example="domain")), "Nodes' DNS search domains."),
+        Field("gateway", Boolean(), "Enable the Gateway API.", "false", "--gateway"),
+        Field("snapshots", Boolean(), "Enable VolumeSnapshots.", "false", "--snapshots"),
+        Field("ingress", Boolean(), "Run the ingress controller.", "false", "--ingress"),
+        Field("ingressPort", _PORT, "Host port for ingress HTTP.", "", "--ingress-port"),
+        Field("ports", Many(_MAPPING), "Host ports forwarded to nodes.", flag="--publish"),
+        Field("registries", REGISTRIES, "Same format as k3s' `registries.yaml`.", flag="--registries"),
+        Field("localRegistry", Boolean(), "Run a local registry.", "false", "--local-registry"),
+        Field("localRegistryPort", _PORT, "Local registry port.", "5001", "--local-registry-port"),
+        Field("manifests", Many(Text(example="path")), "Manifests to apply at startup.", flag="--manifests"),
+        Field("auditPolicy", Text(example="file"), "An audit Policy.", flag="--audit-policy"),
+        Field("schedulerConfig", Text(example="file"), "A KubeSchedulerConfiguration.", flag="--scheduler-config"),
+        Field("kubelet", _KUBELET, "[Kubelet settings](#kubelet-settings) for all nodes.", flag="--kubelet-config"),
+        Field("flags", Table(Many(Text(example="--flag=value"))), "Extra flags, by process name.", flag="--flag"),
+        Field("containerd", Many(Text(example="TOML")), "containerd configuration patches."),
+        Field("faults", Many(FAULT), "Faults to inject."),
     )
 )  # fmt: skip
 

@@ -39,14 +39,14 @@ def _only(reason: str, *fine: Any) -> Any:
 
 MOUNT: Final = Record(
     (
-        Field("hostPath", Text(), "of this machine; made as a folder where it is missing", needed=True),
-        Field("containerPath", Text(), "where the node has it", needed=True),
-        Field("readOnly", Boolean(), "whether the node may not write there", "false"),
-        Field("selinuxRelabel", Boolean(), "no effect: nodes have no SELinux labels", "false"),
+        Field("hostPath", Text(), "Host path; created as a directory if missing.", needed=True),
+        Field("containerPath", Text(), "Path in the node.", needed=True),
+        Field("readOnly", Boolean(), "Mount read-only.", "false"),
+        Field("selinuxRelabel", Boolean(), "Ignored."),
         Field(
             "propagation",
             Text(("None", "HostToContainer", "Bidirectional")),
-            "of mounts below it",
+            "Mount propagation.",
             "None",
             refuse=_only(
                 "mounts below it reach neither the node nor this machine later on; None is supported", "None"
@@ -56,13 +56,13 @@ MOUNT: Final = Record(
 )
 PORT_MAPPING: Final = Record(
     (
-        Field("containerPort", _PORT, "of the node", needed=True),
-        Field("hostPort", _PORT, "of this machine", needed=True),
-        Field("listenAddress", Text(), "of this machine", "127.0.0.1"),
+        Field("containerPort", _PORT, "Port on the node.", needed=True),
+        Field("hostPort", _PORT, "Port on the host.", needed=True),
+        Field("listenAddress", Text(), "Host address.", "127.0.0.1"),
         Field(
             "protocol",
             Text(("TCP", "UDP", "SCTP")),
-            "in any letter case",
+            "Case-insensitive.",
             "TCP",
             refuse=lambda value: "SCTP is not carried into nodes" if value == "SCTP" else "",
         ),
@@ -71,11 +71,11 @@ PORT_MAPPING: Final = Record(
 NODE: Final = Record(
     (
         Field("role", Text((CONTROL_PLANE, "worker")), "", CONTROL_PLANE),
-        Field("image", Text(), "no effect: nodes are Argosy's"),
-        Field("labels", Table(Text(check=checks.label_value), checks.label_key), "of the Node"),
-        Field("extraMounts", Many(MOUNT), "files and folders of this machine"),
-        Field("extraPortMappings", Many(PORT_MAPPING), "ports of this machine that lead to the node"),
-        Field("kubeadmConfigPatches", Many(Text()), "what of them Argosy can do"),
+        Field("image", Text(), "Ignored."),
+        Field("labels", Table(Text(check=checks.label_value), checks.label_key), "Node labels."),
+        Field("extraMounts", Many(MOUNT), "Host paths to mount."),
+        Field("extraPortMappings", Many(PORT_MAPPING), "Host ports to forward."),
+        Field("kubeadmConfigPatches", Many(Text()), "Patches for this node."),
         Field(
             "kubeadmConfigPatchesJSON6902", Many(Table(Text())), "", refuse=lambda value: _JSON_PATCH if value else ""
         ),
@@ -84,11 +84,11 @@ NODE: Final = Record(
 NETWORKING: Final = Record(
     (
         Field("ipFamily", Text(("ipv4", "ipv6", "dual")), "", "ipv4"),
-        Field("apiServerPort", _PORT, "of this machine", "the first free from 6443"),
-        Field("apiServerAddress", Text(check=checks.address), "of this machine", "127.0.0.1"),
+        Field("apiServerPort", _PORT, "API port.", "first free from 6443"),
+        Field("apiServerAddress", Text(check=checks.address), "API listen address.", "127.0.0.1"),
         Field("podSubnet", Text(check=checks.subnets), "", "10.244.0.0/16"),
         Field("serviceSubnet", Text(check=checks.subnets), "", "10.96.0.0/16"),
-        Field("disableDefaultCNI", Boolean(), "as `--cni none`: you install a network plug-in", "false"),
+        Field("disableDefaultCNI", Boolean(), "Same as `--cni none`.", "false"),
         Field(
             "kubeProxyMode",
             Text(("iptables", "nftables", "ipvs", "none")),
@@ -96,7 +96,7 @@ NETWORKING: Final = Record(
             "iptables",
             refuse=_only("Services are routed by iptables or nftables", *PROXY_MODES),
         ),
-        Field("dnsSearch", Many(Text()), "domains in which nodes look names up"),
+        Field("dnsSearch", Many(Text()), "Nodes' DNS search domains."),
     )
 )
 CLUSTER: Final = Record(
@@ -104,15 +104,15 @@ CLUSTER: Final = Record(
         Field("kind", Text(("Cluster",)), "", needed=True),
         Field("apiVersion", Text((VERSION,)), "", needed=True),
         Field("name", Text(check=check_cluster_name), "", DEFAULT_NAME, flag="--name"),
-        Field("nodes", Many(NODE), "", "one with the role control-plane"),
+        Field("nodes", Many(NODE), "", "one control-plane node"),
         Field("networking", NETWORKING, ""),
-        Field("featureGates", Table(Boolean()), "fine where the feature is there"),
-        Field("runtimeConfig", Table(Text()), "fine where the API is served"),
-        Field("kubeadmConfigPatches", Many(Text()), "for every node"),
+        Field("featureGates", Table(Boolean()), "Must match Argosy's fixed features."),
+        Field("runtimeConfig", Table(Text()), "Must match the served APIs."),
+        Field("kubeadmConfigPatches", Many(Text()), "Patches for all nodes."),
         Field(
             "kubeadmConfigPatchesJSON6902", Many(Table(Text())), "", refuse=lambda value: _JSON_PATCH if value else ""
         ),
-        Field("containerdConfigPatches", Many(Text()), "registries and whatever else containerd has"),
+        Field("containerdConfigPatches", Many(Text()), "containerd configuration patches (version 2)."),
         Field("containerdConfigPatchesJSON6902", Many(Text()), "", refuse=lambda value: _JSON_PATCH if value else ""),
     )
 )

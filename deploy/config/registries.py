@@ -22,32 +22,32 @@ WHOLE_NAME: Final = re.compile(r"\^?(\(\.[*+]\)|\.[*+])\$?")
 _URL: Final = Text(check=endpoint, example="URL")
 MIRROR: Final = Record(
     (
-        Field("endpoint", Many(_URL), "tried in their order, then the registry itself"),
-        Field("rewrite", Table(Text()), "a path in front of each name: `^(.*)$: proxy/$1`"),
+        Field("endpoint", Many(_URL), "Tried in order, before the registry itself."),
+        Field("rewrite", Table(Text()), "Path prefixes only: `^(.*)$: proxy/$1`."),
     )
 )
 AUTH: Final = Record(
     (
         Field("username", Text(), ""),
         Field("password", Text(), ""),
-        Field("auth", Text(), "USERNAME:PASSWORD in base 64"),
-        Field("identity_token", Text(), "for a token of the registry"),
-        Field("token", Text(), "the same"),
+        Field("auth", Text(), "Base64 of `USERNAME:PASSWORD`."),
+        Field("identity_token", Text(), "Exchanged for an access token."),
+        Field("token", Text(), "Alias of `identity_token`."),
     )
 )
 TLS: Final = Record(
     (
-        Field("ca_file", Text(example="file"), "the authority of its certificate"),
-        Field("cert_file", Text(example="file"), "the certificate shown to it"),
-        Field("key_file", Text(example="file"), "its key"),
-        Field("insecure_skip_verify", Boolean(), "take any certificate", "false"),
+        Field("ca_file", Text(example="file"), "CA certificate."),
+        Field("cert_file", Text(example="file"), "Client certificate."),
+        Field("key_file", Text(example="file"), "Client key."),
+        Field("insecure_skip_verify", Boolean(), "Accept any certificate.", "false"),
     )
 )
 CONFIG: Final = Record((Field("auth", AUTH, ""), Field("tls", TLS, "")))
 REGISTRIES: Final = Record(
     (
-        Field("mirrors", Table(MIRROR, host_name), "by registry; `*` is for all that are not named"),
-        Field("configs", Table(CONFIG, host_name), "by host of an endpoint"),
+        Field("mirrors", Table(MIRROR, host_name), "Mirrors by registry; `*` matches all others."),
+        Field("configs", Table(CONFIG, host_name), "Settings by endpoint host."),
     )
 )
 

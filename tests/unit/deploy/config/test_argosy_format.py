@@ -64,7 +64,8 @@ def test_the_pages_examples_are_fine() -> None:
     for block in blocks:
         (document,) = documents("example.yaml", block)
         assert file.settings_of(document).nodes
-    (block,) = re.findall(r"```yaml\n(mirrors:.*?)```", PAGE.with_name("images.md").read_text(), re.DOTALL)
+    images = (ROOT / "docs/guides/operating/images.md").read_text()
+    (block,) = re.findall(r"```yaml\n(mirrors:.*?)```", images, re.DOTALL)
     (document,) = documents("registries.yaml", block)
     assert registries.read(document)["mirrors"]
 

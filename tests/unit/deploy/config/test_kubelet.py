@@ -57,7 +57,7 @@ def test_what_cannot_be_is_refused_with_its_line(text: str, complaint: str) -> N
 def test_each_setting_is_a_flag_of_the_agent_and_on_the_page() -> None:
     known = {item.name.replace("_", "-") for item in dataclasses.fields(Config)}
     assert {*kubelet.FIELDS.values(), *kubelet.FLAGS_ONLY} - known == {"feature-gates"}
-    section = (ROOT / "docs/reference/configuration.md").read_text().partition("## Settings of nodes")[2]
+    section = (ROOT / "docs/reference/configuration.md").read_text().partition("## Kubelet settings")[2]
     assert set(kubelet.FIELDS) <= set(re.findall(r"`(\w+)`", section))
 
 

@@ -85,7 +85,8 @@ def test_it_is_said_and_not_done() -> None:
 
 
 def test_the_table_has_commands_that_there_are() -> None:
-    section = (ROOT / "README.md").read_text(encoding="utf-8").partition("## From kind")[2].partition("\n## ")[0]
+    page = (ROOT / "docs/getting-started/kind.md").read_text(encoding="utf-8")
+    section = page.partition("## Commands")[2].partition("\n## ")[0]
     lines = re.findall(r"`(argosy (?!create)[^`]+)`", section)
     assert len(lines) > 10
     for line in lines:
