@@ -34,7 +34,7 @@ LEEWAY: dict[str, tuple[str, ...]] = {
     "scale": (r"CrashLoopBackOff +(\d.*\))",),
     "sdk": (r"state: (.*)", r"pod/hello-\w+-\w+( and 1 more like it): ", r"test_a_website_answers-(\w+)"),
     "storage": (r"^pod/scratch (configured)",),
-    "store": (
+    "etcd": (
         r"the store has (\d.*)\.$",  # the shared cluster has one member
         r"kube-root-ca\.crt( .*)",
     ),
