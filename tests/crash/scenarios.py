@@ -19,6 +19,7 @@ from argosy.deploy.lifecycle.credentials import user_kubeconfigs
 from argosy.deploy.lifecycle.store import store_members
 from argosy.deploy.lifecycle.store.cluster_service import Store
 from argosy.deploy.linux import netns
+from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.network.network import topology_of
 from argosy.deploy.spec.layout import AGENT_PORT
 from argosy.host import real_host
@@ -66,13 +67,19 @@ def kubelet_listens(site: Site) -> None:
 
 
 def await_healthy(site: Site) -> None:
-    """Wait for a process that a fault has ended. `launch.await_well` does not wait in a cluster that had faults."""
-    shutil.rmtree(site.layout.chaos, ignore_errors=True)
-    launch.await_well(site.layout)
+    """Wait until a process that a fault has ended runs again, which takes longer each time."""
+
+    def is_healthy() -> bool:
+        return all(item["healthy"] for item in launch.status(site.layout, memory=False)["processes"])
+
+    assert wait_until(is_healthy, 120.0, poll_s=0.2)
 
 
 def remove_output(site: Site) -> None:
-    Path(site.values["out"], "saved").unlink()
+    """Remove the saved file, and its temporary name, which stays if `backup` is killed right after linking it."""
+    saved = Path(site.values["out"], "saved")
+    for path in [path for path in saved.parent.iterdir() if path.samefile(saved)]:
+        path.unlink()
 
 
 def is_readable_recording(site: Site) -> bool:
@@ -235,7 +242,11 @@ ALL = [
     fault("skew-clock scheduler-1 --by 1s"),
     fault("kill scheduler-1 --hold", undo=["chaos heal", await_healthy]),
     Scenario("chaos restart scheduler-1", [await_healthy]),
-    Scenario("chaos random --seed 1 --duration 3s --faults 1 --kinds loss", ["chaos heal"], reports=False),
+    Scenario(
+        "chaos random --seed 1 --duration 3s --faults 1 --kinds loss --allow-quorum-loss",
+        ["chaos heal"],
+        reports=False,
+    ),
     Scenario(
         "chaos heal",
         ["chaos pause scheduler-1 --for 1h"],

@@ -31,7 +31,7 @@ from tests.crash import launcher
 from tests.e2e import host
 
 LISTED = ("customresourcedefinitions", "ingressclasses", "storageclasses")
-TEMPORARY = re.compile(r"unfinished-.*|.*[.-](new|part|tmp|lock)|\.partial.*")
+TEMPORARY = re.compile(r"unfinished-.*|.*[.-](new|part|partial|tmp|lock)|\.partial.*")
 State = dict[str, Any]
 
 
