@@ -1,4 +1,101 @@
-"""Kubernetes in Python: what users import, and below it the store, the control plane, the node agent and `deploy`.
+"""The Python SDK: an asyncio client, informers and a framework for controllers and operators.
 
-PYTEST_DONT_REWRITE: argosy.pth loads this before pytest looks for assertions, of which there are none here.
+    from argosy import Client
+
+    async with Client.from_kubeconfig() as client:
+        pod = await client.pods.get("web-0", namespace="default")
+
+Objects are plain dictionaries, as in a manifest. Each name is imported on first use, so `import argosy` is cheap.
+
+PYTEST_DONT_REWRITE: argosy.pth imports this module before pytest can rewrite assertions, and it has none.
 """
+
+# This installs the finder for former module names even if argosy.pth was not run, as with `python -S`.
+from argosy import former_names as former_names
+from argosy.base import lazy_names as _lazy_names
+
+TYPE_CHECKING = False  # The typing module is slow to import.
+if TYPE_CHECKING:
+    from argosy.client import Client
+    from argosy.controller import Context, Controller, ResourceName, run_controllers
+    from argosy.discovery import ApiResource, Discovery, discover
+    from argosy.election import LeaderElector, LeaseConfig
+    from argosy.events import EventRecorder
+    from argosy.host import Clock, Host, real_host
+    from argosy.informer import Handler, Informer, InformerFactory
+    from argosy.objects import meta
+    from argosy.objects.errors import ApiError
+    from argosy.objects.types import JsonObject
+    from argosy.sdk.conflicts import retry_conflicts
+    from argosy.sdk.pods import ExecResult, Pods, Process
+    from argosy.sdk.resource import Event, EventType, ObjectList, PatchType, Resource
+    from argosy.work_queue import WorkQueue
+
+__all__ = [
+    "ApiError",
+    "ApiResource",
+    "Client",
+    "Clock",
+    "Context",
+    "Controller",
+    "Discovery",
+    "Event",
+    "EventRecorder",
+    "EventType",
+    "ExecResult",
+    "Handler",
+    "Host",
+    "Informer",
+    "InformerFactory",
+    "JsonObject",
+    "LeaderElector",
+    "LeaseConfig",
+    "ObjectList",
+    "PatchType",
+    "Pods",
+    "Process",
+    "Resource",
+    "ResourceName",
+    "WorkQueue",
+    "discover",
+    "meta",
+    "real_host",
+    "retry_conflicts",
+    "run_controllers",
+]
+
+_lazy_names.install(
+    __name__,
+    {
+        "Client": "argosy.client",
+        "Context": "argosy.controller",
+        "Controller": "argosy.controller",
+        "ResourceName": "argosy.controller",
+        "run_controllers": "argosy.controller",
+        "ApiResource": "argosy.discovery",
+        "Discovery": "argosy.discovery",
+        "discover": "argosy.discovery",
+        "LeaderElector": "argosy.election",
+        "LeaseConfig": "argosy.election",
+        "EventRecorder": "argosy.events",
+        "Clock": "argosy.host",
+        "Host": "argosy.host",
+        "real_host": "argosy.host",
+        "Handler": "argosy.informer",
+        "Informer": "argosy.informer",
+        "InformerFactory": "argosy.informer",
+        "meta": "argosy.objects",
+        "ApiError": "argosy.objects.errors",
+        "JsonObject": "argosy.objects.types",
+        "retry_conflicts": "argosy.sdk.conflicts",
+        "ExecResult": "argosy.sdk.pods",
+        "Pods": "argosy.sdk.pods",
+        "Process": "argosy.sdk.pods",
+        "Event": "argosy.sdk.resource",
+        "EventType": "argosy.sdk.resource",
+        "ObjectList": "argosy.sdk.resource",
+        "PatchType": "argosy.sdk.resource",
+        "Resource": "argosy.sdk.resource",
+        "WorkQueue": "argosy.work_queue",
+    },
+)

@@ -31,9 +31,11 @@ from argosy.sdk.resource import PatchType as PatchType
 from argosy.sdk.resource import Resource as Resource
 from argosy.sdk.resource import object_of
 from argosy.sdk.traffic import Traffic
+from argosy.wire.grpc_network import GrpcNetwork
 from argosy.wire.rpc import Channel, Code, Network, RpcError, Tls
 
 if TYPE_CHECKING:
+    from argosy.sdk.connection import ClusterAccess
     from argosy.sdk.pods import Pods
 
 SERVICE: Final = "/argosy.v1.Api/"
@@ -102,7 +104,7 @@ class Client(BuiltinResources):
         """
         from argosy.sdk import connection as connecting
 
-        return connecting.client(connecting.of_cluster(name), field_manager, patience_s)
+        return _connect(connecting.of_cluster(name), field_manager, patience_s)
 
     @staticmethod
     def from_kubeconfig(
@@ -117,7 +119,7 @@ class Client(BuiltinResources):
         """
         from argosy.sdk import connection as connecting
 
-        return connecting.client(connecting.of_kubeconfig(path, context), field_manager, patience_s)
+        return _connect(connecting.of_kubeconfig(path, context), field_manager, patience_s)
 
     async def __aenter__(self) -> Client:
         return self
@@ -255,3 +257,10 @@ class Client(BuiltinResources):
         self._answered.clear()
         if self._current == failed:
             self._current = (failed + 1) % len(self._channels)
+
+
+def _connect(access: ClusterAccess, field_manager: str, patience_s: float) -> Client:
+    network, addresses = GrpcNetwork(), access.addresses
+    return Client(
+        network, addresses, access.tls, token=access.token, field_manager=field_manager, patience_s=patience_s
+    )

@@ -24,13 +24,14 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from typing import ClassVar, Generic, NamedTuple, TypeVar
 
-from argosy import background, logs
+from argosy import logs
 from argosy.client import Client, Resource
 from argosy.events import EventRecorder
 from argosy.host import Host
 from argosy.informer import Informer, InformerFactory
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
+from argosy.tasks import background
 from argosy.work_queue import WorkQueue, run_workers
 
 log = logs.get("argosy.controller")

@@ -15,8 +15,8 @@ from argosy.objects import errors
 from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
-    from argosy.client import Client, Resource
     from argosy.kinds.kind import Kind
+    from argosy.sdk.resource import Resource
 
 PATHS = ("/api", "/apis")
 
@@ -59,6 +59,15 @@ class Documents(Protocol):
     """A `Client` is one."""
 
     async def get_raw(self, path: str) -> JsonObject: ...
+
+
+class Handles(Documents, Protocol):
+    """A source of discovery documents and of resource handles, such as a `Client`."""
+
+    @property
+    def pods(self) -> Resource: ...
+
+    def resource(self, group: str, version: str, plural: str) -> Resource: ...
 
 
 async def discover(client: Documents) -> Discovery:
@@ -108,11 +117,11 @@ def _unknown(name: str) -> errors.ApiError:
     return errors.status_error(404, "NotFound", f'the server doesn\'t have a resource type "{name}"')
 
 
-def _handle(client: Client, group: str, version: str, plural: str) -> Resource:
+def _handle(client: Handles, group: str, version: str, plural: str) -> Resource:
     return client.pods if (group, plural) == ("", "pods") else client.resource(group, version, plural)
 
 
-def builtin(client: Client, name: str) -> Resource:
+def builtin(client: Handles, name: str) -> Resource:
     """Raises ApiError 404."""
     from argosy.kinds import ALL
 
@@ -127,13 +136,13 @@ def _is_called(kind: Kind, name: str) -> bool:
     return name in (kind.kind, kind.plural, kind.singular, *kind.short_names)
 
 
-async def find(client: Client, name: str) -> Resource:
+async def find(client: Handles, name: str) -> Resource:
     """As `lookup`."""
     found = await lookup(client, name)
     return _handle(client, found.group, found.version, found.plural)
 
 
-async def lookup(client: Client, name: str) -> ApiResource:
+async def lookup(client: Handles, name: str) -> ApiResource:
     """The first group that serves it wins, as the cluster orders them. Raises ApiError."""
     short, group = _split(name)
     for each in (await discover(client)).resources:
@@ -142,7 +151,7 @@ async def lookup(client: Client, name: str) -> ApiResource:
     raise _unknown(name)
 
 
-async def resource_of(client: Client, obj: JsonObject) -> Resource:
+async def resource_of(client: Handles, obj: JsonObject) -> Resource:
     """Raises ApiError."""
     from argosy.kinds import KINDS
 

@@ -14,13 +14,14 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Final
 
-from argosy import background, logs
+from argosy import logs
 from argosy.client import Client
 from argosy.host import Host
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339_micro
 from argosy.objects.types import JsonObject
+from argosy.tasks import background
 
 log = logs.get("argosy.election")
 

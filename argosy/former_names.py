@@ -1,8 +1,9 @@
-"""Modules by the names that they had when `deploy` and `control_plane` were packages of their own.
+"""Keeps modules importable by the names that they had in earlier releases.
 
-Programs may name them before anything else of Argosy, so `argosy.pth`, installed beside this package, has every
-Python of the environment load this module; it stays small. The finder stands last: another module of the same name
-wins. A supervisor and nodes that the release with the former names started go on starting their processes by them.
+`deploy` and `control_plane` were once top-level packages, and programs may import them before anything else from
+Argosy. So `argosy.pth` makes every Python in the environment load this module, which must therefore stay small. The
+finder comes last, so any other module of the same name wins. Supervisors and nodes that an old release started keep
+starting their processes by the old names.
 """
 
 from __future__ import annotations
@@ -23,21 +24,47 @@ MODULES = (
     "control_plane.aggregated.server",
     "deploy.chaos.api",
 )
-"""What the documentation showed. Each is in `argosy` now."""
+"""Documented modules that are now under `argosy`. Importing one by its old name gives a DeprecationWarning."""
+MOVED = {
+    "argosy.control_plane.apiserver.edges.rest.yaml_text": "argosy.yaml_io.writer",
+    "argosy.errors": "argosy.base.errors",
+    "argosy.extra": "argosy.base.extra",
+    "argosy.instance_metadata": "argosy.lookup.instance_metadata",
+    "argosy.ip_families": "argosy.base.ip_families",
+    "argosy.json_paths": "argosy.sdk.json_paths",
+    "argosy.log_rotation": "argosy.files.log_rotation",
+    "argosy.places": "argosy.base.places",
+    "argosy.pod_lookup": "argosy.lookup.pod_lookup",
+    "argosy.quota": "argosy.scheduling.quota",
+    "argosy.resource_names": "argosy.lookup.resource_names",
+    "argosy.sdk.blocking": "argosy.testing.blocking",
+    "argosy.sdk.kubectl_apply": "argosy.testing.kubectl_apply",
+    "argosy.sdk.kubectl_delete": "argosy.testing.kubectl_delete",
+    "argosy.sdk.kubectl_exec": "argosy.testing.kubectl_exec",
+    "argosy.sdk.kubectl_get": "argosy.testing.kubectl_get",
+    "argosy.sdk.kubectl_wait": "argosy.testing.kubectl_wait",
+    "argosy.service_lookup": "argosy.lookup.service_lookup",
+    "argosy.syscalls": "argosy.base.syscalls",
+}
+"""The current names of modules that moved within `argosy` after 0.3.0. Both names give the same module object."""
 PROGRAMS = ("control_plane", "deploy", "etcd", "node_agent")
-"""Packages whose modules `python -m` runs; they are there for nothing else, for `etcd` is python-etcd's name, too."""
+"""Former packages that work only with `python -m`. They cannot be imported, because python-etcd also uses `etcd`."""
 
 
 def program() -> str:
-    """The module that this Python was told to run, if it is one of ours by its former name."""
+    """Return the module given to `python -m` if it is a former name of one of ours, or an empty string."""
     line = sys.orig_argv
     at = line.index("-m") + 1 if "-m" in line else len(line)
     name = line[at] if at < len(line) else ""
     return name if name.partition(".")[0] in PROGRAMS else ""
 
 
+def _current_name(name: str) -> str:
+    return MOVED.get(name, f"argosy.{name}")
+
+
 class Finder:
-    """Finds former modules, and the packages that they were in, which are empty."""
+    """Finds modules by their former names, and creates their former parent packages as empty ones."""
 
     def __init__(self, program: str) -> None:
         self._program = program
@@ -47,17 +74,17 @@ class Finder:
     def find_spec(
         self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
-        if name not in self._packages and name not in MODULES and name != self._program:
+        if name not in self._packages and name not in MODULES and name not in MOVED and name != self._program:
             return None
         from importlib.machinery import ModuleSpec
 
-        # One by its methods only: importlib.abc is not to be loaded with every Python.
+        # Loader does not inherit from importlib.abc, which every Python would otherwise have to import.
         loader: Any = Loader()
-        return ModuleSpec(name, loader, origin=f"argosy.{name}", is_package=name in self._packages)
+        return ModuleSpec(name, loader, origin=_current_name(name), is_package=name in self._packages)
 
 
 class Loader:
-    """Gives the module of today."""
+    """Loads a former name by putting the current module into `sys.modules` under that name."""
 
     def create_module(self, spec: ModuleSpec) -> ModuleType | None:
         return None
@@ -65,16 +92,18 @@ class Loader:
     def exec_module(self, module: ModuleType) -> None:
         name = module.__name__
         if name in MODULES:
-            import importlib
             import warnings
 
             warnings.warn(f"{name} is now argosy.{name}", DeprecationWarning, stacklevel=2)
-            sys.modules[name] = importlib.import_module(f"argosy.{name}")
+        if name in MODULES or name in MOVED:
+            import importlib
+
+            sys.modules[name] = importlib.import_module(_current_name(name))
 
     def get_code(self, name: str) -> CodeType:
-        """For `python -m`."""
-        run = f"import runpy; runpy.run_module('argosy.{name}', run_name='__main__', alter_sys=True)"
-        print(f"python -m {name} is now python -m argosy.{name}", file=sys.stderr)
+        """Return code that runs the current module, for `python -m` with a former name."""
+        run = f"import runpy; runpy.run_module('{_current_name(name)}', run_name='__main__', alter_sys=True)"
+        print(f"python -m {name} is now python -m {_current_name(name)}", file=sys.stderr)
         return compile(run, name, "exec")
 
 

@@ -18,12 +18,13 @@ from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Final, Protocol
 
-from argosy import background, logs
+from argosy import logs
 from argosy.client import Client, Event, EventType, ObjectList, Resource
 from argosy.host import Host
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.tasks import background
 
 log = logs.get("argosy.informer")
 

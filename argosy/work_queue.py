@@ -16,10 +16,11 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from typing import Final
 
-from argosy import background, logs
+from argosy import logs
 from argosy.daemon.exposition import Lines, family, head, histogram
 from argosy.host import Clock
 from argosy.objects.errors import ApiError
+from argosy.tasks import background
 from argosy.wire.histogram import Histogram
 
 log = logs.get("argosy.work_queue")

@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Callable, Coroutine
 from contextlib import ExitStack
 
-from argosy import background, logs
+from argosy import logs
 from argosy.daemon.flags import missing
 from argosy.etcd import errors, service
 from argosy.etcd.assembly import Callbacks, Given, assemble
@@ -37,6 +37,7 @@ from argosy.etcd.storage.writers import LoopWriter, Submit, ThreadWriter
 from argosy.host import Clock, Host, Rng
 from argosy.pb import etcd_pb2 as pb
 from argosy.pb import users_pb2
+from argosy.tasks import background
 from argosy.wire.inbox import resolve
 from argosy.wire.rpc import Network, Server, Tls
 from argosy.wire.served_calls import ServedCalls

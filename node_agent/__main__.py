@@ -16,7 +16,7 @@ from dataclasses import replace
 import aiohttp.web  # noqa: F401  # by the server, at once: what is loaded here is shared (deploy/supervisor/zygote.py)
 import uvloop
 
-from argosy import background, logs
+from argosy import logs
 from argosy.client import Client
 from argosy.daemon.api_calls import ApiCalls
 from argosy.daemon.flags import parse
@@ -53,6 +53,7 @@ from argosy.node_agent.runtime.shims import ContainerdShims
 from argosy.node_agent.topology import settings as reservations
 from argosy.node_agent.volumes.csi.source import CsiOnDemand
 from argosy.node_agent.volumes.node_volumes import NodeVolumes
+from argosy.tasks import background
 from argosy.wire.http import StreamHttp
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Channel, Tls

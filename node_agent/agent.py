@@ -10,10 +10,11 @@ import asyncio
 import functools
 from collections.abc import Coroutine, Mapping, Sequence
 
-from argosy import background, instance_metadata, logs
+from argosy import logs
 from argosy.client import Client
 from argosy.events import EventRecorder
 from argosy.host import Host
+from argosy.lookup import instance_metadata
 from argosy.node_agent.config import Config
 from argosy.node_agent.dra.manager import DraManager
 from argosy.node_agent.eviction.eviction_manager import EvictionManager
@@ -51,6 +52,7 @@ from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.pod_qos import BURSTABLE, qos_class
 from argosy.objects.types import JsonObject
+from argosy.tasks import background
 
 log = logs.get("node_agent.agent")
 

@@ -12,13 +12,13 @@ import re
 import sys
 from typing import Final
 
+from argosy.base.places import POD_BRIDGE
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.network.host_ports import MAPPINGS, SHARED_CHAINS
 from argosy.node_agent.network_policy.policy_table import PolicyTable
 from argosy.node_agent.proxy.iptables import Iptables
 from argosy.node_agent.proxy.nftables import Nftables
 from argosy.node_agent.runtime.cni_results import NETWORK_NAME
-from argosy.places import POD_BRIDGE
 from argosy.pod_network import tunnel
 from argosy.pod_network.firewall import accept_rules
 from argosy.pod_network.kernel import PROTOCOL, KernelError

@@ -17,9 +17,9 @@ import sys
 from dataclasses import dataclass, field, fields
 from typing import Any
 
+from argosy.base.places import NODE_STATUS_FILE
+from argosy.files.log_rotation import open_output, rotate
 from argosy.host import Clock, RealClock
-from argosy.log_rotation import open_output, rotate
-from argosy.places import NODE_STATUS_FILE
 
 BACKOFF_FIRST_S = 0.1
 BACKOFF_LAST_S = 10.0

@@ -15,13 +15,14 @@ from collections.abc import Coroutine
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from argosy import background, logs
+from argosy import logs
 from argosy.daemon import flags, loading, process_memory
 from argosy.daemon.flags import option
 from argosy.deploy.lifecycle.api_only import READY
 from argosy.deploy.lifecycle.credentials import renewal
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.layout import Layout
+from argosy.tasks import background
 
 if TYPE_CHECKING:
     from argosy.api_only.control_plane import ControlPlane

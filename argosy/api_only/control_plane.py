@@ -14,6 +14,7 @@ from typing import Any, Final
 from argosy import logs
 from argosy.api_only import clients
 from argosy.api_only.in_process_network import NetworkWithin
+from argosy.base.ip_families import in_order
 from argosy.control_plane.apiserver.config import Config as ApiConfig
 from argosy.control_plane.apiserver.server import ApiServer
 from argosy.deploy.spec import processes
@@ -21,7 +22,6 @@ from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import Surroundings, on_machine
 from argosy.host import Host
-from argosy.ip_families import in_order
 from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Methods, Network, Tls
 

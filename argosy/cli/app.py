@@ -18,10 +18,10 @@ from typing import Annotated, Any, Final
 import typer
 from typer.core import TyperGroup
 
-from argosy import places
+from argosy.base import places
+from argosy.base.errors import UserError, message_of
 from argosy.cli import ctrl_c
 from argosy.cli.options import own_name, version_line
-from argosy.errors import UserError, message_of
 
 COMMANDS: Final = {
     "up": "clusters",
@@ -136,7 +136,7 @@ def run() -> None:
     try:
         app_of(asked_for(sys.argv[1:]))()
     except ModuleNotFoundError as error:
-        from argosy import extra
+        from argosy.base import extra
 
         if (error.name or "").partition(".")[0] not in extra.MODULES:
             raise

@@ -11,8 +11,8 @@ from typing import Annotated, Any, TypeVar
 
 import typer
 
-from argosy.places import KUBECONFIG_VARIABLE
-from argosy.places import NAME_VARIABLE as NAME_VARIABLE
+from argosy.base.places import KUBECONFIG_VARIABLE
+from argosy.base.places import NAME_VARIABLE as NAME_VARIABLE
 
 Flags = TypeVar("Flags")
 

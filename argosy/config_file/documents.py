@@ -12,7 +12,7 @@ from itertools import islice
 from typing import Any, Final
 
 from argosy import yaml_io
-from argosy.errors import UserError
+from argosy.base.errors import UserError
 
 Path = tuple[str | int, ...]
 """The keys and list indexes that lead from the document's root to a value."""

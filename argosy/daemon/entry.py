@@ -8,9 +8,9 @@ import signal
 from collections.abc import Coroutine
 from typing import Protocol
 
-from argosy import background
 from argosy.client import Client
 from argosy.daemon.api_calls import ApiCalls
+from argosy.tasks import background
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Network, Tls
 

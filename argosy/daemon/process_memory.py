@@ -13,7 +13,7 @@ import gc
 import os
 from typing import Final
 
-from argosy.syscalls import libc
+from argosy.base.syscalls import libc
 
 PERIOD_S: Final = 30.0
 GROWTH_BYTES: Final = 32 << 20

@@ -12,7 +12,7 @@ import os
 from collections.abc import Iterator
 from typing import Final
 
-from argosy.syscalls import checked, libc
+from argosy.base.syscalls import checked, libc
 
 HANDLE: Final = os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC
 """Flags for a descriptor that refers to a file of any type without opening it."""

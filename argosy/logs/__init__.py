@@ -16,7 +16,7 @@ import sys
 import threading
 from types import TracebackType
 
-from argosy.errors import message_of
+from argosy.base.errors import message_of
 from argosy.logs.log_file import KEPT_FILES, MAX_FILE_BYTES, LogFile
 
 __all__ = ["KEPT_FILES", "MAX_FILE_BYTES", "Log", "get", "setup"]

@@ -6,8 +6,8 @@ import contextlib
 import logging
 import os
 
-from argosy.errors import is_disk_full
-from argosy.log_rotation import shift_older
+from argosy.base.errors import is_disk_full
+from argosy.files.log_rotation import shift_older
 
 MAX_FILE_BYTES = 10 << 20
 KEPT_FILES = 3

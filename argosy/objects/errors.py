@@ -10,7 +10,7 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from enum import StrEnum
 from typing import Final, TypeVar
 
-from argosy.errors import UserError
+from argosy.base.errors import UserError
 from argosy.objects.types import JsonObject
 
 MAX_ERRORS: Final = 100

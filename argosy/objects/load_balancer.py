@@ -11,7 +11,7 @@ import ipaddress
 from collections.abc import Iterator
 from typing import Final
 
-from argosy.ip_families import family_of
+from argosy.base.ip_families import family_of
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 

@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from argosy.ip_families import IPV6, family_of, of_family
-from argosy.places import POD_BRIDGE
+from argosy.base.ip_families import IPV6, family_of, of_family
+from argosy.base.places import POD_BRIDGE
 from argosy.pod_network.kernel import KernelError, run
 
 BR_NETFILTER: Final = "/proc/sys/net/bridge/bridge-nf-call-iptables"

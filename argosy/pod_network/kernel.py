@@ -9,8 +9,8 @@ import subprocess
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
 
-from argosy.errors import UserError
-from argosy.places import TUNNEL
+from argosy.base.errors import UserError
+from argosy.base.places import TUNNEL
 from argosy.pod_network.plan import Address, Range
 
 TIMEOUT_S: Final = 60.0

@@ -10,7 +10,7 @@ from dataclasses import replace
 from typing import Final
 
 from argosy import logs
-from argosy.places import POD_BRIDGE, TUNNEL
+from argosy.base.places import POD_BRIDGE, TUNNEL
 from argosy.pod_network import tunnel
 from argosy.pod_network.firewall.watch import ANYTHING, Change
 from argosy.pod_network.kernel import PROTOCOL, Kernel, KernelError, Shown, change, table_of

@@ -15,7 +15,7 @@ from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import Final
 
-from argosy.places import POD_BRIDGE, TUNNEL
+from argosy.base.places import POD_BRIDGE, TUNNEL
 from argosy.pod_network.fixed_tables import FixedTable
 from argosy.pod_network.kernel import PROTOCOL, Kernel, KernelError, Shown, addresses_of, change, run, show
 from argosy.pod_network.plan import Address, Plan, mac_of, next_hop, tunnel_mtu

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import datetime
 
-from argosy.recording.file import Line
+from argosy.recording.file_format import Line
 
 
 def lines(output: Line) -> Iterator[Line]:

@@ -10,7 +10,7 @@ import msgspec
 
 from argosy.objects.types import JsonObject
 from argosy.recording import patches, redaction
-from argosy.recording.file import Line
+from argosy.recording.file_format import Line
 
 MAX_PATCHES: Final = 32
 """In a row: so many a reader applies at most to have an object."""

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import codecs
 import contextlib
-import json
 import os
 import re
 import zlib
@@ -13,11 +12,13 @@ from typing import BinaryIO, Final
 
 import msgspec
 
-from argosy.errors import UserError
-from argosy.objects.types import JsonObject
 from argosy.recording import line_types, private_files
+from argosy.recording.file_format import VERSION as VERSION
+from argosy.recording.file_format import Line as Line
+from argosy.recording.file_format import RecordingError as RecordingError
+from argosy.recording.file_format import check_first as check_first
+from argosy.recording.file_format import encode as encode
 
-VERSION: Final = 1
 CHUNK_BYTES: Final = 256 << 10
 MAX_LINE_BYTES: Final = 64 << 20
 _TEXT: Final = re.compile(rb"\S.*\n")
@@ -26,20 +27,7 @@ _GZIP: Final = 16 + zlib.MAX_WBITS
 _MAX_LINE_CONTAINERS: Final = 2_000_000
 """Each object or array costs far more memory than the two bytes that it takes in a line."""
 
-Line = JsonObject
 Path = str | os.PathLike[str]
-
-
-class RecordingError(UserError):
-    """There is no such recording, or it cannot be read; the message says why."""
-
-
-def encode(line: Line) -> bytes:
-    """With its line end."""
-    try:
-        return msgspec.json.encode(line) + b"\n"
-    except UnicodeEncodeError:  # half a surrogate pair, as Python makes of bytes that are no UTF-8
-        return json.dumps(line, ensure_ascii=False).encode(errors="replace") + b"\n"
 
 
 def write(path: Path, lines: Iterable[Line]) -> None:
@@ -91,17 +79,6 @@ def reporting_damage(name: str) -> Iterator[None]:
             f"{name} is damaged: a field is missing, has the wrong type or is nested too deeply "
             f"({type(error).__name__}: {error}). If Argosy wrote this file and nobody changed it, report a bug"
         ) from error
-
-
-def check_first(name: str, line: Line | None) -> None:
-    """Raises RecordingError."""
-    if line is None or line.get("type") != "recording":
-        raise RecordingError(f"{name} is not a recording; `argosy record save FILE` writes one")
-    if line.get("version") != VERSION:
-        raise RecordingError(
-            f"{name} is a recording of version {line.get('version')!r}, and this release reads version {VERSION}: "
-            "upgrade Argosy"
-        )
 
 
 def _decode(text: bytes) -> Line | None:

@@ -11,7 +11,7 @@ from typing import Final
 import msgspec
 
 from argosy.files import atomic_file
-from argosy.recording.file import VERSION, RecordingError
+from argosy.recording.file_format import VERSION, RecordingError
 
 SETTINGS: Final = "recording.json"
 DEFAULT_LIMIT_BYTES: Final = 256 << 20

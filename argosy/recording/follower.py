@@ -12,7 +12,7 @@ from typing import Final
 from argosy.host import Clock, RealClock
 from argosy.recording import container_logs, editor, folder, revisions
 from argosy.recording.editor import Editor
-from argosy.recording.file import VERSION, Line, RecordingError, check_first
+from argosy.recording.file_format import VERSION, Line, RecordingError, check_first
 from argosy.recording.folder import Settings
 from argosy.recording.part import FLUSH_S
 from argosy.recording.revisions import Revisions

@@ -7,11 +7,12 @@ from collections.abc import Iterable, Iterator
 from operator import itemgetter
 from typing import Final
 
-from argosy import kinds, places
+from argosy import kinds
+from argosy.base import places
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.recording import patches
-from argosy.recording.file import Line
+from argosy.recording.file_format import Line
 from argosy.why.snapshot import EVERY_KIND, LogKey, Snapshot, kind_name
 
 DEFINITIONS: Final = "customresourcedefinitions.apiextensions.k8s.io"

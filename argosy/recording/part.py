@@ -15,7 +15,7 @@ from typing import Final
 from argosy import logs
 from argosy.host import Clock, Disk, File, RealClock, RealDisk
 from argosy.recording import folder
-from argosy.recording.file import RecordingError, encode
+from argosy.recording.file_format import RecordingError, encode
 from argosy.recording.folder import Settings
 
 FLUSH_S: Final = 0.2

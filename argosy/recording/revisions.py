@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Final
 
-from argosy.recording.file import Line
+from argosy.recording.file_format import Line
 
 AUTHOR: Final = ("user", "manager", "verb", "subresource")
 TYPES: Final = ("state", "object", "change", "author", "reached")

@@ -9,7 +9,7 @@ from typing import Final
 import msgspec
 
 from argosy.recording import folder
-from argosy.recording.file import Line
+from argosy.recording.file_format import Line
 
 _LAZY: Final = msgspec.json.Decoder(dict[str, msgspec.Raw])
 

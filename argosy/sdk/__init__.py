@@ -1,0 +1,1 @@
+"""The parts that `argosy.client.Client` is built from. Import the public ones from `argosy` itself."""

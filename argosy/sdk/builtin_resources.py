@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from argosy.client import Resource
+    from argosy.sdk.resource import Resource
 
 
 class Builtin:

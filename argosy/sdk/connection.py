@@ -10,15 +10,13 @@ import binascii
 import os
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from urllib.parse import urlsplit
 
-from argosy import places, yaml_io
+from argosy import yaml_io
+from argosy.base import lazy_names, places
 from argosy.objects import errors
-from argosy.wire.rpc import GrpcNetwork, Tls
-
-if TYPE_CHECKING:
-    from argosy.client import Client
+from argosy.wire.rpc import Tls
 
 
 @dataclass(frozen=True)
@@ -39,20 +37,6 @@ class Login:
     """An https URL."""
     tls: Tls
     token: str
-
-
-def client(access: ClusterAccess, field_manager: str, patience_s: float) -> Client:
-    from argosy.client import Client
-
-    network = GrpcNetwork()
-    return Client(
-        network,
-        access.addresses,
-        access.tls,
-        token=access.token,
-        field_manager=field_manager,
-        patience_s=patience_s,
-    )
 
 
 def of_cluster(name: str) -> ClusterAccess:
@@ -177,3 +161,7 @@ def _token(user: dict[str, Any], folder: str, path: str) -> str:
     if token := user.get("token"):
         return str(token)
     return _bytes({"t": user.get("tokenFile")}, "t", folder, path).decode().strip()
+
+
+# 0.3.0 defined this function here.
+lazy_names.install(__name__, {"client": "argosy.client:_connect"})

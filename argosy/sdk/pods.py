@@ -19,13 +19,14 @@ from typing import Any, Final
 
 import orjson
 
-from argosy import background
-from argosy.client import Client, Resource
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
+from argosy.sdk.caller import Caller
+from argosy.sdk.resource import Resource
 from argosy.streaming import remotecommand
 from argosy.streaming.remotecommand import CLOSE, ERROR, RESIZE, STDERR, STDIN, STDOUT
+from argosy.tasks import background
 
 MAX_LINE_BYTES: Final = 1 << 20
 """A longer line of a log comes in pieces."""
@@ -177,7 +178,7 @@ class Pods(Resource):
 class Process:
     """A command in a container. Iterate it for `(channel, bytes)`, channel being 1 (stdout) or 2 (stderr)."""
 
-    def __init__(self, client: Client, start: pb.ExecFrame) -> None:
+    def __init__(self, client: Caller, start: pb.ExecFrame) -> None:
         self._client = client
         self._start = start
         self._queue: asyncio.Queue[pb.ExecFrame | None] = asyncio.Queue(MAX_QUEUED_FRAMES)
@@ -269,7 +270,7 @@ async def _feed(process: Process, data: bytes) -> None:
 
 
 async def _generator(
-    client: Client, method: str, request: bytes | AsyncIterator[bytes], *, retry: bool = False
+    client: Caller, method: str, request: bytes | AsyncIterator[bytes], *, retry: bool = False
 ) -> AsyncGenerator[bytes, None]:
     """The client's stream, as one whose end can be asked for."""
     stream = client.stream(method, request, retry=retry)

@@ -13,9 +13,9 @@ import orjson
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
+from argosy.sdk.caller import Caller
 
 if TYPE_CHECKING:
-    from argosy.client import Client
     from argosy.sdk.watch import Check
 
 LIST_BYTES: Final = 8 << 20
@@ -62,7 +62,7 @@ class Resource:
 
     def __init__(
         self,
-        client: Client,
+        client: Caller,
         group: str,
         version: str,
         plural: str,
@@ -90,7 +90,7 @@ class Resource:
         return Resource(self._client, self.group, self.version, self.plural, lean=True)
 
     @property
-    def client(self) -> Client:
+    def client(self) -> Caller:
         return self._client
 
     async def pause(self, seconds: float) -> None:

@@ -12,12 +12,13 @@ from collections.abc import AsyncGenerator, Callable, Iterator
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from argosy.client import Event, EventType
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
+from argosy.sdk.resource import Event, EventType
 
 if TYPE_CHECKING:
-    from argosy.client import Client, ObjectList, Resource
+    from argosy.sdk.caller import Caller
+    from argosy.sdk.resource import ObjectList, Resource
 
 PAGE_ITEMS: Final = 500
 PAUSE_MIN_S: Final = 0.1
@@ -32,7 +33,7 @@ Check = Callable[[JsonObject], object]
 class _Pauses:
     """How long to wait before the next try, doubling, until patience is over; `progress` begins anew."""
 
-    def __init__(self, client: Client, patience_s: float) -> None:
+    def __init__(self, client: Caller, patience_s: float) -> None:
         self._client = client
         self._loop = asyncio.get_running_loop()
         self._patience_s = patience_s

@@ -14,7 +14,7 @@ from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.errors import message_of
+from argosy.base.errors import message_of
 from argosy.streaming.pipe import CHUNK_BYTES, StreamPipe
 
 CONNECT_TIMEOUT_S: Final = 10.0

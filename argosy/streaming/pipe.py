@@ -9,7 +9,7 @@ import asyncio
 import contextlib
 from typing import Final, Protocol
 
-from argosy import background
+from argosy.tasks import background
 
 CHUNK_BYTES: Final = 64 << 10
 

@@ -15,10 +15,10 @@ import contextlib
 from collections import deque
 from typing import Final
 
-from argosy import background
-from argosy.errors import message_of
+from argosy.base.errors import message_of
 from argosy.streaming import spdy
 from argosy.streaming.pipe import Pipe
+from argosy.tasks import background
 
 BUFFER_BYTES: Final = 256 << 10
 MAX_STREAMS: Final = 1024

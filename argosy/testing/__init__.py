@@ -1,23 +1,25 @@
-"""Real clusters in pytest: the plugin with its `cluster` fixture, and the `Cluster` it gives.
+"""A pytest plugin that runs tests against real clusters.
 
     def test_my_operator(cluster):
         cluster.kubectl("apply", "-f", "operator.yaml")
         cluster.wait("deployment/operator", "condition=Available")
 
-A cluster is a real one: `argosy up` in namespaces of its own, without an uplink, stopped and removed at the end of
-the test session even when tests fail. `Cluster.start` gives further ones. Without root it is `argosy up --api-only`,
-whose nodes only pretend to run containers; what needs real ones fails there, or is skipped where that is asked for.
-
-pytest finds hooks and fixtures by their names here, in every project that has Argosy installed. So what a test
-without a cluster does not need is loaded later.
+pytest loads the plugin in every project that has Argosy installed. The `cluster` fixture runs `argosy up` in its own
+namespaces, without outbound network access, and removes the cluster when the test session ends, even if tests fail.
+Without root it runs `argosy up --api-only`, whose nodes only simulate containers. Tests that need real containers
+then fail, or are skipped with `--argosy-containers=skip`.
 """
 
-from argosy.testing.clusters import Cluster, Process
-from argosy.testing.commands import BRIEF, Spawned, run
-from argosy.testing.failures import CommandFailed, NoContainers, NotSo
-from argosy.testing.fixtures import _containers, cluster, cluster_flags, cluster_kubectl, heal_faults
-from argosy.testing.options import pytest_addoption, pytest_load_initial_conftests
-from argosy.testing.reports import pytest_configure
+from argosy.base import lazy_names as _lazy_names
+
+TYPE_CHECKING = False  # The typing module is slow to import.
+if TYPE_CHECKING:
+    from argosy.testing.clusters import Cluster, Process
+    from argosy.testing.commands import BRIEF, Spawned, run
+    from argosy.testing.failures import CommandFailed, NoContainers, NotSo
+    from argosy.testing.fixtures import _containers, cluster, cluster_flags, cluster_kubectl, heal_faults
+    from argosy.testing.options import pytest_addoption, pytest_load_initial_conftests
+    from argosy.testing.reports import pytest_configure
 
 __all__ = [
     "BRIEF",
@@ -37,3 +39,25 @@ __all__ = [
     "pytest_load_initial_conftests",
     "run",
 ]
+
+_lazy_names.install(
+    __name__,
+    {
+        "Cluster": "argosy.testing.clusters",
+        "Process": "argosy.testing.clusters",
+        "BRIEF": "argosy.testing.commands",
+        "Spawned": "argosy.testing.commands",
+        "run": "argosy.testing.commands",
+        "CommandFailed": "argosy.testing.failures",
+        "NoContainers": "argosy.testing.failures",
+        "NotSo": "argosy.testing.failures",
+        "_containers": "argosy.testing.fixtures",
+        "cluster": "argosy.testing.fixtures",
+        "cluster_flags": "argosy.testing.fixtures",
+        "cluster_kubectl": "argosy.testing.fixtures",
+        "heal_faults": "argosy.testing.fixtures",
+        "pytest_addoption": "argosy.testing.options",
+        "pytest_load_initial_conftests": "argosy.testing.options",
+        "pytest_configure": "argosy.testing.reports",
+    },
+)

@@ -20,13 +20,13 @@ from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
 import pytest
 
-from argosy import places
-from argosy.errors import UserError
+from argosy.base import places
+from argosy.base.errors import UserError
 from argosy.host import RealClock
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
-from argosy.sdk.blocking import BlockingClient
 from argosy.testing import leftovers
+from argosy.testing.blocking import BlockingClient
 from argosy.testing.commands import BRIEF, COMMAND_TIMEOUT_S, Spawned, run
 from argosy.testing.failures import CommandFailed, NoContainers, NotSo, is_verdict
 from argosy.testing.steps import step
@@ -35,8 +35,8 @@ if TYPE_CHECKING:
     from argosy.client import Client
     from argosy.deploy.chaos.api import Chaos
     from argosy.objects.types import JsonObject
-    from argosy.sdk.kubectl_delete import Deleted
-    from argosy.sdk.kubectl_get import Origin, Query
+    from argosy.testing.kubectl_delete import Deleted
+    from argosy.testing.kubectl_get import Origin, Query
 
 T = TypeVar("T")
 Word = str | os.PathLike[str]
@@ -251,7 +251,7 @@ class Cluster:
 
         Raises CommandFailed.
         """
-        from argosy.sdk import kubectl_apply
+        from argosy.testing import kubectl_apply
 
         with contextlib.suppress(ApiError):
             objects = tuple(self.ask(lambda client: kubectl_apply.create(client, objects)))
@@ -268,7 +268,7 @@ class Cluster:
         Types and names as kubectl takes them, `-n`, `-A`, `-l` and `--field-selector`; with anything else it is
         kubectl that answers.
         """
-        from argosy.sdk import kubectl_get
+        from argosy.testing import kubectl_get
 
         query = kubectl_get.parse(arguments)
         if query is None:
@@ -287,7 +287,7 @@ class Cluster:
         `--cascade`, `--ignore-not-found`, `--timeout` and `--wait=false`; with anything else it is kubectl that
         deletes.
         """
-        from argosy.sdk import kubectl_delete
+        from argosy.testing import kubectl_delete
 
         said = f"delete {' '.join(arguments)}"
         deletion = kubectl_delete.parse(arguments)
@@ -308,7 +308,7 @@ class Cluster:
 
     def _is_there(self, deleted: Deleted) -> bool:
         """It, and not another of its name. Raises ApiError."""
-        from argosy.sdk import kubectl_get
+        from argosy.testing import kubectl_get
 
         try:
             return meta.uid(self._read(deleted.query)) == deleted.uid
@@ -317,7 +317,7 @@ class Cluster:
 
     def _read(self, query: Query) -> JsonObject:
         """Raises ApiError, NotThere."""
-        from argosy.sdk import kubectl_get
+        from argosy.testing import kubectl_get
 
         try:
             found = self.ask(lambda client: kubectl_get.answer(client, query))
@@ -339,7 +339,7 @@ class Cluster:
 
         Raises AssertionError, which says why it is not so, and ValueError for what is no condition or duration.
         """
-        from argosy.sdk import kubectl_wait
+        from argosy.testing import kubectl_wait
 
         wait = kubectl_wait.parse([target, *([condition] if condition else ()), *flags], timeout_s)
         if wait.query is None:
@@ -369,7 +369,7 @@ class Cluster:
 
         Raises CommandFailed when it cannot run, ends with another exit code than 0, or takes too long.
         """
-        from argosy.sdk import kubectl_exec
+        from argosy.testing import kubectl_exec
 
         self.need_containers()
         call = kubectl_exec.parse([pod, *command], namespace, container)
@@ -514,7 +514,7 @@ class Cluster:
 
     def _await_news(self, pause_s: float, checked_s: float) -> None:
         """Until something changes of what was read, and `pause_s` at most. A check that took long is not hurried."""
-        from argosy.sdk import kubectl_get
+        from argosy.testing import kubectl_get
 
         seen = [each for part in self._seen.values() for each in part]
         least_s = max(LEAST_PAUSE_S, checked_s * (1 / CHECKING_SHARE - 1))

@@ -8,11 +8,11 @@ from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import Final
 
-from argosy import places
+from argosy.base import places
 from argosy.client import Client
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from argosy.sdk import kubectl_get
+from argosy.testing import kubectl_get
 from argosy.why import Explanation, live
 
 MOST_SHOWN: Final = 5

@@ -9,8 +9,8 @@ from typing import Final
 
 import pytest
 
-from argosy import extra, places
-from argosy.errors import UserError
+from argosy.base import extra, places
+from argosy.base.errors import UserError
 from argosy.testing import clusters, leftovers
 from argosy.testing.clusters import Cluster
 from argosy.testing.failures import is_verdict

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from argosy import places
+from argosy.base import places
 from argosy.host import RealClock, RealRng
 from argosy.testing.commands import run
 

@@ -10,7 +10,7 @@ from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, Concatenate, Final, NamedTuple, ParamSpec, TypeVar
 
-from argosy.errors import message_of
+from argosy.base.errors import message_of
 from argosy.host import RealClock
 from argosy.objects.types import JsonObject
 from argosy.testing.failures import is_verdict

@@ -14,8 +14,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from argosy import places
-from argosy.errors import UserError
+from argosy.base import places
+from argosy.base.errors import UserError
 from argosy.objects.types import JsonObject
 
 TIMEOUT_S: Final = 90.0

@@ -8,7 +8,7 @@ from typing import Final
 
 import msgspec
 
-from argosy.errors import UserError
+from argosy.base.errors import UserError
 from argosy.host import Clock
 from argosy.objects.types import JsonObject
 from argosy.recording import file

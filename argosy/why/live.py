@@ -15,7 +15,8 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, TypeVar
 
-from argosy import discovery, places
+from argosy import discovery
+from argosy.base import places
 from argosy.host import Clock, real_host
 from argosy.objects import meta
 from argosy.objects.errors import ApiError

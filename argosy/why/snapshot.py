@@ -15,7 +15,7 @@ from functools import cached_property
 from itertools import chain
 from typing import Any, Final, NamedTuple, TypeVar
 
-from argosy import places
+from argosy.base import places
 from argosy.objects import durations, meta
 from argosy.objects.endpoint_slice import SERVICE_LABEL
 from argosy.objects.selectors import Operator, Selector

@@ -1,6 +1,6 @@
 """The client's side of gRPC by its own library, and the only importer of grpc.
 
-`argosy.wire.rpc.GrpcNetwork.dial` is the caller; it loads this module when a process first dials.
+`argosy.wire.grpc_network.GrpcNetwork.dial` is the caller; it loads this module when a process first dials.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "false")
 import grpc
 import grpc.aio
 
-from argosy import background
+from argosy.tasks import background
 from argosy.wire.loopback import is_loopback
 from argosy.wire.renewed_tls import stamps
 from argosy.wire.rpc import MAX_MESSAGE_BYTES, Channel, Code, Metadata, RpcError, Tls, requests_failed

@@ -12,8 +12,7 @@ import contextlib
 import ssl
 from typing import Final
 
-from argosy import background
-from argosy.errors import message_of
+from argosy.base.errors import message_of
 from argosy.streaming import http1
 from argosy.streaming.http1 import (
     HEAD_TIMEOUT_S,
@@ -25,6 +24,7 @@ from argosy.streaming.http1 import (
     NoAnswer,
     Target,
 )
+from argosy.tasks import background
 from argosy.wire.http import (
     MAX_BODY_BYTES,
     DialError,

@@ -16,9 +16,10 @@ from collections import deque
 from collections.abc import AsyncIterator, Callable
 from functools import cached_property
 
-from argosy import background, logs
-from argosy.errors import message_of
+from argosy import logs
+from argosy.base.errors import message_of
 from argosy.host import Rng
+from argosy.tasks import background
 from argosy.wire.inbox import Feed, Inbox, resolve
 from argosy.wire.rpc import MAX_MESSAGE_BYTES, Call, Channel, Code, Metadata, Methods, RpcError, Tls, requests_failed
 

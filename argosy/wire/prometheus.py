@@ -15,7 +15,7 @@ from urllib.parse import urlencode
 
 import orjson
 
-from argosy.errors import message_of
+from argosy.base.errors import message_of
 from argosy.wire.http import HttpClient, HttpError, Request, Response, Sink
 
 MAX_ANSWER_BYTES: Final = 16 << 20

@@ -15,6 +15,7 @@ from dataclasses import dataclass, field, replace
 from typing import Protocol
 
 from argosy import logs
+from argosy.base import lazy_names
 
 log = logs.get("argosy.wire.rpc")
 
@@ -199,20 +200,6 @@ class Network(Protocol):
         """Connects lazily, on the first call."""
 
 
-class GrpcNetwork:
-    """The SDK's; mTLS where `tls` is given. Either side is loaded when it is first used."""
-
-    async def serve(self, address: str, methods: Methods, tls: Tls | None = None) -> Server:
-        from argosy.wire.http2.network import Http2Network
-
-        return await Http2Network().serve(address, methods, tls)
-
-    def dial(self, address: str, tls: Tls | None = None) -> Channel:
-        from argosy.wire.grpc_client import dial
-
-        return dial(address, tls)
-
-
 def count_within(sizes: Iterable[int], limit_bytes: int) -> int:
     """How many things of these sizes have `limit_bytes` together, from the first on; at least one."""
     count = total = 0
@@ -234,3 +221,7 @@ async def wait_ready(channel: Channel, method: str, request: bytes, *, timeout_s
             if loop.time() >= deadline:
                 raise
             await asyncio.sleep(0.02)
+
+
+# 0.3.0 defined this class here.
+lazy_names.install(__name__, {"GrpcNetwork": "argosy.wire.grpc_network"})

@@ -8,7 +8,7 @@ from collections.abc import Callable, Coroutine
 
 import uvloop
 
-from argosy import background, logs
+from argosy import logs
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.edges.rest import start as _edge  # noqa: F401  # as above
 from argosy.control_plane.apiserver.server import ApiServer
@@ -16,6 +16,7 @@ from argosy.control_plane.apiserver.state.request import User
 from argosy.daemon import flags as configuration
 from argosy.daemon import process_memory
 from argosy.host import real_host
+from argosy.tasks import background
 from argosy.wire.http2.network import Http2Network
 
 log = logs.get("apiserver")

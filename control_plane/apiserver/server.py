@@ -11,8 +11,8 @@ import contextlib
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
-from argosy import background, logs
 from argosy import kinds as argosy_kinds
+from argosy import logs
 from argosy.control_plane.apiserver import assembly
 from argosy.control_plane.apiserver.background import own_writes
 from argosy.control_plane.apiserver.background.aggregation.manager import AggregationManager
@@ -33,6 +33,7 @@ from argosy.kinds.kind import Kind
 from argosy.objects.errors import ApiError
 from argosy.recording import switch
 from argosy.recording.part import Part
+from argosy.tasks import background
 from argosy.wire.http_pool import PooledHttp
 from argosy.wire.rpc import Methods, Network, Server, Tls
 

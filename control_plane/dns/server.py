@@ -13,7 +13,7 @@ from collections.abc import Callable, Coroutine
 from dataclasses import replace
 from typing import Any, Final, cast
 
-from argosy import background, logs
+from argosy import logs
 from argosy.client import Client
 from argosy.control_plane.dns import records, wire
 from argosy.control_plane.dns.config import Config
@@ -29,6 +29,7 @@ from argosy.informer import Informer
 from argosy.objects import meta
 from argosy.objects.endpoint_slice import service_key
 from argosy.objects.types import JsonObject
+from argosy.tasks import background
 
 log = logs.get("dns.server")
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.ip_families import host_port
+from argosy.base.ip_families import host_port
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy import pki
 from argosy.host import Host
+from argosy.wire import pki
 
 NAME: Final = "Kubernetes Ingress Controller Fake Certificate"
 """The same name as in ingress-nginx, which users search for when their own certificate is not served."""

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from argosy.base.ip_families import host_port
 from argosy.control_plane.ingress import nginx_location
 from argosy.control_plane.ingress.annotations import affinity, client_certificates, cors, error_pages, external_auth
 from argosy.control_plane.ingress.annotations.external_auth import ExternalAuth
@@ -15,7 +16,6 @@ from argosy.control_plane.ingress.nginx_text import quote
 from argosy.control_plane.ingress.path_expressions import is_expression
 from argosy.control_plane.ingress.paths import PathMatch
 from argosy.control_plane.ingress.routes import Location, Routes, Server
-from argosy.ip_families import host_port
 
 KEPT_CONNECTIONS: Final = 64
 """The number of idle connections that each nginx worker keeps to a Service's pods."""

@@ -10,7 +10,7 @@ import ssl
 from collections.abc import Mapping
 from typing import Any
 
-from argosy.ip_families import canonical
+from argosy.base.ip_families import canonical
 from argosy.objects.certificate_requests import NODE_PREFIX
 from argosy.wire.renewed_tls import RenewedContext
 

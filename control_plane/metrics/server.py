@@ -7,7 +7,7 @@ import ssl
 from typing import Final
 from urllib.parse import SplitResult, urlsplit
 
-from argosy import background, logs, yaml_io
+from argosy import logs, yaml_io
 from argosy.client import Client
 from argosy.control_plane.metrics.adapter.custom_metrics import Adapter
 from argosy.control_plane.metrics.adapter.prometheus_access import access
@@ -19,9 +19,10 @@ from argosy.control_plane.metrics.scraper import Scraper
 from argosy.events import EventRecorder
 from argosy.host import Host
 from argosy.informer import InformerFactory
+from argosy.lookup.service_lookup import NoEndpoint, ServiceLookup
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
-from argosy.service_lookup import NoEndpoint, ServiceLookup
+from argosy.tasks import background
 from argosy.wire.http import HttpClient
 from argosy.wire.prometheus import HttpCredentials, Prometheus, PrometheusError
 

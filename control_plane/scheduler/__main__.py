@@ -7,13 +7,13 @@ import sys
 import uvloop
 
 from argosy import logs
+from argosy.base.errors import UserError
 from argosy.control_plane.scheduler.config import Config
 from argosy.control_plane.scheduler.scheduler import Scheduler
 from argosy.daemon import flags, process_memory
 from argosy.daemon.api_calls import ApiCalls
 from argosy.daemon.component_server import ComponentServer
 from argosy.daemon.entry import client_of, together, until_signalled
-from argosy.errors import UserError
 from argosy.host import real_host
 
 log = logs.get("scheduler")

@@ -11,7 +11,7 @@ import weakref
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
-from argosy import background, logs
+from argosy import logs
 from argosy.client import Client
 from argosy.control_plane.scheduler.framework.device_inventory import DeviceInventory
 from argosy.control_plane.scheduler.framework.plugins.dynamic_resources import Plan
@@ -22,6 +22,7 @@ from argosy.objects.errors import ApiError, internal, timeout
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 from argosy.scheduling.devices import allocation, claims
+from argosy.tasks import background
 
 log = logs.get("scheduler.device_writer")
 

@@ -14,9 +14,9 @@ from argosy.control_plane.scheduler.configuration.settings import ExtenderSettin
 from argosy.control_plane.scheduler.framework.plugins.base import MAX_SCORE, Reason
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.preemption import Candidate
+from argosy.lookup.service_lookup import NoEndpoint
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
-from argosy.service_lookup import NoEndpoint
 from argosy.wire.http import HttpClient, HttpError, Request, parse_url
 
 T = TypeVar("T")

@@ -17,9 +17,9 @@ from argosy.control_plane.scheduler.framework.plugins.opinion import Opinion
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.snapshot import Snapshot
 from argosy.informer import InformerFactory
+from argosy.lookup.service_lookup import ServiceLookup
 from argosy.objects.errors import internal
 from argosy.objects.types import JsonObject
-from argosy.service_lookup import ServiceLookup
 from argosy.wire.http import HttpClient, parse_url
 
 log = logs.get("scheduler.extenders")

@@ -16,7 +16,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import Final
 
-from argosy import background, logs
+from argosy import logs
 from argosy.client import Client
 from argosy.control_plane.scheduler import nominations, preemption
 from argosy.control_plane.scheduler.config import Config
@@ -46,6 +46,7 @@ from argosy.objects.types import JsonObject
 from argosy.scheduling import resources
 from argosy.scheduling.devices.requests import AllocationError
 from argosy.scheduling.volume_binding import NodeView
+from argosy.tasks import background
 from argosy.wire.http import HttpClient, StreamHttp
 
 log = logs.get("scheduler.scheduler")

@@ -12,7 +12,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 
-from argosy import background, logs
+from argosy import logs
 from argosy.client import Client, PatchType
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.preemption import PREEMPTED
@@ -22,6 +22,7 @@ from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError, unavailable
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
+from argosy.tasks import background
 
 log = logs.get("scheduler.writer")
 

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from argosy.base.places import which
 from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.linux import cgroups, children
 from argosy.deploy.network.network import topology_of
@@ -18,7 +19,6 @@ from argosy.deploy.nodes.services import host_pids, services
 from argosy.deploy.spec import processes
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.places import which
 
 SUPERVISOR: Final = "supervisor"
 SERVICES: Final = ("agent", "containerd", "proxy")

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from typing import TYPE_CHECKING, Any, Protocol
 
-from argosy.errors import UserError
+from argosy.base.errors import UserError
 
 if TYPE_CHECKING:
     from argosy.deploy.chaos.components import LocalCluster

@@ -9,10 +9,10 @@ from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
+from argosy.base.places import which
 from argosy.deploy.chaos.fault import Fault, FaultError
 from argosy.deploy.linux import locks
 from argosy.deploy.spec.layout import Layout
-from argosy.places import which
 
 
 @contextlib.contextmanager

@@ -9,6 +9,8 @@ import re
 from collections.abc import Sequence
 from typing import Any, Final
 
+from argosy.base.ip_families import url_host
+from argosy.base.places import RELEASE
 from argosy.config_file.documents import Document, Path
 from argosy.config_file.schema import Boolean, Field, Findings, Many, Number, Record, Table, Text, check
 from argosy.deploy.config import checks, containerd_patches, features, kind_scalars
@@ -17,8 +19,6 @@ from argosy.deploy.config.kubeadm import Patches
 from argosy.deploy.config.kubelet import NodePatch
 from argosy.deploy.spec.cluster import PROXY_MODES, Mount, check_node_name
 from argosy.deploy.spec.layout import DEFAULT_NAME, check_cluster_name
-from argosy.ip_families import url_host
-from argosy.places import RELEASE
 
 VERSION: Final = "kind.x-k8s.io/v1alpha4"
 CONTROL_PLANE: Final = "control-plane"

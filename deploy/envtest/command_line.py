@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from argosy.errors import UserError
+from argosy.base.errors import UserError
 from argosy.objects import durations
 from argosy.objects.booleans import FALSE, TRUE
 

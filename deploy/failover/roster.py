@@ -6,11 +6,11 @@ import asyncio
 from typing import Final
 
 from argosy import logs
+from argosy.base.ip_families import host_port
 from argosy.deploy.lifecycle.store import planes
 from argosy.deploy.lifecycle.store.cluster_service import Store, StoreError
 from argosy.deploy.lifecycle.store.planes import Plane
 from argosy.deploy.spec.layout import ETCD_CLIENT_PORT, Layout
-from argosy.ip_families import host_port
 
 PERIOD_S: Final = 1.0
 

@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from argosy.errors import UserError
+from argosy.base.errors import UserError
 
 TIMEOUT_S: Final = 600
 

@@ -17,8 +17,8 @@ import tarfile
 from collections.abc import Callable
 from typing import IO, Any, Final
 
-from argosy.errors import message_of
-from argosy.places import DEFAULT_NAME, which
+from argosy.base.errors import message_of
+from argosy.base.places import DEFAULT_NAME, which
 
 PART_BYTES: Final = 1 << 20
 HEAD_BYTES: Final = 6

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from typing import Final
 
-from argosy.errors import UserError
+from argosy.base.errors import UserError
 from argosy.files import atomic_file
 
 FILE: Final = "catalog.json"

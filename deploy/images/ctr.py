@@ -11,8 +11,8 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import Final
 
+from argosy.base.errors import UserError
 from argosy.deploy.linux import time_limits
-from argosy.errors import UserError
 
 TIMEOUT_S: Final = 600.0
 _ENVIRONMENT: Final = {"GOMAXPROCS": "1", "GOGC": "400"}

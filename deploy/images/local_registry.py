@@ -8,14 +8,14 @@ from __future__ import annotations
 import json
 from typing import Final
 
+from argosy.base.errors import UserError
+from argosy.base.places import which
 from argosy.deploy.linux import netns, programs, time_limits
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.cluster import LOOPBACK, ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import REGISTRY, REGISTRY_PROGRAM
-from argosy.errors import UserError
-from argosy.places import which
 
 READY_S: Final = 30.0
 

@@ -7,9 +7,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.errors import UserError
+from argosy.base.errors import UserError
 from argosy.pb import cri_pb2 as pb
-from argosy.wire.rpc import GrpcNetwork, RpcError
+from argosy.wire.grpc_network import GrpcNetwork
+from argosy.wire.rpc import RpcError
 
 METHOD: Final = "/runtime.v1.ImageService/ListImages"
 TIMEOUT_S: Final = 15.0

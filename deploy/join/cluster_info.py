@@ -14,10 +14,10 @@ import json
 from dataclasses import dataclass
 from typing import Any, Final
 
+from argosy.base.errors import UserError
 from argosy.deploy.join.tokens import GROUP
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import SERVICE_CIDR
-from argosy.errors import UserError
 from argosy.objects.types import JsonObject
 
 NAMESPACE: Final = "kube-public"

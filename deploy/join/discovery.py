@@ -10,10 +10,10 @@ import socket
 import ssl
 from typing import BinaryIO, Final
 
+from argosy.base.errors import UserError
+from argosy.base.ip_families import host_port
 from argosy.deploy.join.tokens import pin_of
 from argosy.deploy.linux import time_limits
-from argosy.errors import UserError
-from argosy.ip_families import host_port
 
 TIMEOUT_S: Final = 5.0
 MAX_HANDSHAKE_BYTES: Final = 64 << 10

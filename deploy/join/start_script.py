@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.places import DEFAULT_NAME, STATE_ROOT
+from argosy.base.places import DEFAULT_NAME, STATE_ROOT
 
 TRIES: Final = 30
 PAUSE_S: Final = 10

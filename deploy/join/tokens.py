@@ -12,13 +12,13 @@ import re
 from dataclasses import dataclass
 from typing import Final
 
+from argosy.base.errors import UserError
+from argosy.base.places import DEFAULT_NAME, which
 from argosy.client import Client
-from argosy.errors import UserError
 from argosy.host import Host, Rng
 from argosy.objects.errors import ApiError
 from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
-from argosy.places import DEFAULT_NAME, which
 
 NAMESPACE: Final = "kube-system"
 TYPE: Final = "bootstrap.kubernetes.io/token"
@@ -78,7 +78,7 @@ def parse(text: str) -> JoinToken:
 
 def pin_of(authority: bytes) -> str:
     """The pin of an authority's certificate, PEM."""
-    from argosy import pki
+    from argosy.wire import pki
 
     return pki.fingerprint(authority).removeprefix("sha256:")
 

@@ -15,6 +15,8 @@ from contextlib import asynccontextmanager
 from functools import partial
 from typing import Final
 
+from argosy.base.errors import UserError
+from argosy.base.places import which
 from argosy.client import Client
 from argosy.control_plane.ingress import nginx_modules, nginx_versions
 from argosy.deploy.images import local_registry
@@ -28,10 +30,8 @@ from argosy.deploy.spec.addon_list import ALL, GATEWAY, INGRESS, LOAD_BALANCER, 
 from argosy.deploy.spec.addon_objects import is_own
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.errors import UserError
 from argosy.objects import conditions, load_balancer, meta
 from argosy.objects.errors import ApiError
-from argosy.places import which
 
 READY_S: Final = 60.0
 KINDS: Final = ("apiextensions.k8s.io", "v1", "customresourcedefinitions")

@@ -14,6 +14,7 @@ import subprocess
 import sys
 from typing import Final
 
+from argosy.base.places import SAFE
 from argosy.deploy.lifecycle import cleanup, launch
 from argosy.deploy.lifecycle.crash_safety import transitions
 from argosy.deploy.lifecycle.credentials import certificates
@@ -24,7 +25,6 @@ from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import LOOPBACK, Surroundings, on_machine
 from argosy.host import real_host
-from argosy.places import SAFE
 
 PROCESS: Final = "control-plane"
 """Its name in `argosy status` and `argosy logs`."""

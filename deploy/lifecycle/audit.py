@@ -12,10 +12,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+from argosy.base.places import anew
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.pki import write_file
-from argosy.places import anew
+from argosy.wire.pki import write_file
 
 KEPT_FILES: Final = 3
 FILE_MB: Final = 50

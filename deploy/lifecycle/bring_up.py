@@ -17,6 +17,9 @@ from typing import Final, TypeVar
 import orjson
 
 from argosy import client as sdk
+from argosy.base.errors import UserError
+from argosy.base.ip_families import family_of
+from argosy.base.places import OLDER_AGENTS, REAL_NODES
 from argosy.client import Client, EventType
 from argosy.control_plane.dns.corefile import config_maps
 from argosy.deploy.join import cluster_info
@@ -28,13 +31,10 @@ from argosy.deploy.spec import addon_objects
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import DNS_METRICS_PORT, DNS_PORT, HOLLOW_LABEL, Layout
 from argosy.deploy.spec.topology import DnsPlace
-from argosy.errors import UserError
-from argosy.ip_families import family_of
 from argosy.objects import meta, snapshots
 from argosy.objects.endpoint_slice import BUILT_IN, DNS_SLICE, MANAGED_BY_LABEL, SERVICE_LABEL
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from argosy.places import OLDER_AGENTS, REAL_NODES
 from argosy.pod_network import other_cni
 from argosy.scheduling import taints
 from argosy.wire.http2.network import Http2Network

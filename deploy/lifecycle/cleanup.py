@@ -13,13 +13,13 @@ import shutil
 import signal
 from collections.abc import Callable
 
+from argosy.base.errors import UserError
 from argosy.deploy.linux import cgroups, children, netns
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.network.network import every_network
 from argosy.deploy.nodes import loop_devices, mount_leftovers
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import is_supervisor
-from argosy.errors import UserError
 from argosy.files import atomic_file
 
 KILL_TIMEOUT_S = 10.0

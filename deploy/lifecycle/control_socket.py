@@ -14,10 +14,10 @@ from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any, Final
 
 from argosy import logs
+from argosy.base.errors import UserError, message_of
+from argosy.base.places import which
 from argosy.deploy.linux import time_limits
 from argosy.deploy.spec.layout import Layout
-from argosy.errors import UserError, message_of
-from argosy.places import which
 
 if TYPE_CHECKING:
     import asyncio

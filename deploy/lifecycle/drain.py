@@ -11,9 +11,9 @@ import asyncio
 import contextlib
 from typing import Final
 
+from argosy.base.errors import UserError
 from argosy.client import Client
 from argosy.deploy.lifecycle import bring_up
-from argosy.errors import UserError
 from argosy.objects import load_balancer as lb
 from argosy.objects import meta
 from argosy.objects.errors import ApiError

@@ -20,11 +20,11 @@ import zlib
 from collections.abc import Callable, Iterator, Mapping
 from typing import Final
 
+from argosy.base.errors import UserError
 from argosy.client import Client
 from argosy.deploy.linux import cgroups
 from argosy.deploy.machine import kubectl, packages
 from argosy.deploy.spec.layout import Layout
-from argosy.errors import UserError
 from argosy.kinds import ALL
 from argosy.kinds.kind import Kind
 from argosy.objects.types import JsonObject

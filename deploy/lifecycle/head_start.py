@@ -15,7 +15,7 @@ import sys
 from collections.abc import Sequence
 from typing import Final
 
-from argosy import syscalls
+from argosy.base import syscalls
 from argosy.deploy.linux import children
 
 MODULE: Final = "argosy.deploy.supervisor.head_start"

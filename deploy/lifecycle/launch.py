@@ -12,6 +12,8 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any, Final
 
+from argosy.base.errors import UserError
+from argosy.base.places import which
 from argosy.deploy.lifecycle import control_socket, systemd
 from argosy.deploy.lifecycle.head_start import HeadStart
 from argosy.deploy.linux import children, locks, time_limits
@@ -21,9 +23,7 @@ from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
 from argosy.deploy.spec.cluster import current as current
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import SUPERVISOR
-from argosy.errors import UserError
 from argosy.host import real_host
-from argosy.places import which
 
 SUPERVISOR_UP_S: Final = 20.0
 PING_S: Final = 5.0

@@ -16,13 +16,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
+from argosy.base.errors import UserError
 from argosy.client import Client, Resource
 from argosy.config_file.documents import Document, documents, read_text
 from argosy.deploy.linux import time_limits
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.spec.layout import Layout
 from argosy.discovery import discover
-from argosy.errors import UserError
 from argosy.host import RealClock
 from argosy.kinds import KINDS
 from argosy.objects.errors import ApiError

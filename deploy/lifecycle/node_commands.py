@@ -8,12 +8,12 @@ import subprocess
 from collections.abc import Sequence
 from typing import Final, NoReturn
 
+from argosy.base.errors import UserError
+from argosy.base.places import which
 from argosy.deploy.lifecycle import cluster_nodes, launch
 from argosy.deploy.linux import cgroups, programs
 from argosy.deploy.spec.cluster import current
 from argosy.deploy.spec.layout import Layout
-from argosy.errors import UserError
-from argosy.places import which
 
 _COPY: Final = ("cp", "--archive", "--no-preserve=ownership")
 """Keeps holes, modes, times, links and extended attributes. As with `docker cp`, the copy belongs to root."""

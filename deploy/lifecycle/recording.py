@@ -9,11 +9,11 @@ import os
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
+from argosy.base.places import which
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import HOLLOW_LABEL, Layout
 from argosy.host import RealClock
-from argosy.places import which
 from argosy.recording import file, folder, follower, switch
 from argosy.recording.file import Line, RecordingError
 from argosy.recording.folder import DEFAULT_LIMIT_BYTES, LEAST_LIMIT_BYTES, MACHINE, Settings

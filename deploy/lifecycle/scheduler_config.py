@@ -10,14 +10,14 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+from argosy.base.places import anew
 from argosy.control_plane.scheduler.configuration import file
 from argosy.control_plane.scheduler.configuration.settings import Settings
 from argosy.control_plane.scheduler.framework.pod_info import DEFAULT_SCHEDULER
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.pki import write_file
-from argosy.places import anew
 from argosy.wire.http import parse_url
+from argosy.wire.pki import write_file
 
 FLAG: Final = "--scheduler-config"
 

@@ -14,13 +14,13 @@ import sys
 from pathlib import Path
 from typing import Final
 
+from argosy.base.errors import UserError
+from argosy.base.places import which
 from argosy.deploy.lifecycle import control_socket
 from argosy.deploy.machine.installation import BOOTED
 from argosy.deploy.spec import cluster, node_stop
 from argosy.deploy.spec.layout import Layout
-from argosy.errors import UserError
 from argosy.files import atomic_file
-from argosy.places import which
 
 FOLDER: Final = "/etc/systemd/system"
 TIMEOUT_S: Final = 900.0

@@ -15,11 +15,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy import syscalls
+from argosy.base import syscalls
+from argosy.base.errors import UserError
+from argosy.base.places import SAFE
 from argosy.deploy.linux.polling import wait_until
-from argosy.errors import UserError
-from argosy.log_rotation import open_output
-from argosy.places import SAFE
+from argosy.files.log_rotation import open_output
 
 _PR_SET_CHILD_SUBREAPER: Final = 36
 _STATE_FIELD, _PARENT_FIELD, _START_FIELD = 0, 1, 19

@@ -8,8 +8,8 @@ import os
 from collections.abc import Callable, Iterator
 from typing import Final
 
+from argosy.base.errors import UserError
 from argosy.deploy.linux.polling import wait_until
-from argosy.errors import UserError
 
 TIMEOUT_S: Final = 1800.0
 POLL_S: Final = 0.02

@@ -14,9 +14,9 @@ import threading
 from collections.abc import Callable, Iterable, Iterator
 from typing import Final, TypeVar
 
+from argosy.base.errors import UserError
+from argosy.base.syscalls import enter_network
 from argosy.deploy.linux import time_limits
-from argosy.errors import UserError
-from argosy.syscalls import enter_network
 
 T = TypeVar("T")
 

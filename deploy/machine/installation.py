@@ -14,9 +14,9 @@ import sys
 from collections.abc import Collection, Iterator, Sequence
 from typing import Final
 
+from argosy.base.errors import UserError
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.machine.packages import FAMILIES, SERVICES
-from argosy.errors import UserError
 
 POLICY: Final = "/usr/sbin/policy-rc.d"
 """Asked before a package starts a service (invoke-rc.d(8)); 101 forbids it."""

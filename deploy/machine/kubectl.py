@@ -17,7 +17,7 @@ import subprocess
 from dataclasses import dataclass
 from typing import Final
 
-from argosy import extra
+from argosy.base import extra
 
 LEAST_MINOR: Final = 32
 """1.32: older ones lack options that are taken for granted; the docs use some."""

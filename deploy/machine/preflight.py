@@ -8,6 +8,9 @@ import socket
 from collections.abc import Collection
 from typing import Final
 
+from argosy.base.errors import UserError
+from argosy.base.ip_families import IPV6
+from argosy.base.places import POD_BRIDGE, STATE_ROOT
 from argosy.deploy.linux import netns
 from argosy.deploy.machine.checks import all as checks
 from argosy.deploy.machine.checks import disk
@@ -19,9 +22,6 @@ from argosy.deploy.network import machine_firewall, machine_network, pod_bridge,
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import AGENT_PORT
 from argosy.deploy.spec.topology import MACHINE_DNS_PORT, Surroundings, on_machine
-from argosy.errors import UserError
-from argosy.ip_families import IPV6
-from argosy.places import POD_BRIDGE, STATE_ROOT
 
 PORTS_TRIED: Final = 100
 _ROOT: Final = (

@@ -14,6 +14,7 @@ import shutil
 from collections.abc import Sequence
 
 from argosy import logs
+from argosy.base.ip_families import IPV6, family_of, of_family
 from argosy.deploy.linux import netns
 from argosy.deploy.network import machine_link, pod_bridge, ranges, segments
 from argosy.deploy.spec.layout import (
@@ -29,7 +30,6 @@ from argosy.deploy.spec.layout import (
     twin,
 )
 from argosy.deploy.spec.topology import NetworkMember
-from argosy.ip_families import IPV6, family_of, of_family
 
 log = logs.get("deploy.lan")
 

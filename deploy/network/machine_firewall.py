@@ -11,11 +11,11 @@ import ipaddress
 from collections.abc import Iterator
 from typing import Final
 
+from argosy.base.places import POD_BRIDGE
 from argosy.deploy.spec.addon_objects import METRICS_PORT, WEBHOOK_PORT
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import AGENT_PORT, ETCD_CLIENT_PORT, ETCD_PEER_PORT
 from argosy.deploy.spec.topology import MACHINE_DNS_PORT
-from argosy.places import POD_BRIDGE
 from argosy.pod_network import tunnel
 from argosy.pod_network.firewall import accept_rules, advice, flows, inspection
 from argosy.pod_network.firewall.accept_rules import AcceptRules

@@ -19,10 +19,10 @@ from __future__ import annotations
 import hashlib
 import socket
 
+from argosy.base.ip_families import IPV6
 from argosy.deploy.linux import netns
 from argosy.deploy.network import ranges
 from argosy.deploy.spec.layout import GATEWAY, MACHINE_IP, Layout, lan_ipv6, on, twin
-from argosy.ip_families import IPV6
 
 LAN_END = "machine"
 _RULES = """

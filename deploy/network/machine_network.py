@@ -17,13 +17,13 @@ import sys
 from collections.abc import Sequence
 from typing import Final
 
+from argosy.base.errors import UserError
+from argosy.base.ip_families import IPV4, IPV6, family_of, of_family
+from argosy.base.places import POD_BRIDGE
 from argosy.deploy.linux import children, netns
 from argosy.deploy.network import pod_bridge
 from argosy.deploy.spec.layout import CLUSTER_CIDR, SERVICE_CIDR, Layout
 from argosy.deploy.spec.topology import LOOPBACK, NetworkMember, Surroundings
-from argosy.errors import UserError
-from argosy.ip_families import IPV4, IPV6, family_of, of_family
-from argosy.places import POD_BRIDGE
 from argosy.pod_network import tunnel
 from argosy.pod_network.firewall import accept_rules
 from argosy.pod_network.fixed_tables import MASQUERADE_TABLE, masquerade_tables

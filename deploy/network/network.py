@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Protocol
 
+from argosy.base.ip_families import IPV6
 from argosy.deploy.network import machine_network
 from argosy.deploy.network.lan import Lan
 from argosy.deploy.network.machine_network import MachineNetwork
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import NetworkMember, Topology, on_lan, on_machine
-from argosy.ip_families import IPV6
 
 
 class Network(Protocol):

@@ -7,12 +7,12 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
+from argosy.base.ip_families import IPV4, IPV6, family_of, of_family
+from argosy.base.places import TUNNEL
 from argosy.deploy.linux import netns
 from argosy.deploy.network import machine_network
 from argosy.deploy.network.machine_network import NoAddress
 from argosy.deploy.spec.cluster import ClusterConfig
-from argosy.ip_families import IPV4, IPV6, family_of, of_family
-from argosy.places import TUNNEL
 
 _PASSING: Final = ("temporary", "deprecated", "tentative", "secondary")
 """Flags of addresses that a node is not known by."""

@@ -13,9 +13,9 @@ import json
 from collections.abc import Sequence
 from typing import Final
 
+from argosy.base.ip_families import IPV6, family_of, of_family
+from argosy.base.places import POD_BRIDGE
 from argosy.deploy.linux import netns
-from argosy.ip_families import IPV6, family_of, of_family
-from argosy.places import POD_BRIDGE
 from argosy.pod_network.fixed_tables import BR_NETFILTER, BRIDGE_TABLE, bridge_table
 
 ADDRESS: Final = "02:00:0a:f4:00:01"

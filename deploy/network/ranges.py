@@ -13,12 +13,12 @@ from collections.abc import Collection
 from typing import Final
 from urllib.parse import urlsplit
 
+from argosy.base.errors import UserError
+from argosy.base.ip_families import IPV6
 from argosy.deploy.linux import netns
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
 from argosy.deploy.spec.layout import LAN_CIDR, Layout, lan_ipv6
-from argosy.errors import UserError
-from argosy.ip_families import IPV6
 
 CANDIDATES: Final = (
     *(f"10.{number}.0.0/16" for number in range(77, 96)),

@@ -22,10 +22,10 @@ from typing import Final
 from urllib.parse import parse_qs
 
 from argosy import logs
+from argosy.base.places import which
 from argosy.deploy.linux import netns
 from argosy.deploy.spec.layout import REGISTRY_GATEWAY_PORT, REGISTRY_KEY_HEADER
 from argosy.deploy.spec.topology import LOOPBACK
-from argosy.places import which
 
 HEAD_S: Final = 10.0
 CONNECT_S: Final = 3.0

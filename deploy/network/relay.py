@@ -19,10 +19,11 @@ from dataclasses import dataclass
 
 import uvloop
 
-from argosy import background, logs
+from argosy import logs
 from argosy.daemon.flags import option, parse
 from argosy.deploy.network.relay_datagrams import Datagrams
 from argosy.deploy.network.relay_targets import Addresses, Target, Wired, connect
+from argosy.tasks import background
 
 CLIENT_HELLO = b"\x16"
 """The first byte of a connection that speaks TLS."""

@@ -5,8 +5,9 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from argosy import background, logs
+from argosy import logs
 from argosy.deploy.network.relay_targets import Addresses, Target
+from argosy.tasks import background
 
 IDLE_S: Final = 120.0
 """As long as the kernel remembers a flow of UDP that both sides took part in."""

@@ -16,15 +16,15 @@ from collections.abc import Callable, Coroutine
 from typing import TYPE_CHECKING, Final
 
 from argosy import logs
+from argosy.base.errors import UserError
+from argosy.base.ip_families import family_of, of_family
+from argosy.base.places import REAL_NODES
 from argosy.deploy.network import machine_firewall
 from argosy.deploy.network.network import Network
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout, lan_ipv6
-from argosy.errors import UserError
-from argosy.ip_families import family_of, of_family
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
-from argosy.places import REAL_NODES
 from argosy.pod_network.firewall.guard import Guard
 from argosy.pod_network.firewall.watch import RulesetWatch
 from argosy.pod_network.plan import peer_at, peer_of

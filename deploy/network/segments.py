@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy.base.ip_families import IPV4, IPV6
 from argosy.deploy.linux import netns
 from argosy.deploy.spec.layout import GATEWAY, MAX_SEGMENTS, lan_ipv6, node_ip, on, twin
-from argosy.ip_families import IPV4, IPV6
 from argosy.pod_network.tunnel import MISSING, PORT
 
 PREFIX_BITS: Final = {IPV4: 24, IPV6: 112}

@@ -11,9 +11,9 @@ import ipaddress
 import json
 from typing import Final
 
+from argosy.base.places import TUNNEL
 from argosy.deploy.linux import netns
 from argosy.deploy.network.machine_network import NoAddress
-from argosy.places import TUNNEL
 from argosy.wire import floating
 
 LEASE: Final = "argosy-virtual-ip"

@@ -13,6 +13,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Final
 from urllib.parse import urlsplit
 
+from argosy.base.ip_families import IPV6
 from argosy.deploy.config import loopback_registries, registry_hosts, registry_passwords, toml
 from argosy.deploy.config.registry_hosts import CERTS
 from argosy.deploy.images.builtin import PAUSE_IMAGE
@@ -20,7 +21,6 @@ from argosy.deploy.linux import programs, versions
 from argosy.deploy.nodes import oci_runtime
 from argosy.deploy.spec.cluster import ClusterConfig, Mount
 from argosy.deploy.spec.layout import Layout, lan_ipv6
-from argosy.ip_families import IPV6
 from argosy.wire.loopback import is_loopback
 
 SOCKET: Final = "/run/containerd/containerd.sock"

@@ -18,6 +18,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
+from argosy.base.errors import UserError
+from argosy.base.ip_families import IPV6, host_port
+from argosy.base.places import PACKAGES
 from argosy.daemon import fault_controls
 from argosy.daemon.flags import FAULT_CONTROLS
 from argosy.deploy.config import checks, loopback_registries
@@ -29,9 +32,6 @@ from argosy.deploy.spec import node_stop
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import AGENT_PORT, GO_AHEAD, Layout
 from argosy.deploy.spec.topology import NodePlace, Topology
-from argosy.errors import UserError
-from argosy.ip_families import IPV6, host_port
-from argosy.places import PACKAGES
 from argosy.pod_network import other_cni
 
 BOOT: Final = str(Path(__file__).with_name("boot.py"))

@@ -12,11 +12,11 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
+from argosy.base.errors import UserError
+from argosy.base.places import which
 from argosy.deploy.linux import time_limits, versions
 from argosy.deploy.nodes import node, oci_runtime
 from argosy.deploy.spec.layout import Layout
-from argosy.errors import UserError
-from argosy.places import which
 
 POLL_S: Final = 0.02
 

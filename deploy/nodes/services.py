@@ -6,7 +6,7 @@ import contextlib
 import json
 from typing import Any
 
-from argosy.places import NODE_STATUS_FILE
+from argosy.base.places import NODE_STATUS_FILE
 
 
 def services(root: str) -> list[dict[str, Any]]:

@@ -10,8 +10,8 @@ import base64
 from collections.abc import Sequence
 from typing import Final
 
+from argosy.base.ip_families import family_of
 from argosy.control_plane.ingress.gateway import names as gateway
-from argosy.ip_families import family_of
 from argosy.objects import meta
 from argosy.objects.endpoint_slice import (
     BUILT_IN,

@@ -14,6 +14,9 @@ from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any, Final
 
+from argosy.base.errors import UserError
+from argosy.base.ip_families import Family, family_of, host_port
+from argosy.base.places import RUN_ROOT, STATE_ROOT, which
 from argosy.deploy.spec import restore_marker
 from argosy.deploy.spec.layout import (
     CLUSTER_CIDR,
@@ -25,10 +28,7 @@ from argosy.deploy.spec.layout import (
     Layout,
 )
 from argosy.deploy.spec.port_mapping import PortMapping
-from argosy.errors import UserError
 from argosy.files import atomic_file
-from argosy.ip_families import Family, family_of, host_port
-from argosy.places import RUN_ROOT, STATE_ROOT, which
 
 LOOPBACK: Final = "127.0.0.1"
 YEAR_S: Final = 365 * 86400.0

@@ -70,7 +70,7 @@ def check(urls: Sequence[str], files: Files, *, uplink: bool) -> None:
 
 def install(layout: Layout, files: Files) -> None:
     """Copy the given files to where the API servers read them. Raises OSError."""
-    from argosy.pki import write_file
+    from argosy.wire.pki import write_file
 
     wanted = (("-ca.crt", files.ca, 0o644), (".crt", files.certificate, 0o644), (".key", files.key, 0o600))
     for suffix, path, mode in wanted:

@@ -12,10 +12,10 @@ import re
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.ip_families import IPV4
-from argosy.places import DEFAULT_NAME as DEFAULT_NAME
-from argosy.places import HOLLOW_LABEL as HOLLOW_LABEL
-from argosy.places import LOGS_ROOT, RUN_ROOT, STATE_ROOT
+from argosy.base.ip_families import IPV4
+from argosy.base.places import DEFAULT_NAME as DEFAULT_NAME
+from argosy.base.places import HOLLOW_LABEL as HOLLOW_LABEL
+from argosy.base.places import LOGS_ROOT, RUN_ROOT, STATE_ROOT
 
 NAME_PATTERN: Final = re.compile(r"[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?")
 HOST_NAME: Final = re.compile(r"[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*")

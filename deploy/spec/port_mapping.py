@@ -6,7 +6,7 @@ import ipaddress
 import re
 from dataclasses import dataclass
 
-from argosy.ip_families import url_host
+from argosy.base.ip_families import url_host
 
 _WRITTEN = re.compile(
     r"(?:(?P<address>[0-9.]+|\[[0-9A-Fa-f:]+\]):)?(?P<host>[0-9]{1,9}):(?P<port>[0-9]{1,9})"

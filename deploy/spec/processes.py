@@ -12,6 +12,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from argosy.base.ip_families import IPV6, host_port
 from argosy.deploy.spec import external_store
 from argosy.deploy.spec.addon_objects import METRICS_PORT, WEBHOOK_PORT
 from argosy.deploy.spec.cluster import ClusterConfig
@@ -39,7 +40,6 @@ from argosy.deploy.spec.topology import (
     lan_addresses,
     port_socket,
 )
-from argosy.ip_families import IPV6, host_port
 
 NODE_PORT_RANGE: Final = "30000-32767"
 HTTP_PORT: Final = 80

@@ -12,6 +12,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
+from argosy.base.ip_families import IPV4, IPV6, host_port
 from argosy.deploy.spec import external_store
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import (
@@ -37,7 +38,6 @@ from argosy.deploy.spec.layout import (
     twin,
 )
 from argosy.deploy.spec.port_mapping import PortMapping
-from argosy.ip_families import IPV4, IPV6, host_port
 
 HOST_SOCKET: Final = "host"
 RELAY_SOCKET: Final = "relay-"

@@ -6,12 +6,12 @@ import asyncio
 from collections.abc import Callable
 from typing import Final
 
+from argosy.base.errors import UserError
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.linux import locks
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.errors import UserError
 
 LOCK_TIMEOUT_S: Final = 5.0
 LOCK_POLL_S: Final = 0.05

@@ -14,11 +14,12 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final
 
-from argosy import background, logs
+from argosy import logs
 from argosy.deploy.images import catalog, node_sync
 from argosy.deploy.lifecycle import image_loading
 from argosy.deploy.nodes import node
 from argosy.deploy.spec.layout import Layout
+from argosy.tasks import background
 
 CHECK_S: Final = 5.0
 MAX_BACKOFF_S: Final = 300.0

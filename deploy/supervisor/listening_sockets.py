@@ -11,11 +11,11 @@ from collections.abc import Iterable, Mapping
 from dataclasses import astuple
 
 from argosy import logs
+from argosy.base.errors import UserError
+from argosy.base.ip_families import host_port
 from argosy.deploy.linux import children, netns
 from argosy.deploy.linux.children import Running
 from argosy.deploy.spec.topology import Listener
-from argosy.errors import UserError
-from argosy.ip_families import host_port
 
 log = logs.get("deploy.listening_sockets")
 

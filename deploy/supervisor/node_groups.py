@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
-from argosy import background, logs
+from argosy import logs
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, NodeConfig, NodeGroupConfig
 from argosy.deploy.spec.layout import MAX_MEMBERS, Layout
 from argosy.deploy.supervisor import config_change
@@ -22,7 +22,9 @@ from argosy.deploy.supervisor.unit import FAILED_STARTS, State, Unit
 from argosy.host import architecture, real_host
 from argosy.objects import generate, quantity
 from argosy.scheduling.taints import parse_taint
-from argosy.wire.rpc import GrpcNetwork, Server
+from argosy.tasks import background
+from argosy.wire.grpc_network import GrpcNetwork
+from argosy.wire.rpc import Server
 
 if TYPE_CHECKING:
     from argosy.pb import node_groups_pb2 as pb

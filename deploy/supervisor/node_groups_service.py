@@ -11,7 +11,7 @@ from typing import Any, Final, Protocol
 
 from google.protobuf.message import DecodeError, Message
 
-from argosy.errors import UserError
+from argosy.base.errors import UserError
 from argosy.pb import node_groups_pb2 as pb
 from argosy.wire.rpc import Call, Code, Methods, RpcError, Unary
 

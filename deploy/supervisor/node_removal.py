@@ -14,7 +14,7 @@ import shutil
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from argosy import background, logs
+from argosy import logs
 from argosy.deploy.lifecycle import image_loading
 from argosy.deploy.linux import cgroups, netns
 from argosy.deploy.nodes import disks, loop_devices
@@ -22,6 +22,7 @@ from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.supervisor import config_change
 from argosy.objects.errors import ApiError
+from argosy.tasks import background
 
 log = logs.get("deploy.node_removal")
 

@@ -10,7 +10,6 @@ from typing import Final
 
 import msgspec
 
-from argosy import background
 from argosy.deploy.linux import cgroups
 from argosy.deploy.nodes.services import host_pids, services
 from argosy.deploy.spec.cluster import ClusterConfig
@@ -21,6 +20,7 @@ from argosy.recording import switch
 from argosy.recording.file import Line, encode
 from argosy.recording.folder import LOGS, MACHINE
 from argosy.recording.part import Part
+from argosy.tasks import background
 
 LOGS_S: Final = 1.0
 SERVICES_EVERY: Final = 2

@@ -21,7 +21,9 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
-from argosy import background, logs
+from argosy import logs
+from argosy.base.errors import UserError
+from argosy.base.ip_families import IPV6
 from argosy.daemon.flags import option
 from argosy.deploy.config import loopback_registries
 from argosy.deploy.lifecycle import control_socket
@@ -44,10 +46,9 @@ from argosy.deploy.supervisor.recorder import Recorder
 from argosy.deploy.supervisor.spawner import Spawner
 from argosy.deploy.supervisor.unit import FAILED_STARTS, Hooks, Unit
 from argosy.deploy.supervisor.zygote import Zygote
-from argosy.errors import UserError
+from argosy.files.log_rotation import rotate
 from argosy.host import real_host
-from argosy.ip_families import IPV6
-from argosy.log_rotation import rotate
+from argosy.tasks import background
 
 if TYPE_CHECKING:
     from argosy.deploy.supervisor.node_groups import LocalNodeGroups

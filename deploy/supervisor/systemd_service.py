@@ -17,13 +17,13 @@ import subprocess
 import sys
 from typing import Final
 
+from argosy.base.places import which
 from argosy.deploy.lifecycle import systemd
 from argosy.deploy.linux import cgroup_moves, children
 from argosy.deploy.linux.children import Running
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.supervisor import adoption
-from argosy.places import which
 
 START: Final = (sys.executable, "-P", "-m", "argosy.cli", "start", "--wait", "2m", "--name")
 RETRY_PAUSES_S: Final = (5.0, 30.0, 120.0)

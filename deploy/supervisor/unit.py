@@ -14,9 +14,10 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Final
 
-from argosy import background, logs
+from argosy import logs
+from argosy.base.errors import message_of
 from argosy.deploy.linux.children import Running
-from argosy.errors import message_of
+from argosy.tasks import background
 
 BACKOFF_FIRST_S: Final = 0.1
 BACKOFF_LAST_S: Final = 10.0

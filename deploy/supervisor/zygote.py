@@ -24,7 +24,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, suppress
 from typing import Final, NoReturn
 
-from argosy import syscalls
+from argosy.base import syscalls
 from argosy.daemon import fork as forked
 from argosy.daemon import shared_pages
 from argosy.daemon.loading import without_authorities

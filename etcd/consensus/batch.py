@@ -24,7 +24,7 @@ from dataclasses import dataclass
 import msgspec
 
 from argosy import logs
-from argosy.errors import message_of
+from argosy.base.errors import message_of
 from argosy.etcd import errors
 from argosy.etcd.errors import StoreError
 from argosy.etcd.state.machine import LAST_WRITE, Kind, Machine, Waiter, unwrap

@@ -7,7 +7,7 @@ import hashlib
 from typing import Final
 
 from argosy import logs
-from argosy.errors import message_of
+from argosy.base.errors import message_of
 from argosy.etcd.config import Config
 from argosy.etcd.consensus import messages
 from argosy.etcd.consensus.peers import Peers, TcpPeers, TlsFiles

@@ -17,10 +17,11 @@ from typing import Any, Protocol
 
 import msgspec
 
-from argosy import background, logs
-from argosy.errors import message_of
+from argosy import logs
+from argosy.base.errors import message_of
 from argosy.etcd.consensus import messages
 from argosy.etcd.state.members import Contact
+from argosy.tasks import background
 from argosy.wire.renewed_tls import RenewedContext
 
 log = logs.get("etcd.peers")

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy import logs
-from argosy.errors import message_of
+from argosy.base.errors import message_of
 from argosy.etcd import errors
 from argosy.etcd.config import Config
 from argosy.etcd.consensus import messages

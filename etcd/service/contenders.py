@@ -13,12 +13,12 @@ from contextlib import aclosing
 from dataclasses import dataclass
 from typing import Final
 
-from argosy import background
 from argosy.etcd import errors
 from argosy.etcd.service.kv import KvService
 from argosy.etcd.service.lease import LeaseService
 from argosy.etcd.service.store import Store, to_rpc
 from argosy.pb import etcd_pb2 as pb
+from argosy.tasks import background
 from argosy.wire.rpc import Call, RpcError
 
 LEASE_TTL_S: Final = 60

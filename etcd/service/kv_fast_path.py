@@ -20,7 +20,6 @@ from typing import Final
 
 from google.protobuf.message import DecodeError
 
-from argosy import background
 from argosy.etcd import errors
 from argosy.etcd.errors import StoreError
 from argosy.etcd.service import require_leader
@@ -29,6 +28,7 @@ from argosy.etcd.state import range as ranges
 from argosy.etcd.state import write_requests
 from argosy.etcd.state.machine import Kind
 from argosy.pb import etcd_pb2 as pb
+from argosy.tasks import background
 from argosy.wire.rpc import Code, Direct, Metadata, Responder
 
 RANGE: Final = "/etcdserverpb.KV/Range"

@@ -11,9 +11,9 @@ import contextlib
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable
 from typing import Final, cast
 
-from argosy import background
 from argosy.etcd import errors
 from argosy.etcd.service.store import Store, to_rpc
+from argosy.tasks import background
 from argosy.wire.rpc import Call, Methods, Stream, Unary
 
 KEY: Final = "hasleader"

@@ -15,12 +15,13 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
-from argosy import background, logs
-from argosy.errors import message_of
+from argosy import logs
+from argosy.base.errors import message_of
 from argosy.host import Clock
 from argosy.node_agent.devices.inventory import Device
 from argosy.node_agent.plugins.plugin import Plugin, PluginError
 from argosy.node_agent.topology.hints import Unexpected
+from argosy.tasks import background
 from argosy.wire.rpc import Call, Code, Methods, Network, RpcError
 
 if TYPE_CHECKING:

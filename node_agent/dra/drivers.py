@@ -13,7 +13,7 @@ import functools
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Final
 
-from argosy import background, logs
+from argosy import logs
 from argosy.client import Resource
 from argosy.host import Clock
 from argosy.node_agent.dra.health import DeviceHealth
@@ -22,6 +22,7 @@ from argosy.node_agent.pod.claim_interface import ClaimError
 from argosy.node_agent.pod.images.pull_records import Store
 from argosy.objects import field_selectors
 from argosy.objects.errors import ApiError
+from argosy.tasks import background
 from argosy.wire.histogram import Histogram
 from argosy.wire.rpc import Code, Network, RpcError
 

@@ -146,7 +146,7 @@ def certificates(files: Mapping[str, str], now: float, errors: Mapping[str, int]
 @lru_cache(8)
 def _expires(path: str, _changed_ns: int) -> float:
     """Read once until the file changes. Raises OSError, ValueError."""
-    from argosy import pki
+    from argosy.wire import pki
 
     with open(path, "rb") as file:
         return pki.expires(file.read())

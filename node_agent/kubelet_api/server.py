@@ -16,10 +16,10 @@ from typing import TYPE_CHECKING, Final, Protocol
 import orjson
 
 from argosy import logs
+from argosy.base.errors import message_of
 from argosy.client import Client
 from argosy.daemon.exposition import CONTENT_TYPE
 from argosy.daemon.status_server import readable
-from argosy.errors import message_of
 from argosy.host import Host
 from argosy.node_agent.kubelet_api import host_logs
 from argosy.node_agent.kubelet_api.access import Access

@@ -12,9 +12,9 @@ import json
 import os
 from collections.abc import Sequence
 
+from argosy.base.places import POD_BRIDGE
 from argosy.node_agent.runtime.cni_results import NETWORK_NAME
 from argosy.objects.types import JsonObject
-from argosy.places import POD_BRIDGE
 
 FILE_NAME = "10-argosy.conflist"
 

@@ -12,7 +12,7 @@ from collections import deque
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.errors import message_of
+from argosy.base.errors import message_of
 
 TIMEOUT_S: Final = 180.0
 SHOWN_CHARS: Final = 2000

@@ -12,10 +12,10 @@ import subprocess
 from collections.abc import Sequence
 
 from argosy import logs
-from argosy.ip_families import IPV6, of_family
+from argosy.base.ip_families import IPV6, of_family
+from argosy.base.places import POD_BRIDGE
 from argosy.node_agent.network.link import TIMEOUT_S
 from argosy.node_agent.runtime.interface import Runtime
-from argosy.places import POD_BRIDGE
 
 log = logs.get("node_agent.network.former_range")
 

@@ -7,7 +7,7 @@ import subprocess
 from typing import Final
 
 from argosy import logs
-from argosy.places import TUNNEL
+from argosy.base.places import TUNNEL
 
 log = logs.get("node_agent.network.link")
 

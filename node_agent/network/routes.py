@@ -8,13 +8,13 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
+from argosy.base.places import REAL_NODES
 from argosy.client import Client
 from argosy.host import Host
 from argosy.informer import Informer
 from argosy.node_agent.node.node_status import pod_cidrs
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
-from argosy.places import REAL_NODES
 from argosy.pod_network.plan import peer_at, peer_of
 from argosy.pod_network.pod_routes import PodRoutes
 

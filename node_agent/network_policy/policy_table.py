@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
+from argosy.base.places import POD_BRIDGE
 from argosy.network_policy.policy import Block, Peer
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.network_policy.compiler import (
@@ -21,7 +22,6 @@ from argosy.node_agent.network_policy.compiler import (
     Members,
     digest,
 )
-from argosy.places import POD_BRIDGE
 
 TABLE: Final = "inet argosy-policy"
 FAMILIES: Final = ((4, "ip", "ipv4_addr"), (6, "ip6", "ipv6_addr"))

@@ -124,7 +124,7 @@ class NodeCertificates:
 
 
 def _validity(path: str) -> tuple[float, float] | None:
-    from argosy import pki
+    from argosy.wire import pki
 
     try:
         with open(path, "rb") as file:
@@ -135,7 +135,7 @@ def _validity(path: str) -> tuple[float, float] | None:
 
 def _request(item: CertificateFile, user: str) -> bytes:
     """Signed with the key that is there, else with a new one."""
-    from argosy import pki
+    from argosy.wire import pki
 
     try:
         with open(item.key, "rb") as file:
@@ -147,6 +147,6 @@ def _request(item: CertificateFile, user: str) -> bytes:
 
 
 def _write(path: str, certificate: bytes) -> None:
-    from argosy import pki
+    from argosy.wire import pki
 
     pki.write_file(path, certificate, 0o644)

@@ -12,7 +12,7 @@ from typing import Final
 
 from argosy import logs
 from argosy.client import Client
-from argosy.instance_metadata import Metadata, MetadataError
+from argosy.lookup.instance_metadata import Metadata, MetadataError
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject

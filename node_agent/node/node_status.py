@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
 
+from argosy.base.places import RELEASE
 from argosy.node_agent.config import Config
 from argosy.node_agent.pod_spec import huge_pages
 from argosy.node_agent.runtime.interface import Image, RuntimeHealth
@@ -17,7 +18,6 @@ from argosy.node_agent.topology import settings
 from argosy.objects import conditions, meta, quantity, storage
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
-from argosy.places import RELEASE
 from argosy.pod_network.condition import BLOCKED, NETWORK_UNAVAILABLE, RESTORED, blocked_message
 from argosy.pod_network.other_cni import KERNEL_LACKS
 from argosy.scheduling.taints import parse_taint

@@ -8,7 +8,7 @@ import ctypes
 import os
 
 from argosy import logs
-from argosy.syscalls import libc
+from argosy.base.syscalls import libc
 
 log = logs.get("node_agent.plugins.folder_watch")
 

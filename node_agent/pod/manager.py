@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 
-from argosy import background, logs
+from argosy import logs
 from argosy.node_agent.node import pressure
 from argosy.node_agent.node.informers import AnyInformer
 from argosy.node_agent.node.registration import Registration
@@ -29,6 +29,7 @@ from argosy.objects.errors import ApiError
 from argosy.objects.pod_qos import GUARANTEED, qos_class
 from argosy.objects.types import JsonObject
 from argosy.scheduling.resources import INFEASIBLE, RESIZE_PENDING
+from argosy.tasks import background
 
 log = logs.get("node_agent.pod.manager")
 

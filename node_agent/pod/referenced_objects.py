@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 
-from argosy import background, logs
+from argosy import logs
 from argosy.client import Client
 from argosy.node_agent.node.informers import AnyInformer
 from argosy.node_agent.pod_spec.containers import named_containers
@@ -19,6 +19,7 @@ from argosy.objects import meta, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
+from argosy.tasks import background
 
 log = logs.get("node_agent.pod.referenced_objects")
 

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from argosy import logs
-from argosy.errors import message_of
+from argosy.base.errors import message_of
 from argosy.node_agent.pod import runtime_support
 from argosy.node_agent.pod.actions import container_hash
 from argosy.node_agent.pod.assignments import AssignmentError

@@ -16,7 +16,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 
-from argosy import background, logs
+from argosy import logs
 from argosy.node_agent.pod import shutdown
 from argosy.node_agent.pod.container_stopper import clear
 from argosy.node_agent.pod.local_pod import LocalPod, Stage
@@ -24,6 +24,7 @@ from argosy.node_agent.pod.status.pod_status import Failure, ready_as_told
 from argosy.node_agent.runtime.interface import RuntimeFailure
 from argosy.node_agent.runtime.pod_state import PodState
 from argosy.objects import meta
+from argosy.tasks import background
 
 log = logs.get("node_agent.pod.terminator")
 

@@ -19,8 +19,8 @@ import asyncio
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from argosy import background, logs
-from argosy.errors import message_of
+from argosy import logs
+from argosy.base.errors import message_of
 from argosy.node_agent.pod import shutdown
 from argosy.node_agent.pod.claim_interface import ClaimError
 from argosy.node_agent.pod.context import PodContext
@@ -34,6 +34,7 @@ from argosy.node_agent.runtime.pod_state import PodState
 from argosy.objects import meta
 from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
+from argosy.tasks import background
 
 log = logs.get("node_agent.pod.worker")
 

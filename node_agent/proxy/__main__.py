@@ -12,6 +12,7 @@ from typing import Final
 import uvloop
 
 from argosy import logs
+from argosy.base.places import POD_BRIDGE
 from argosy.daemon.api_calls import ApiCalls
 from argosy.daemon.entry import Runs, client_of, together, until_signalled
 from argosy.daemon.flags import parse
@@ -31,7 +32,6 @@ from argosy.node_agent.proxy.nftables import Nftables
 from argosy.node_agent.proxy.proxy import Config, Proxy
 from argosy.node_agent.proxy.proxy_status import ProxyStatus
 from argosy.objects.load_balancer import FENCE_S
-from argosy.places import POD_BRIDGE
 from argosy.pod_network.firewall.accept_rules import NODE, AcceptRules
 from argosy.pod_network.firewall.guard import Guard
 from argosy.pod_network.firewall.watch import RulesetWatch

@@ -15,17 +15,17 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy import logs
+from argosy.base.ip_families import IPV6, family_of
+from argosy.base.places import TUNNEL
 from argosy.client import Client
 from argosy.host import Host
 from argosy.informer import Informer
-from argosy.ip_families import IPV6, family_of
 from argosy.node_agent.network import command
 from argosy.objects import load_balancer as lb
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339_micro
 from argosy.objects.types import JsonObject
-from argosy.places import TUNNEL
 from argosy.wire import floating
 
 log = logs.get("node_agent.proxy.lb_announcer")

@@ -13,11 +13,11 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from argosy import logs
+from argosy.base.ip_families import of_family
 from argosy.client import Client
 from argosy.daemon.flags import option
 from argosy.host import Host
 from argosy.informer import Informer
-from argosy.ip_families import of_family
 from argosy.node_agent.network.command import CommandError
 from argosy.node_agent.network.repair import REPORT_AT_PAUSE_S, Damage
 from argosy.node_agent.proxy import conntrack, service_ports

@@ -12,8 +12,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.ip_families import Family as Family
-from argosy.ip_families import canonical, host_port
+from argosy.base.ip_families import Family as Family
+from argosy.base.ip_families import canonical, host_port
 from argosy.objects import load_balancer
 from argosy.objects.endpoint_slice import is_ready
 from argosy.objects.types import JsonObject

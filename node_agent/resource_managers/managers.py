@@ -11,7 +11,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Any, Final
 
-from argosy import background, logs
+from argosy import logs
 from argosy.host import Clock
 from argosy.node_agent.devices.manager import DeviceManager
 from argosy.node_agent.pod.assignments import AgentHooks, AssignmentError, Assignments
@@ -27,6 +27,7 @@ from argosy.node_agent.topology.layout import format_list
 from argosy.objects import meta
 from argosy.objects.pod_qos import GUARANTEED, qos_class
 from argosy.objects.types import JsonObject
+from argosy.tasks import background
 from argosy.wire.rpc import Network
 
 log = logs.get("node_agent.resource_managers")

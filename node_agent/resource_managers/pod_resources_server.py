@@ -9,11 +9,11 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from typing import Final
 
-from argosy import background
 from argosy.daemon.exposition import Lines, family
 from argosy.node_agent.pod.claim_interface import Claims
 from argosy.node_agent.resource_managers.managers import ResourceManagers
 from argosy.objects.types import JsonObject
+from argosy.tasks import background
 from argosy.wire.rpc import Call, Methods, Network, RpcError
 
 SERVICE: Final = "/v1.PodResourcesLister/"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from argosy.ip_families import family_of
+from argosy.base.ip_families import family_of
 from argosy.node_agent.runtime.interface import NOT_FOUND, ContainerStatus, Runtime, RuntimeFailure, Sandbox, State
 from argosy.node_agent.runtime.pod_state import PodState, observe
 

@@ -14,7 +14,8 @@ import struct
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final
 
-from argosy import logs, syscalls
+from argosy import logs
+from argosy.base import syscalls
 from argosy.node_agent.runtime import cni_results
 
 log = logs.get("node_agent.runtime.pod_link")

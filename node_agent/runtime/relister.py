@@ -9,10 +9,11 @@ import asyncio
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 
-from argosy import background, logs
+from argosy import logs
 from argosy.host import Host
 from argosy.node_agent.runtime.agent_metrics import AgentMetrics
 from argosy.node_agent.runtime.interface import UNSUPPORTED, Container, Runtime, RuntimeFailure, Sandbox, State
+from argosy.tasks import background
 
 log = logs.get("node_agent.runtime.relister")
 

@@ -22,9 +22,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final, Protocol
 
-from argosy import background, logs
+from argosy import logs
+from argosy.base.errors import message_of
 from argosy.client import Client
-from argosy.errors import message_of
 from argosy.events import EventRecorder
 from argosy.host import Host
 from argosy.informer import Informer
@@ -34,6 +34,7 @@ from argosy.node_agent.volumes.local.copier import Aside, Copier
 from argosy.objects import meta, snapshots, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.tasks import background
 from argosy.work_queue import WorkQueue, run_workers
 
 log = logs.get("node_agent.volumes.local_path")

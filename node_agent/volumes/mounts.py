@@ -6,7 +6,7 @@ import os
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 
-from argosy.syscalls import checked, libc
+from argosy.base.syscalls import checked, libc
 
 MS_RDONLY = 1
 MS_NOSUID = 2

@@ -13,7 +13,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from argosy import logs
-from argosy.errors import message_of
+from argosy.base.errors import message_of
 from argosy.host import Clock
 from argosy.node_agent.machine.machine import NodeLinks, ObjectSource
 from argosy.node_agent.pod.machine_interfaces import Space, VolumeError, VolumePlace, Warn

@@ -15,8 +15,8 @@ from pathlib import Path
 
 import yaml
 
-from argosy import pki
 from argosy.testing import Cluster
+from argosy.wire import pki
 from argosy.wire.http import trusting_context
 from tests.bench.bench import CannotMeasure, terminate, until
 from tests.ports import free_ports

@@ -12,7 +12,7 @@ from argosy.node_agent.runtime import interface as rt
 from argosy.node_agent.runtime.cri import CriRuntime
 from argosy.objects.types import JsonObject
 from argosy.testing import Cluster
-from argosy.wire.rpc import GrpcNetwork
+from argosy.wire.grpc_network import GrpcNetwork
 from tests.bench.bench import Bench, CannotMeasure, median, quantile
 from tests.bench.table import Table
 

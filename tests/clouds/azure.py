@@ -14,8 +14,8 @@ from typing import Any
 
 from werkzeug import Request, Response
 
-from argosy import pki
 from argosy.host import real_host
+from argosy.wire import pki
 from tests.clouds.loopback import NO_LOOKUPS, Handler, as_json, page, served
 
 SUBSCRIPTION, RESOURCE_GROUP, TENANT, LOCATION = "0000-1111", "Shop-RG", "2222-3333", "westeurope"

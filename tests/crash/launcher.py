@@ -22,7 +22,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import argosy
-from argosy import syscalls
+from argosy.base import syscalls
 from argosy.cli.app import COMMANDS
 from argosy.wire.http import StreamHttp
 from argosy.wire.http2.caller import Caller

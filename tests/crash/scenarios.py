@@ -13,7 +13,6 @@ from typing import Any
 
 import yaml
 
-from argosy import pki
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.credentials import user_kubeconfigs
 from argosy.deploy.lifecycle.store import store_members
@@ -25,6 +24,7 @@ from argosy.deploy.spec.layout import AGENT_PORT
 from argosy.host import real_host
 from argosy.recording import file as recording_file
 from argosy.testing import run
+from argosy.wire import pki
 from tests.crash.sites import Site
 from tests.crash.sweep import Scenario
 from tests.e2e import clients

@@ -16,7 +16,8 @@ from typing import Any
 import yaml
 from typer.testing import CliRunner
 
-from argosy import places
+from argosy.base import places
+from argosy.base.errors import UserError
 from argosy.cli.app import app_of
 from argosy.deploy.images import node_images
 from argosy.deploy.lifecycle import bring_up, cluster_nodes, launch
@@ -24,7 +25,6 @@ from argosy.deploy.linux import netns
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.errors import UserError
 from argosy.objects import meta
 from argosy.recording import folder as recording_folder
 from tests.crash import launcher

@@ -7,7 +7,7 @@ import sys
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from argosy import places
+from argosy.base import places
 from argosy.testing import Cluster, run
 
 PROGRAM = """

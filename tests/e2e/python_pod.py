@@ -5,9 +5,9 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from argosy import pki
 from argosy.host import real_host
 from argosy.testing import Cluster
+from argosy.wire import pki
 
 
 def serve(cluster: Cluster, space: str, name: str, program: Path, ports: dict[int, int], folder: Path) -> bytes:

@@ -22,7 +22,8 @@ from argosy.host import RealClock, RealRng
 from argosy.kinds.columns import text
 from argosy.kinds.kind import NAME_COLUMN
 from argosy.objects import errors
-from argosy.wire.rpc import GrpcNetwork, Tls
+from argosy.wire.grpc_network import GrpcNetwork
+from argosy.wire.rpc import Tls
 
 GROUP, VERSION = "flavours.example.org", "v1"
 GIANT_BYTES = 64 << 20

@@ -23,8 +23,8 @@ from google.protobuf.message import Message
 from argosy.daemon import fault_controls
 from argosy.host import real_host
 from argosy.pb import etcd_pb2 as pb
-from argosy.pki import Authority
 from argosy.wire.http2.network import Http2Network
+from argosy.wire.pki import Authority
 from argosy.wire.rpc import Channel, RpcError, Tls, wait_ready
 from tests.history.lan import GATEWAY, Lan, address
 from tests.root import ROOT

@@ -25,10 +25,10 @@ from argosy.etcd.consensus.syncobj import Engine
 from argosy.etcd.state import watch_hub
 from argosy.etcd.storage.wal import Wal
 from argosy.host import SeededRng
+from argosy.lookup.resource_names import PODS
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from argosy.resource_names import PODS
 from tests.sim import faults, virtual
 from tests.sim.faults import Fault
 from tests.sim.pool import Job

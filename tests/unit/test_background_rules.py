@@ -13,12 +13,12 @@ PACKAGES = ("argosy", "etcd", "control_plane", "node_agent", "deploy")
 TASKS = {"create_task", "ensure_future", "Task", "run_in_executor", "run_coroutine_threadsafe"}
 THREADS = {"Thread", "Timer"}
 REVIEWED = {
-    "argosy/background.py:spawn": "the mechanism itself",
+    "argosy/tasks/background.py:spawn": "the mechanism itself",
     "argosy/api_only/control_plane.py:_begin": "the caller waits for the task and raises its failure",
     "argosy/cli/ctrl_c.py:as_keyboard_interrupt": "the timer only sends a signal",
     "argosy/cli/recordings/ui.py:_live": "Python prints the thread's traceback on the user's terminal",
     "argosy/cli/recordings/ui.py:_open_browser": "Python prints the thread's traceback on the user's terminal",
-    "argosy/sdk/blocking.py:_running": "the thread runs an event loop, whose calls raise in the caller",
+    "argosy/testing/blocking.py:_running": "the thread runs an event loop, whose calls raise in the caller",
     "argosy/sdk/pods.py:_send": "waiting on a queue or an event cannot fail",
     "argosy/streaming/http1.py:exchange": "a failed upload closes the connection, which fails the response",
     "argosy/testing/commands.py:__init__": "pytest reports a thread's exception",
@@ -118,7 +118,7 @@ def test_every_task_and_thread_is_supervised() -> None:
     found = {
         f"{path}:{name}" for path, text in sources().items() if starts.search(text) for name in unsupervised(text)
     }
-    assert sorted(found - REVIEWED.keys()) == [], "start these with argosy.background or a TaskGroup, or await them"
+    assert sorted(found - REVIEWED.keys()) == [], "await these, or use argosy.tasks.background or a TaskGroup"
     assert sorted(REVIEWED.keys() - found) == [], "these start nothing any more: remove them from REVIEWED"
 
 
@@ -126,7 +126,7 @@ def test_no_error_is_shown_as_an_empty_string() -> None:
     catches = re.compile(rf"({'|'.join(OFTEN_EMPTY | EMPTY_WHEN_AWAITED)}).* as \w+:")
     texts = {path: text for path, text in sources().items() if catches.search(text)}
     found = [f"{path}:{line}" for path, text in texts.items() for line in possibly_empty_messages(text)]
-    assert found == [], "use argosy.errors.message_of(error)"
+    assert found == [], "use argosy.base.errors.message_of(error)"
 
 
 @pytest.mark.parametrize(

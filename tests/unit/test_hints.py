@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from argosy import places
+from argosy.base import places
 from tests.root import ROOT
 
 ADVICE = re.compile(
@@ -64,7 +64,7 @@ def test_advice_is_found() -> None:
 
 
 def test_every_advice_names_its_cluster() -> None:
-    """`argosy.places.which` gives what is to be added."""
+    """`argosy.base.places.which` gives what is to be added."""
     files = [file for folder in ("argosy", "deploy", "etcd") for file in (ROOT / folder).rglob("*.py")]
     found = {str(file.relative_to(ROOT)): unnamed(file.read_text(encoding="utf-8")) for file in files}
     assert not {file: advice for file, advice in found.items() if advice and file not in OF_NO_CLUSTER}

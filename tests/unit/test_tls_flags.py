@@ -14,8 +14,9 @@ from argosy.etcd.config import Config
 from argosy.etcd.member import Member
 from argosy.host import real_host
 from argosy.pb import etcd_pb2 as pb
-from argosy.pki import Authority
-from argosy.wire.rpc import GrpcNetwork, RpcError, Tls, wait_ready
+from argosy.wire.grpc_network import GrpcNetwork
+from argosy.wire.pki import Authority
+from argosy.wire.rpc import RpcError, Tls, wait_ready
 from tests.ports import free_ports
 from tests.unit.deploy.spec.test_processes import CONFIGS
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import fields, replace
 from typing import TYPE_CHECKING
 
+from argosy.base.places import anew, which
 from argosy.cli.cluster_config import (
     address_ranges,
     flag_values,
@@ -13,7 +14,6 @@ from argosy.cli.cluster_config import (
     process_flags,
     scheduler_file,
 )
-from argosy.places import anew, which
 
 if TYPE_CHECKING:
     from argosy.cli.cluster_config.up_options import Options

@@ -8,12 +8,12 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Final
 
+from argosy.base.ip_families import family_of
+from argosy.base.places import which
 from argosy.deploy.join import bootstrap
 from argosy.deploy.network.virtual_ip import VirtualIp
 from argosy.deploy.spec.cluster import ClusterConfig, Endpoint
-from argosy.ip_families import family_of
 from argosy.objects.names import check_ip
-from argosy.places import which
 from argosy.wire.loopback import is_loopback
 
 _HOST: Final = re.compile(r"([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z]([a-z0-9-]{0,61}[a-z0-9])?", re.ASCII)

@@ -9,7 +9,7 @@ import os
 import shutil
 from typing import TYPE_CHECKING
 
-from argosy.places import anew
+from argosy.base.places import anew
 
 if TYPE_CHECKING:
     from argosy.deploy.spec.cluster import ClusterConfig

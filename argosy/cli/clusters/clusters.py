@@ -7,8 +7,8 @@ from typing import Annotated
 
 import typer
 
+from argosy.base.places import context_name
 from argosy.cli.table import table
-from argosy.places import context_name
 
 
 def register(app: typer.Typer) -> None:

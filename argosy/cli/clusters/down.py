@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from argosy.base.places import which
 from argosy.cli.options import DEFAULT_NAME, KubeconfigOption, NameOption
 from argosy.cli.progress import Progress
-from argosy.places import which
 
 if TYPE_CHECKING:
     from argosy.deploy.spec.layout import Layout

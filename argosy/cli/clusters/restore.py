@@ -23,6 +23,7 @@ def restore(
     """Start a new cluster from a backup. If it is interrupted, run it again."""
     import asyncio
 
+    from argosy.base.places import which
     from argosy.cli.cluster_config.up_options import Options
     from argosy.cli.clusters.up import up
     from argosy.deploy.lifecycle import image_loading, launch
@@ -30,7 +31,6 @@ def restore(
     from argosy.deploy.spec import restore_marker
     from argosy.deploy.spec.layout import Layout
     from argosy.host import RealClock
-    from argosy.places import which
 
     layout = Layout(name)
     with launch.changing(layout), Progress().step("its files are restored"), restore.opened(file, layout) as backup:

@@ -16,10 +16,10 @@ def register(app: typer.Typer) -> None:
 
 def stop(name: NameOption = DEFAULT_NAME) -> None:
     """Stop a cluster and keep all that it has: objects, volumes, images. Pods have up to 30 s to end."""
+    from argosy.base.places import which
     from argosy.deploy.lifecycle import cleanup, launch, systemd
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.spec.layout import Layout
-    from argosy.places import which
 
     layout = Layout(name)
     was_running = launch.is_running(layout)

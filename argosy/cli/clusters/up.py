@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 import typer
 
-from argosy import places
+from argosy.base import places
 from argosy.cli.cluster_config.up_options import Options
 from argosy.cli.options import DEFAULT_NAME, command_of, own_name
 from argosy.cli.progress import Progress

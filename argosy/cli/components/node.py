@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeVar
 
 import typer
 
+from argosy.base.places import which
 from argosy.cli.cluster_config import kubelet_file
 from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption, check_root
 from argosy.cli.progress import Progress
-from argosy.places import which
 
 if TYPE_CHECKING:
     from argosy.client import Client

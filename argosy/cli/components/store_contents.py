@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from argosy.base.places import which
 from argosy.cli.options import DEFAULT_NAME, NameOption, seconds
 from argosy.cli.table import table
-from argosy.places import which
 
 if TYPE_CHECKING:
     from argosy.deploy.lifecycle.store.store_reader import StoreReader

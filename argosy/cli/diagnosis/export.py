@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from argosy.base.ip_families import host_port
 from argosy.cli.options import DEFAULT_NAME, KubeconfigOption, NameOption, no_logs, version_line
-from argosy.ip_families import host_port
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Any
 
 import typer
 
+from argosy.base.places import which
 from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, check_output
 from argosy.cli.table import table
-from argosy.places import which
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

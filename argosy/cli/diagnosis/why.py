@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypedDict
 
 import typer
 
-from argosy import places
+from argosy.base import places
 from argosy.cli.options import NAME_VARIABLE, OutputOption, check_output, command_of, known_clusters, seconds
 
 if TYPE_CHECKING:

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from argosy.base.places import which
 from argosy.cli.faults.report import as_report, show
 from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, check_output, seconds
-from argosy.places import which
 
 if TYPE_CHECKING:
     from argosy.deploy.chaos.schedule import Step

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from argosy.base.places import which
 from argosy.cli.table import table
-from argosy.places import which
 
 if TYPE_CHECKING:
     from argosy.deploy.chaos.fault import Fault

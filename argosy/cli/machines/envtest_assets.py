@@ -16,7 +16,7 @@ def envtest_assets(
     folder: Annotated[Path, typer.Argument(file_okay=False, help="For KUBEBUILDER_ASSETS; it is made, or renewed.")],
 ) -> None:
     """Write kube-apiserver, etcd and kubectl for controller-runtime's envtest: with them it starts Argosy."""
-    from argosy import extra
+    from argosy.base import extra
     from argosy.deploy.envtest import assets
     from argosy.deploy.machine.kubectl import which
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from argosy import places
+from argosy.base import places
 from argosy.cli.cluster_config import flag_values, kubelet_file
 from argosy.cli.machines import node_options
 from argosy.cli.options import DEFAULT_NAME, NAME_VARIABLE, WaitOption, own_name
@@ -125,8 +125,8 @@ def _in_cloud(node: NodeConfig, cloud: str, url: str) -> NodeConfig:
     """With what the cloud's metadata service says of this machine. Raises ValueError, MetadataError."""
     import asyncio
 
-    from argosy import instance_metadata
     from argosy.deploy.spec.cluster import check_node_name
+    from argosy.lookup import instance_metadata
     from argosy.wire.http import StreamHttp
 
     if not cloud:

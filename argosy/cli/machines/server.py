@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from argosy.base.places import anew, which
 from argosy.cli.cluster_config import address_ranges, flag_values, scheduler_file
 from argosy.cli.cluster_config.address_ranges import IpFamilyOption
 from argosy.cli.cluster_config.scheduler_file import SchedulerConfigOption
 from argosy.cli.machines.node_options import IgnoreFirewall
 from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption, command_of
 from argosy.cli.progress import Progress
-from argosy.places import anew, which
 
 if TYPE_CHECKING:
     from argosy.deploy.lifecycle.crash_safety.unfinished import Change
@@ -69,7 +69,7 @@ def server(options: Options) -> None:
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.machine import preflight
     from argosy.deploy.spec.layout import Layout
-    from argosy.instance_metadata import CLOUDS
+    from argosy.lookup.instance_metadata import CLOUDS
 
     preflight.check_root()
     name = options.name

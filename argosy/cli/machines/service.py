@@ -95,7 +95,7 @@ def _carry(layout: Layout, config: ClusterConfig, found: Sequence[Url | Carried]
     import asyncio
     import sys
 
-    from argosy import syscalls
+    from argosy.base import syscalls
     from argosy.deploy.lifecycle.host_access import service_urls
     from argosy.deploy.linux import netns
     from argosy.deploy.network import relay
@@ -122,7 +122,7 @@ def _carry(layout: Layout, config: ClusterConfig, found: Sequence[Url | Carried]
 
 def install(name: NameOption = DEFAULT_NAME) -> None:
     """Hand what `up`, `server` or `join` started on this machine to systemd; it runs on, and comes back at boot."""
-    from argosy import places
+    from argosy.base import places
     from argosy.deploy.lifecycle import launch, systemd
     from argosy.deploy.lifecycle.crash_safety import unfinished
     from argosy.deploy.machine import preflight

@@ -28,7 +28,7 @@ def setup(
 ) -> None:
     """Install the system packages that clusters need and this machine lacks, and kubectl. Services stay as they are:
     those that the packages bring do not start, neither now nor at boot."""
-    from argosy import extra
+    from argosy.base import extra
     from argosy.deploy.machine import installation, kubectl, packages
     from argosy.deploy.machine.checks import runtime
 

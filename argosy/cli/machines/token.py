@@ -52,8 +52,8 @@ def create(
     node_taint: node_options.Taints = None,
 ) -> None:
     """Make a token and print the command by which a machine joins."""
-    from argosy import instance_metadata
     from argosy.deploy.join import start_script as script
+    from argosy.lookup import instance_metadata
 
     labels, taints = node_options.checked(node_label, node_taint)
     if start_script:
@@ -169,11 +169,11 @@ def _make_for_servers(layout: Layout, config: ClusterConfig, ttl_s: float, descr
     """Raises ValueError, StoreError, TokenError, ApiError."""
     import asyncio
 
+    from argosy.base.places import which
     from argosy.deploy.join import server_tokens
     from argosy.deploy.lifecycle import bring_up
     from argosy.deploy.lifecycle.credentials import handover
     from argosy.host import real_host
-    from argosy.places import which
 
     if config.endpoint is None:
         raise ValueError(

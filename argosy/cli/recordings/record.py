@@ -8,8 +8,8 @@ from typing import Annotated
 
 import typer
 
+from argosy.base.places import which
 from argosy.cli.options import DEFAULT_NAME, NameOption, own_name
-from argosy.places import which
 
 
 def register(app: typer.Typer) -> None:

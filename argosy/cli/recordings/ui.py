@@ -85,12 +85,12 @@ def _write_html(recording: str, html: str) -> None:
 @contextlib.contextmanager
 def _live(name: str) -> Iterator[tuple[Feed, Actions]]:
     """Follows the cluster's recording; one that is not on is on meanwhile."""
+    from argosy.base.errors import UserError
     from argosy.cli.startup.processes import api_url
     from argosy.deploy.lifecycle import recording
     from argosy.deploy.lifecycle.credentials import kubeconfig
     from argosy.deploy.spec import cluster
     from argosy.deploy.spec.layout import Layout
-    from argosy.errors import UserError
     from argosy.host import RealClock
     from argosy.recording.follower import Follower
     from argosy.ui.actions import Actions

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import fields
 from typing import TYPE_CHECKING, Any, Final
 
-from argosy import extra, places
+from argosy.base import extra, places
 from argosy.cli.cluster_config import address_ranges, changes, flag_values, process_flags, scheduler_file
 from argosy.cli.options import own_name
 from argosy.cli.progress import Progress

@@ -6,7 +6,7 @@ import asyncio
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from argosy import places
+from argosy.base import places
 from argosy.cli.options import own_name
 from argosy.cli.progress import Progress
 

@@ -13,6 +13,9 @@ import os
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
+from argosy.base.errors import UserError
+from argosy.base.ip_families import host_port
+from argosy.base.places import which
 from argosy.cli.cluster_config import process_flags
 from argosy.cli.progress import Progress
 from argosy.cli.startup import processes, resume
@@ -29,10 +32,7 @@ from argosy.deploy.network.virtual_ip import VirtualIp
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.errors import UserError
 from argosy.host import real_host
-from argosy.ip_families import host_port
-from argosy.places import which
 from argosy.wire.http import StreamHttp
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from argosy.base.places import which
 from argosy.cli.options import own_name
-from argosy.places import which
 
 if TYPE_CHECKING:
     from argosy.deploy.spec.cluster import ClusterConfig

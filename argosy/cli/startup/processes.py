@@ -11,11 +11,11 @@ import os
 import sys
 from typing import TYPE_CHECKING, Any
 
+from argosy.base.ip_families import host_port
+from argosy.base.places import which as which
 from argosy.cli.progress import Progress
 from argosy.cli.startup import other_cni
 from argosy.deploy.linux import time_limits
-from argosy.ip_families import host_port
-from argosy.places import which as which
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from argosy.ip_families import host_port
+from argosy.base.ip_families import host_port
 from argosy.kinds import columns, warnings
 from argosy.kinds.kind import AGE_COLUMN, Kind
 from argosy.objects import names

@@ -13,7 +13,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.places import POD_BRIDGE
+from argosy.base.places import POD_BRIDGE
 from argosy.pod_network.firewall import iptables_format, rules
 from argosy.pod_network.firewall.filter_tables import FilterTable, filter_tables
 from argosy.pod_network.kernel import run

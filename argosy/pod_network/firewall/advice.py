@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from argosy.places import POD_BRIDGE
+from argosy.base.places import POD_BRIDGE
 from argosy.pod_network.firewall.flows import Block
 
 UFW: Final = "ufw"

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from argosy.places import POD_BRIDGE, TUNNEL
+from argosy.base.places import POD_BRIDGE, TUNNEL
 from argosy.pod_network.firewall import rules
 from argosy.pod_network.firewall.rules import Hook, Packet, Table, Value
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Iterable, Sequence
 
-from argosy.ip_families import family_of, of_family
-from argosy.places import TUNNEL
+from argosy.base.ip_families import family_of, of_family
+from argosy.base.places import TUNNEL
 from argosy.pod_network.firewall import iptables_format
 from argosy.pod_network.firewall.accept_rules import AcceptRules
 from argosy.pod_network.firewall.filter_tables import FilterTable, native_tables

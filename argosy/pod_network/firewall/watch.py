@@ -17,8 +17,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy import logs
+from argosy.base.syscalls import checked, libc
 from argosy.pod_network.firewall.filter_tables import legacy_names
-from argosy.syscalls import checked, libc
 
 log = logs.get("pod_network.firewall.watch")
 

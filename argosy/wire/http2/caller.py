@@ -15,8 +15,8 @@ import ssl
 from collections.abc import AsyncIterator
 from typing import Any, Final
 
-from argosy import background
-from argosy.errors import message_of
+from argosy.base.errors import message_of
+from argosy.tasks import background
 from argosy.wire.http2.client_connection import ClientCall, ClientConnection, Pings
 from argosy.wire.http2.connection import Connection
 from argosy.wire.http2.connection_owner import ConnectionOwner

@@ -1,6 +1,6 @@
 """The network of a cluster's processes: gRPC in the event loop itself, on both sides.
 
-The SDK dials by gRPC's own library instead (`argosy.wire.rpc.GrpcNetwork`). Here a call costs a fifth of the
+The SDK dials by gRPC's own library instead (`argosy.wire.grpc_network.GrpcNetwork`). Here a call costs a fifth of the
 processor time, and waiting a third.
 """
 

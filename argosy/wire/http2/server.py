@@ -9,8 +9,9 @@ import ssl
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
-from argosy import logs, syscalls
-from argosy.errors import message_of
+from argosy import logs
+from argosy.base import syscalls
+from argosy.base.errors import message_of
 from argosy.wire import floating
 from argosy.wire.http2.connection import Connection
 from argosy.wire.http2.connection_owner import ConnectionOwner

@@ -9,7 +9,7 @@ import asyncio
 import functools
 from typing import Final
 
-from argosy import background, logs
+from argosy import logs
 from argosy.control_plane.apiserver.background.definition_status import StatusWriter
 from argosy.control_plane.apiserver.background.own_writes import ITSELF
 from argosy.control_plane.apiserver.pipeline.pipeline import Pipeline
@@ -21,6 +21,7 @@ from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
+from argosy.tasks import background
 
 AGAIN_S: Final = 0.05
 MAX_AGAIN_S: Final = 2.0

@@ -9,10 +9,10 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy.base.places import OLDER_AGENTS
 from argosy.control_plane.apiserver.bootstrap.controller_roles import CONTROLLER_ROLES
 from argosy.control_plane.apiserver.bootstrap.role_rules import EVENTS, RBAC, READ, READ_WRITE, WRITE, paths, rule
 from argosy.objects.types import JsonObject
-from argosy.places import OLDER_AGENTS
 
 
 def leader(name: str) -> tuple[JsonObject, ...]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy.base.places import OLDER_AGENTS
 from argosy.control_plane.apiserver.access.auth.node_authorizer import NODES
 from argosy.control_plane.apiserver.access.auth.policy_rules import covers
 from argosy.control_plane.apiserver.background import own_writes
@@ -18,7 +19,6 @@ from argosy.control_plane.apiserver.pipeline.pipeline import Pipeline
 from argosy.control_plane.apiserver.state.resources import Resources
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
-from argosy.places import OLDER_AGENTS
 
 AUTOUPDATE: Final = "rbac.authorization.kubernetes.io/autoupdate"
 LABELS: Final = {"kubernetes.io/bootstrapping": "rbac-defaults"}

@@ -14,7 +14,7 @@ from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, Instance, InstanceState, ProviderError
 from argosy.control_plane.autoscaler.nodes.provider_choice import NamedGroup, named_groups
 from argosy.host import Host
-from argosy.instance_metadata import Placement, aws_provider_id
+from argosy.lookup.instance_metadata import Placement, aws_provider_id
 from argosy.objects.types import JsonObject
 
 NAMES_AT_ONCE: Final = 50

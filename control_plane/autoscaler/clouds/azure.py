@@ -19,7 +19,7 @@ from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, Instance, InstanceState, ProviderError
 from argosy.control_plane.autoscaler.nodes.provider_choice import NamedGroup, named_groups
 from argosy.host import Host
-from argosy.instance_metadata import azure_placement, azure_provider_id
+from argosy.lookup.instance_metadata import azure_placement, azure_provider_id
 from argosy.objects.types import JsonObject
 
 _LIMITS: Final = {"connection_timeout": 5, "read_timeout": TIMEOUT_S, "retry_total": 0}

@@ -20,7 +20,7 @@ from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, Instance, InstanceState, ProviderError
 from argosy.control_plane.autoscaler.nodes.provider_choice import NamedGroup, named_groups
 from argosy.host import Host
-from argosy.instance_metadata import gce_placement, gce_provider_id
+from argosy.lookup.instance_metadata import gce_placement, gce_provider_id
 from argosy.objects.types import JsonObject
 
 _LIMITS: Final = {"retry": None, "timeout": TIMEOUT_S}

@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Final, Protocol, TypeVar
 
+from argosy.base.errors import message_of
 from argosy.control_plane.autoscaler.clouds.template import Template
 from argosy.control_plane.autoscaler.nodes.provider import (
     MAX_SIZE,
@@ -21,7 +22,6 @@ from argosy.control_plane.autoscaler.nodes.provider import (
     InstanceState,
     ProviderError,
 )
-from argosy.errors import message_of
 from argosy.host import Clock
 from argosy.objects.types import JsonObject
 

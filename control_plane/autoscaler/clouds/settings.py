@@ -11,7 +11,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from argosy import extra, yaml_io
+from argosy import yaml_io
+from argosy.base import extra
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.provider import MAX_SIZE
 from argosy.wire.http import parse_url

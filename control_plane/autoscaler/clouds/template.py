@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 
 from argosy.control_plane.autoscaler.nodes.provider import GroupOptions
-from argosy.instance_metadata import Placement
+from argosy.lookup.instance_metadata import Placement
 from argosy.objects import booleans, durations, quantity
 from argosy.objects.types import JsonObject
 

@@ -12,9 +12,9 @@ from argosy.control_plane.autoscaler.event_driven.keda_crds import GROUP, VERSIO
 from argosy.controller import ResourceName
 from argosy.host import Clock
 from argosy.informer import Informer
+from argosy.lookup.resource_names import LEASES
 from argosy.objects import meta
 from argosy.objects.times import parse_rfc3339
-from argosy.resource_names import LEASES
 
 SCALED_OBJECTS: Final = ResourceName(GROUP, VERSION, "scaledobjects")
 SCALED_JOBS: Final = ResourceName(GROUP, VERSION, "scaledjobs")

@@ -10,6 +10,7 @@ import asyncio
 from dataclasses import dataclass
 from typing import ClassVar, Final
 
+from argosy.base.errors import message_of
 from argosy.client import Resource
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.horizontal.behavior import Defaults, History, normalise, tolerances
@@ -28,13 +29,12 @@ from argosy.control_plane.autoscaler.horizontal.status import Status, current_me
 from argosy.control_plane.autoscaler.status_writer import TRIES, write_status
 from argosy.control_plane.autoscaler.target_ref import UnknownKind, resource_of
 from argosy.controller import LABEL_INDEX, Context, Controller, by_labels
-from argosy.errors import message_of
 from argosy.kinds.autoscaling.horizontal_pod_autoscaler import SOURCES
+from argosy.lookup.pod_lookup import select_pods
+from argosy.lookup.resource_names import HORIZONTAL_POD_AUTOSCALERS, PODS
 from argosy.objects import meta, quantity, selectors
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from argosy.pod_lookup import select_pods
-from argosy.resource_names import HORIZONTAL_POD_AUTOSCALERS, PODS
 
 METRIC_TIMEOUT_S: Final = 10.0
 """The timeout for fetching one metric. A source that hangs is treated as failed."""

@@ -45,10 +45,7 @@ from argosy.control_plane.scheduler.framework.plugins import default_profile
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.control_plane.scheduler.framework.volume_claims import VolumeClaims
 from argosy.controller import NODE_INDEX, Context, Controller, Loop, by_node
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.resource_names import (
+from argosy.lookup.resource_names import (
     CONFIG_MAPS,
     CSI_DRIVERS,
     CSI_NODES,
@@ -63,6 +60,9 @@ from argosy.resource_names import (
     VOLUME_ATTACHMENTS,
     VOLUMES,
 )
+from argosy.objects import meta
+from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
 
 log = logs.get("autoscaler.nodes.controller")
 

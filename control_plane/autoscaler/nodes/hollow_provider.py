@@ -14,9 +14,9 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Protocol
 
-from argosy import background
 from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, Group, Instance, InstanceState, ProviderError
 from argosy.objects.types import JsonObject
+from argosy.tasks import background
 
 
 def provider_id(instance: str) -> str:

@@ -19,10 +19,10 @@ from argosy.control_plane.autoscaler.vertical.recommender import AUTOSCALERS
 from argosy.control_plane.autoscaler.vertical.target_selectors import TargetSelectors
 from argosy.controller import Context, Controller, Loop
 from argosy.host import Clock
+from argosy.lookup.resource_names import LEASES, LIMIT_RANGES
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import parse_rfc3339, rfc3339_micro
-from argosy.resource_names import LEASES, LIMIT_RANGES
 
 log = logs.get("autoscaler.vertical.admission_controller")
 

@@ -27,12 +27,12 @@ from argosy.control_plane.autoscaler.vertical.usage_model import (
     restore,
 )
 from argosy.controller import LABEL_INDEX, Context, Controller, Loop, ResourceName, by_labels
+from argosy.lookup.pod_lookup import select_pods
+from argosy.lookup.resource_names import PODS
 from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
-from argosy.pod_lookup import select_pods
-from argosy.resource_names import PODS
 
 log = logs.get("autoscaler.vertical.recommender")
 

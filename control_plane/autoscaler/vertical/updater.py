@@ -32,12 +32,12 @@ from argosy.control_plane.autoscaler.vertical.update_priority import (
 )
 from argosy.control_plane.autoscaler.vertical.usage_model import matching
 from argosy.controller import LABEL_INDEX, Context, Controller, Loop, by_labels
+from argosy.lookup.pod_lookup import select_pods
+from argosy.lookup.resource_names import LIMIT_RANGES, PODS
 from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
-from argosy.pod_lookup import select_pods
-from argosy.resource_names import LIMIT_RANGES, PODS
 
 log = logs.get("autoscaler.vertical.updater")
 

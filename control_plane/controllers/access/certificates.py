@@ -20,12 +20,12 @@ from argosy import logs
 from argosy.control_plane.controllers.access.service_account import read
 from argosy.control_plane.controllers.base import Context, Controller, ResourceName
 from argosy.control_plane.controllers.common.guarded_delete import delete
+from argosy.lookup.resource_names import CERTIFICATE_REQUESTS, ENDPOINTS, NODES
 from argosy.objects import conditions, meta
 from argosy.objects.certificate_requests import NODE_PREFIX
 from argosy.objects.errors import ApiError
 from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
-from argosy.resource_names import CERTIFICATE_REQUESTS, ENDPOINTS, NODES
 
 if TYPE_CHECKING:
     from argosy.control_plane.controllers.access.signing import CertificateRequest, Signer

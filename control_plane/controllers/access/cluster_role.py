@@ -9,9 +9,9 @@ import json
 from collections.abc import Iterable
 
 from argosy.control_plane.controllers.base import Context, Controller
+from argosy.lookup.resource_names import CLUSTER_ROLES
 from argosy.objects import meta, selectors
 from argosy.objects.types import JsonObject
-from argosy.resource_names import CLUSTER_ROLES
 
 AGGREGATING_INDEX = "aggregating"
 

@@ -9,10 +9,10 @@ from typing import Final
 
 from argosy.control_plane.controllers.access.service_account import read
 from argosy.control_plane.controllers.base import Context, Controller, ResourceName
+from argosy.lookup.resource_names import NAMESPACES
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from argosy.resource_names import NAMESPACES
 
 NAME: Final = "kube-root-ca.crt"
 DESCRIPTION: Final = "The certificate authority by which pods verify the API server's in-cluster addresses."

@@ -12,11 +12,11 @@ from typing import Final
 
 from argosy.control_plane.controllers.base import Context, Controller, ResourceName
 from argosy.control_plane.controllers.common.guarded_delete import delete
+from argosy.lookup.resource_names import NAMESPACES, SERVICE_ACCOUNTS
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
-from argosy.resource_names import NAMESPACES, SERVICE_ACCOUNTS
 
 TOKEN_TYPE: Final = "kubernetes.io/service-account-token"  # noqa: S105  # a type's name
 NAME_ANNOTATION: Final = "kubernetes.io/service-account.name"

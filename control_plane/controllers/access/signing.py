@@ -19,11 +19,11 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from argosy import pki
 from argosy.host import Host
 from argosy.objects import certificate_requests, conditions, meta
 from argosy.objects.certificate_requests import NODE_PREFIX, NODES_GROUP
 from argosy.objects.types import JsonObject
+from argosy.wire import pki
 
 CLIENT: Final = "kubernetes.io/kube-apiserver-client"
 CLIENT_KUBELET: Final = "kubernetes.io/kube-apiserver-client-kubelet"

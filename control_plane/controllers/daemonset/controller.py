@@ -31,9 +31,9 @@ from argosy.control_plane.controllers.daemonset import plan as daemon_plan
 from argosy.control_plane.controllers.daemonset import pods as daemon_pods
 from argosy.host import Clock
 from argosy.informer import Informer
+from argosy.lookup.resource_names import CONTROLLER_REVISIONS, DAEMON_SETS, NODES, PODS
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
-from argosy.resource_names import CONTROLLER_REVISIONS, DAEMON_SETS, NODES, PODS
 
 BURST_REPLICAS: Final = 250
 """The maximum number of pods to create, and to delete, in one step of a sync."""

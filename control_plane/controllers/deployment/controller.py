@@ -35,10 +35,10 @@ from argosy.control_plane.controllers.deployment import (
 from argosy.control_plane.controllers.deployment import status as deployment_status
 from argosy.control_plane.controllers.deployment.replica_sets import Scale
 from argosy.controller import controlled_by
+from argosy.lookup.resource_names import DEPLOYMENTS, PODS, REPLICA_SETS
 from argosy.objects import conditions, generate, meta, selectors
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from argosy.resource_names import DEPLOYMENTS, PODS, REPLICA_SETS
 
 
 class DeploymentController(Controller):

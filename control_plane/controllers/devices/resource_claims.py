@@ -12,10 +12,10 @@ from typing import Final
 from argosy.client import PatchType
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.common import guarded_delete, pod_status
+from argosy.lookup.resource_names import PODS, RESOURCE_CLAIM_TEMPLATES, RESOURCE_CLAIMS
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from argosy.resource_names import PODS, RESOURCE_CLAIM_TEMPLATES, RESOURCE_CLAIMS
 from argosy.scheduling.devices import claims
 
 CLAIM_INDEX: Final = "resource-claims"

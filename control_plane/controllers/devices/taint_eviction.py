@@ -12,10 +12,10 @@ from typing import Final
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.common import pod_status
 from argosy.control_plane.controllers.devices.resource_claims import CLAIM_INDEX
+from argosy.lookup.resource_names import PODS, RESOURCE_CLAIMS, RESOURCE_SLICES
 from argosy.objects import meta
 from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
-from argosy.resource_names import PODS, RESOURCE_CLAIMS, RESOURCE_SLICES
 from argosy.scheduling.devices import claims
 from argosy.scheduling.taints import NO_EXECUTE
 

@@ -14,12 +14,8 @@ from argosy.control_plane.controllers.common import pod_status
 from argosy.control_plane.controllers.common.equality import same
 from argosy.control_plane.controllers.common.workloads import wanted_replicas
 from argosy.control_plane.controllers.disruption.scales import ScaleError, Scales
-from argosy.objects import conditions, intstr, meta, selectors
-from argosy.objects.errors import ApiError
-from argosy.objects.times import parse_rfc3339, rfc3339
-from argosy.objects.types import JsonObject
-from argosy.pod_lookup import select_pods
-from argosy.resource_names import (
+from argosy.lookup.pod_lookup import select_pods
+from argosy.lookup.resource_names import (
     DEPLOYMENTS,
     DISRUPTION_BUDGETS,
     PODS,
@@ -27,6 +23,10 @@ from argosy.resource_names import (
     REPLICATION_CONTROLLERS,
     STATEFUL_SETS,
 )
+from argosy.objects import conditions, intstr, meta, selectors
+from argosy.objects.errors import ApiError
+from argosy.objects.times import parse_rfc3339, rfc3339
+from argosy.objects.types import JsonObject
 from argosy.work_queue import WorkQueue, run_workers
 
 UNMANAGED: Final = (

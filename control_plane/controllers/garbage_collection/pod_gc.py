@@ -13,11 +13,11 @@ from typing import Final
 from argosy import logs
 from argosy.control_plane.controllers.base import NODE_INDEX, Context, Controller, by_node
 from argosy.control_plane.controllers.common import pod_status
+from argosy.lookup.resource_names import NODES, PODS
 from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
-from argosy.resource_names import NODES, PODS
 from argosy.scheduling.taints import OUT_OF_SERVICE
 
 log = logs.get("controllers.garbage_collection.pod_gc")

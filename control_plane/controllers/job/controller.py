@@ -32,11 +32,11 @@ from argosy.control_plane.controllers.job import pods as job_pods
 from argosy.control_plane.controllers.job import policy as job_policy
 from argosy.control_plane.controllers.job.policy import FailureBackoff
 from argosy.control_plane.controllers.job.status import COMPLETED, JobEnd, JobSync, as_go_writes
+from argosy.lookup.resource_names import JOBS, PODS
 from argosy.objects import conditions, meta, selectors
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
-from argosy.resource_names import JOBS, PODS
 from argosy.work_queue import WorkQueue, run_workers
 
 MANAGER: Final = "kubernetes.io/job-controller"

@@ -16,12 +16,12 @@ from argosy.control_plane.controllers.base import CONTROLLER_INDEX, Context, Con
 from argosy.control_plane.controllers.common.equality import same
 from argosy.control_plane.controllers.job import pods as job_pods
 from argosy.controller import controlled_by
+from argosy.lookup.resource_names import CRON_JOBS, JOBS
 from argosy.objects import conditions, cron, meta
 from argosy.objects.cron import CronError, Schedule
 from argosy.objects.errors import ApiError
 from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
-from argosy.resource_names import CRON_JOBS, JOBS
 
 MANY_MISSED: Final = 100
 LATER_S: Final = 0.1

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.common.guarded_delete import delete
+from argosy.lookup.resource_names import JOBS
 from argosy.objects import conditions, meta
 from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
-from argosy.resource_names import JOBS
 
 
 class TtlAfterFinishedController(Controller):

@@ -12,10 +12,10 @@ from typing import Final
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.common.holding import follow, with_finalizers
 from argosy.control_plane.controllers.common.snapshot_resources import SNAPSHOT_CONTENTS
+from argosy.lookup.resource_names import NODES
 from argosy.objects import meta, names, snapshots, storage
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
-from argosy.resource_names import NODES
 
 NODE: Final = "node:"
 BY_NODE: Final = "local-node"

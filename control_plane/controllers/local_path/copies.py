@@ -10,9 +10,9 @@ from typing import ClassVar
 
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.common.holding import follow, with_finalizers
+from argosy.lookup.resource_names import PERSISTENT_VOLUME_CLAIMS, STORAGE_CLASSES, VOLUMES
 from argosy.objects import meta, snapshots, storage
 from argosy.objects.types import JsonObject
-from argosy.resource_names import PERSISTENT_VOLUME_CLAIMS, STORAGE_CLASSES, VOLUMES
 from argosy.scheduling.volume_binding import is_bound_to
 
 

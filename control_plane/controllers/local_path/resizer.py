@@ -9,10 +9,10 @@ from typing import Final
 
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.common.holding import follow
+from argosy.lookup.resource_names import PERSISTENT_VOLUME_CLAIMS, VOLUMES
 from argosy.objects import conditions, meta, quantity, storage
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
-from argosy.resource_names import PERSISTENT_VOLUME_CLAIMS, VOLUMES
 from argosy.scheduling.volume_binding import is_bound_to
 
 RESIZING: Final = "Resizing"

@@ -15,11 +15,11 @@ from argosy import logs
 from argosy.client import Resource
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.discovery import ApiResource, discover
+from argosy.lookup.resource_names import NAMESPACES, PODS
 from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
-from argosy.resource_names import NAMESPACES, PODS
 
 log = logs.get("controllers.namespace.deletion")
 

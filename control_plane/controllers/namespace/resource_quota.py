@@ -11,15 +11,11 @@ import asyncio
 from collections.abc import Iterable
 from typing import Final
 
-from argosy import logs, quota
+from argosy import logs
 from argosy.control_plane.controllers.base import Context, Controller, Loop
 from argosy.discovery import NEWCOMERS, ApiResource, discover
 from argosy.informer import Informer
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
-from argosy.objects.types import JsonObject
-from argosy.quota import Usage
-from argosy.resource_names import (
+from argosy.lookup.resource_names import (
     DEVICE_CLASSES,
     PERSISTENT_VOLUME_CLAIMS,
     PODS,
@@ -27,8 +23,12 @@ from argosy.resource_names import (
     RESOURCE_QUOTAS,
     SERVICES,
 )
-from argosy.scheduling import resources
+from argosy.objects import meta
+from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
+from argosy.scheduling import quota, resources
 from argosy.scheduling.devices.quota_usage import Lookups
+from argosy.scheduling.quota import Usage
 
 SETTLE_S: Final = 1.0
 SETTLE_MAX_S: Final = 10.0

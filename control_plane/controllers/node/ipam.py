@@ -13,10 +13,10 @@ from typing import Final
 
 from argosy import logs
 from argosy.control_plane.controllers.base import Context, Controller
+from argosy.lookup.resource_names import NODES
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from argosy.resource_names import NODES
 
 log = logs.get("controllers.node.ipam")
 

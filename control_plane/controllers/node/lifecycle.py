@@ -13,11 +13,11 @@ from argosy import logs
 from argosy.control_plane.controllers.base import NODE_INDEX, Context, Controller, Loop, by_node
 from argosy.control_plane.controllers.common import pod_status
 from argosy.control_plane.controllers.node import health
+from argosy.lookup.resource_names import LEASES, NODES, PODS
 from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
-from argosy.resource_names import LEASES, NODES, PODS
 from argosy.scheduling import taints
 
 log = logs.get("controllers.node.lifecycle")

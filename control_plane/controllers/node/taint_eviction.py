@@ -9,10 +9,10 @@ from __future__ import annotations
 
 from argosy.control_plane.controllers.base import NODE_INDEX, Context, Controller, by_node
 from argosy.control_plane.controllers.common import pod_status
+from argosy.lookup.resource_names import NODES, PODS
 from argosy.objects import meta
 from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
-from argosy.resource_names import NODES, PODS
 from argosy.scheduling import taints
 
 

@@ -30,9 +30,9 @@ from argosy.control_plane.controllers.common.pod_deletion_order import deletion_
 from argosy.control_plane.controllers.common.workloads import selector_of, wanted_replicas
 from argosy.control_plane.controllers.replicaset.census import Census, sample
 from argosy.control_plane.controllers.replicaset.pods import new_pod, new_status
+from argosy.lookup.resource_names import PODS, REPLICA_SETS, REPLICATION_CONTROLLERS
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
-from argosy.resource_names import PODS, REPLICA_SETS, REPLICATION_CONTROLLERS
 
 BURST_REPLICAS: Final = 500
 """The maximum number of pods to create or delete in one sync."""

@@ -15,10 +15,10 @@ from argosy.control_plane.controllers.common.guarded_delete import delete
 from argosy.control_plane.controllers.service import pods as service_pods
 from argosy.control_plane.controllers.service.endpointslice import HEADLESS_LABEL
 from argosy.control_plane.controllers.service.trigger_times import TriggerTimes, annotate
+from argosy.lookup.resource_names import ENDPOINTS, PODS, SERVICES
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from argosy.resource_names import ENDPOINTS, PODS, SERVICES
 
 MAX_ADDRESSES: Final = 1000
 PAUSE_FOR_A_POD_S: Final = 0.002

@@ -15,10 +15,10 @@ from argosy.control_plane.controllers.common.guarded_delete import delete
 from argosy.control_plane.controllers.service import pods as service_pods
 from argosy.control_plane.controllers.service import slice_plan, topology
 from argosy.control_plane.controllers.service.trigger_times import TriggerTimes, annotate
+from argosy.lookup.resource_names import ENDPOINT_SLICES, NODES, PODS, SERVICES
 from argosy.objects import meta
 from argosy.objects.endpoint_slice import MANAGED_BY_LABEL, SERVICE_LABEL, service_key
 from argosy.objects.types import JsonObject
-from argosy.resource_names import ENDPOINT_SLICES, NODES, PODS, SERVICES
 
 MANAGER = "endpointslice-controller.k8s.io"
 HEADLESS_LABEL = "service.kubernetes.io/headless"

@@ -19,10 +19,10 @@ from argosy.control_plane.controllers.service import pods as service_pods
 from argosy.control_plane.controllers.service import slice_plan
 from argosy.control_plane.controllers.service.endpointslice import CHECK_AGAIN_S, owner_key, owner_keys
 from argosy.control_plane.controllers.service.trigger_times import ANNOTATION
+from argosy.lookup.resource_names import ENDPOINT_SLICES, ENDPOINTS, SERVICES
 from argosy.objects import meta
 from argosy.objects.endpoint_slice import MANAGED_BY_LABEL, SERVICE_LABEL
 from argosy.objects.types import JsonObject
-from argosy.resource_names import ENDPOINT_SLICES, ENDPOINTS, SERVICES
 
 MANAGER: Final = "endpointslicemirroring-controller.k8s.io"
 SKIP_LABEL: Final = "endpointslice.kubernetes.io/skip-mirror"

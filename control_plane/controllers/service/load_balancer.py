@@ -16,15 +16,15 @@ import hashlib
 from collections.abc import Sequence
 from typing import Final
 
+from argosy.base.ip_families import canonical, family_of, of_family
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.service import pods
-from argosy.ip_families import canonical, family_of, of_family
+from argosy.lookup.resource_names import ENDPOINT_SLICES, LEASES, NODES, SERVICES
 from argosy.objects import booleans, load_balancer, meta
 from argosy.objects.endpoint_slice import by_service
 from argosy.objects.errors import ApiError
 from argosy.objects.load_balancer import EXCLUDE_LABEL, FINALIZER, LEASE_NAMESPACE, NODE_ANNOTATION
 from argosy.objects.types import JsonObject
-from argosy.resource_names import ENDPOINT_SLICES, LEASES, NODES, SERVICES
 
 ADDRESS_INDEX: Final = "balancer-address"
 BALANCER_INDEX: Final = "balancer-node"

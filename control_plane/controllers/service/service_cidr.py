@@ -12,10 +12,10 @@ from argosy import logs
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.kinds.networking import ip_address
 from argosy.kinds.networking.service_cidr import cidrs
+from argosy.lookup.resource_names import IP_ADDRESSES, SERVICE_CIDRS
 from argosy.objects import conditions, meta
 from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
-from argosy.resource_names import IP_ADDRESSES, SERVICE_CIDRS
 
 FINALIZER: Final = "networking.k8s.io/service-cidr-finalizer"
 GRACE_S: Final = 10.0

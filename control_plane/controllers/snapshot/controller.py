@@ -14,11 +14,11 @@ from argosy.control_plane.controllers.common.holding import follow, with_finaliz
 from argosy.control_plane.controllers.common.snapshot_resources import SNAPSHOT_CLASSES, SNAPSHOT_CONTENTS, SNAPSHOTS
 from argosy.control_plane.controllers.snapshot import rules
 from argosy.control_plane.controllers.snapshot.rules import Problem
+from argosy.lookup.resource_names import LEASES, PERSISTENT_VOLUME_CLAIMS, VOLUMES
 from argosy.objects import meta, snapshots, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
-from argosy.resource_names import LEASES, PERSISTENT_VOLUME_CLAIMS, VOLUMES
 from argosy.scheduling.volume_binding import is_bound_to
 
 UPSTREAM_LEASES: Final = LEASES._replace(fields="metadata.name=snapshot-controller-leader")

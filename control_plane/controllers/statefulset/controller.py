@@ -29,10 +29,10 @@ from argosy.control_plane.controllers.common.workloads import selector_of
 from argosy.control_plane.controllers.statefulset import plan as stateful_plan
 from argosy.control_plane.controllers.statefulset import pods as stateful_pods
 from argosy.control_plane.controllers.statefulset.plan import Action, Revisions, Step
+from argosy.lookup.resource_names import CONTROLLER_REVISIONS, PERSISTENT_VOLUME_CLAIMS, PODS, STATEFUL_SETS
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from argosy.resource_names import CONTROLLER_REVISIONS, PERSISTENT_VOLUME_CLAIMS, PODS, STATEFUL_SETS
 
 
 class StatefulSetController(Controller):

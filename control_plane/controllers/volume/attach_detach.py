@@ -21,10 +21,17 @@ from argosy.control_plane.controllers.volume import attachments
 from argosy.control_plane.controllers.volume.attach_metrics import AttachMetrics
 from argosy.control_plane.controllers.volume.attachments import Attachments, Wanted
 from argosy.daemon.exposition import Lines
+from argosy.lookup.resource_names import (
+    CSI_DRIVERS,
+    NODES,
+    PERSISTENT_VOLUME_CLAIMS,
+    PODS,
+    VOLUME_ATTACHMENTS,
+    VOLUMES,
+)
 from argosy.objects import conditions, meta, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from argosy.resource_names import CSI_DRIVERS, NODES, PERSISTENT_VOLUME_CLAIMS, PODS, VOLUME_ATTACHMENTS, VOLUMES
 from argosy.scheduling.taints import OUT_OF_SERVICE
 from argosy.work_queue import WorkQueue
 

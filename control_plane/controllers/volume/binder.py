@@ -15,11 +15,11 @@ from argosy import logs
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.volume import assume_cache, binder_metrics
 from argosy.daemon.exposition import Lines
+from argosy.lookup.resource_names import PERSISTENT_VOLUME_CLAIMS, PODS, STORAGE_CLASSES, VOLUMES
 from argosy.objects import meta, quantity, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
-from argosy.resource_names import PERSISTENT_VOLUME_CLAIMS, PODS, STORAGE_CLASSES, VOLUMES
 from argosy.scheduling.volume_binding import bound_to, claim_reference, find_volume, is_bound_to, mismatch
 
 log = logs.get("controllers.volume.binder")

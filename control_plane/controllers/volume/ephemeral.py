@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.volume.assume_cache import CLAIM_INDEX
+from argosy.lookup.resource_names import PERSISTENT_VOLUME_CLAIMS, PODS
 from argosy.objects import meta, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from argosy.resource_names import PERSISTENT_VOLUME_CLAIMS, PODS
 
 
 def claim_for(pod: JsonObject, volume: JsonObject) -> JsonObject:

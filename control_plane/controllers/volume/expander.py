@@ -7,9 +7,9 @@ driver's resizer and then the kubelet do the expansion.
 from __future__ import annotations
 
 from argosy.control_plane.controllers.base import Context, Controller
+from argosy.lookup.resource_names import PERSISTENT_VOLUME_CLAIMS
 from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
-from argosy.resource_names import PERSISTENT_VOLUME_CLAIMS
 
 
 class VolumeExpander(Controller):

@@ -12,10 +12,10 @@ from typing import Final
 from argosy import logs
 from argosy.control_plane.controllers.base import Context, Controller, ResourceName
 from argosy.control_plane.controllers.volume.assume_cache import CLAIM_INDEX
+from argosy.lookup.resource_names import PERSISTENT_VOLUME_CLAIMS, PODS, VOLUME_ATTRIBUTES_CLASSES, VOLUMES
 from argosy.objects import meta, storage
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from argosy.resource_names import PERSISTENT_VOLUME_CLAIMS, PODS, VOLUME_ATTRIBUTES_CLASSES, VOLUMES
 
 log = logs.get("controllers.volume.in_use_protection")
 

@@ -11,11 +11,11 @@ import os
 import signal
 from dataclasses import replace
 
+from argosy.base.places import which
 from argosy.deploy.chaos import journal
 from argosy.deploy.chaos.components import SUPERVISOR, LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError, words
 from argosy.deploy.linux import cgroups
-from argosy.places import which
 
 HOLD = "hold"
 

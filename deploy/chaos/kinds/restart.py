@@ -7,11 +7,11 @@ import os
 import signal
 from dataclasses import replace
 
+from argosy.base.places import which
 from argosy.deploy.chaos import journal
 from argosy.deploy.chaos.components import SERVICE, SUPERVISOR, LocalCluster, supervisor_pid
 from argosy.deploy.chaos.fault import Fault, FaultError, words
 from argosy.deploy.chaos.kinds.pause import Pause
-from argosy.places import which
 
 
 class Restart:

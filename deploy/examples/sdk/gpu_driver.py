@@ -19,7 +19,8 @@ from typing import Any
 
 import argosy
 from argosy.pb import dra_health_pb2, dra_pb2, plugin_registration_pb2
-from argosy.wire.rpc import Call, GrpcNetwork, Methods
+from argosy.wire.grpc_network import GrpcNetwork
+from argosy.wire.rpc import Call, Methods
 
 DRIVER = "gpu.example.com"
 NAME, NAMESPACE = "gpu-driver", "kube-system"

@@ -3,7 +3,7 @@
 import asyncio
 import sys
 
-from argosy.client import Client
+from argosy import Client
 
 
 async def main(namespace: str) -> None:

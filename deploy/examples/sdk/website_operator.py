@@ -3,11 +3,7 @@
 import asyncio
 import os
 
-from argosy.client import Client
-from argosy.controller import Context, Controller, ResourceName, run_controllers
-from argosy.host import real_host
-from argosy.objects import meta
-from argosy.objects.types import JsonObject
+from argosy import Client, Context, Controller, JsonObject, ResourceName, meta, real_host, run_controllers
 
 WEBSITES = ResourceName("example.com", "v1", "websites")
 DEPLOYMENTS = ResourceName("apps", "v1", "deployments")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from argosy.errors import UserError
+from argosy.base.errors import UserError
 
 
 class BackupError(UserError):

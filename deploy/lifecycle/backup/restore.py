@@ -14,6 +14,7 @@ from contextlib import closing, contextmanager, suppress
 from dataclasses import replace
 from typing import Final
 
+from argosy.base.places import which
 from argosy.daemon.flags import parse
 from argosy.deploy.images import local_registry
 from argosy.deploy.join import discovery
@@ -36,7 +37,6 @@ from argosy.files import atomic_file, open_files
 from argosy.host import real_host
 from argosy.objects import times
 from argosy.objects.load_balancer import LEASE_NAMESPACE
-from argosy.places import which
 
 BUMP_REVISIONS: Final = 1_000_000_000
 """As etcd's documentation advises: more than are written in a week at 1,500 a second."""

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import AsyncIterator, Sequence
 from typing import Final
 
-from argosy.errors import UserError
+from argosy.base.errors import UserError
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.rpc import Channel, Network, RpcError, Tls
 

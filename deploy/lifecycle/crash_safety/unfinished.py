@@ -16,12 +16,12 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any, Final
 from urllib.parse import quote
 
+from argosy.base.errors import UserError
+from argosy.base.places import which
 from argosy.deploy.linux import children
 from argosy.deploy.spec import restore_marker
 from argosy.deploy.spec.layout import Layout
-from argosy.errors import UserError
 from argosy.files import atomic_file
-from argosy.places import which
 
 STARTS: Final = ("up", "server", "join")
 """Commands that start a cluster. They share one record, because each can finish the others' work."""

@@ -19,12 +19,12 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Final
 
-from argosy import pki
 from argosy.deploy.spec.addon_objects import METRICS_HOST
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import EXTERNALGRPC_PORT, Layout
 from argosy.deploy.spec.topology import Topology, first_hollow_ips
 from argosy.host import Host
+from argosy.wire import pki
 
 RENEW_AT: Final = 2 / 3
 """Of its life: a certificate of a year is renewed four months before it ends."""

@@ -15,11 +15,11 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 from argosy import yaml_io
+from argosy.base.errors import UserError
+from argosy.base.places import context_name as context_name
 from argosy.deploy.linux import locks
 from argosy.deploy.spec.layout import Layout
-from argosy.errors import UserError
 from argosy.files import atomic_file
-from argosy.places import context_name as context_name
 
 Content = dict[str, Any]
 KEY: Final = "client-key-data"

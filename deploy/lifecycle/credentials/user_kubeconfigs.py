@@ -14,12 +14,13 @@ import shutil
 from collections.abc import Callable, Mapping
 from typing import Final
 
-from argosy import logs, places
+from argosy import logs
+from argosy.base import places
+from argosy.base.errors import message_of
 from argosy.deploy.lifecycle.credentials import kubeconfig
 from argosy.deploy.lifecycle.credentials.kubeconfig import KubeconfigError
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.spec.layout import Layout
-from argosy.errors import message_of
 
 MOST_KEPT: Final = 16
 """Of those who have a cluster's context, the last."""

@@ -12,6 +12,8 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
 from typing import Final
 
+from argosy.base.ip_families import family_of, host_port
+from argosy.base.places import which
 from argosy.deploy.linux import netns
 from argosy.deploy.network import ranges
 from argosy.deploy.spec import cluster
@@ -19,8 +21,6 @@ from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import leads_to_ingress
 from argosy.deploy.spec.topology import LOOPBACK
-from argosy.ip_families import family_of, host_port
-from argosy.places import which
 
 FIRST_INGRESS_PORT: Final = 8080
 PORTS_TRIED: Final = 100

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import sys
 
+from argosy.base.ip_families import IPV6
+from argosy.base.places import which
 from argosy.deploy.network import machine_link, ranges
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import local_domain
-from argosy.ip_families import IPV6
-from argosy.places import which
 
 
 def tell(layout: Layout, config: ClusterConfig) -> None:

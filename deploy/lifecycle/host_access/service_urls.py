@@ -11,6 +11,9 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from argosy.base.errors import UserError
+from argosy.base.ip_families import family_of, host_port, url_host
+from argosy.base.places import which
 from argosy.client import Client
 from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.network import machine_link
@@ -19,13 +22,10 @@ from argosy.deploy.spec.layout import HOLLOW_LABEL, Layout, control_ip, twin
 from argosy.deploy.spec.port_mapping import PortMapping
 from argosy.deploy.spec.processes import HTTP_PORT, HTTPS_PORT, local_domain
 from argosy.deploy.spec.topology import LOOPBACK
-from argosy.errors import UserError
-from argosy.ip_families import family_of, host_port, url_host
 from argosy.objects import meta
 from argosy.objects.endpoint_slice import SERVICE_LABEL, is_ready
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from argosy.places import which
 
 LOCALHOST: Final = "localhost"
 """What controllers made for kind say of their Ingresses: there, ports of the machine lead to their node."""

@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final
 
+from argosy.base.places import which
 from argosy.deploy.images import catalog, node_sync
 from argosy.deploy.images.catalog import Catalog
 from argosy.deploy.images.ctr import Ctr, CtrError, RuntimeUnavailable
@@ -24,7 +25,6 @@ from argosy.deploy.linux import directory_lock, netns, time_limits
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.cluster import current
 from argosy.deploy.spec.layout import Layout
-from argosy.places import which
 
 RUNTIME_UP_S: Final = 60.0
 MAX_PARALLEL_NODES: Final = 8

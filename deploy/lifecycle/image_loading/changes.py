@@ -12,6 +12,8 @@ import shutil
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
 
+from argosy.base.errors import UserError
+from argosy.base.places import which
 from argosy.deploy.images import archive_contents, archives, builtin, catalog
 from argosy.deploy.images.catalog import Catalog
 from argosy.deploy.images.ctr import Ctr
@@ -21,8 +23,6 @@ from argosy.deploy.lifecycle.launch import LaunchError
 from argosy.deploy.linux import directory_lock
 from argosy.deploy.spec.cluster import current
 from argosy.deploy.spec.layout import Layout
-from argosy.errors import UserError
-from argosy.places import which
 
 
 def load(layout: Layout, source: str, nodes: Sequence[str], warn: Callable[[str], None]) -> None:

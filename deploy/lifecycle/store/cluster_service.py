@@ -8,12 +8,12 @@ from typing import Final, TypeVar
 
 from google.protobuf.message import Message
 
+from argosy.base.errors import UserError
+from argosy.base.ip_families import host_port
 from argosy.deploy.lifecycle import control_socket
 from argosy.deploy.linux import time_limits
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import StorePlace
-from argosy.errors import UserError
-from argosy.ip_families import host_port
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Code, RpcError, Tls

@@ -14,6 +14,8 @@ from dataclasses import asdict, dataclass, replace
 from typing import Final
 from urllib.parse import urlsplit
 
+from argosy.base.ip_families import host_port
+from argosy.base.places import which
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.store.cluster_service import Store, StoreError, peer_url
 from argosy.deploy.lifecycle.store.store_members import MOST
@@ -23,9 +25,7 @@ from argosy.deploy.network.network import topology_of
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, StoreConfig
 from argosy.deploy.spec.layout import ETCD_CLIENT_PORT, ETCD_PEER_PORT, Layout, store_name
 from argosy.deploy.spec.topology import StorePlace
-from argosy.ip_families import host_port
 from argosy.pb import etcd_pb2 as pb
-from argosy.places import which
 
 ASK_S: Final = 5.0
 """Longer than an election."""

@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from argosy.base.places import DEFAULT_NAME, which
 from argosy.deploy.lifecycle.store import planes
 from argosy.deploy.linux import netns
 from argosy.deploy.network.network import topology_of
@@ -19,7 +20,6 @@ from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import etcd_addresses
 from argosy.deploy.spec.topology import Topology
 from argosy.pb import etcd_pb2 as pb
-from argosy.places import DEFAULT_NAME, which
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import RpcError, Tls
 

@@ -18,6 +18,8 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import Final
 
+from argosy.base.ip_families import host_port
+from argosy.base.places import which
 from argosy.client import Client
 from argosy.deploy.lifecycle import control_socket, launch
 from argosy.deploy.lifecycle.crash_safety import unfinished
@@ -28,9 +30,7 @@ from argosy.deploy.nodes import disks
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError, StoreConfig
 from argosy.deploy.spec.layout import Layout, store_name
 from argosy.deploy.spec.topology import StorePlace, Topology
-from argosy.ip_families import host_port
 from argosy.objects.errors import ApiError
-from argosy.places import which
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Tls
 

@@ -11,6 +11,8 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from dataclasses import replace
 from typing import Final
 
+from argosy.base.errors import UserError
+from argosy.base.places import DEFAULT_NAME, which
 from argosy.control_plane.apiserver.state.storage.etcd import prefix_end
 from argosy.deploy.lifecycle import control_socket
 from argosy.deploy.lifecycle.store.store_health import client_tls, members_of
@@ -18,9 +20,7 @@ from argosy.deploy.linux import netns
 from argosy.deploy.network.network import topology_of
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.layout import Layout, store_name
-from argosy.errors import UserError
 from argosy.pb import etcd_pb2 as pb
-from argosy.places import DEFAULT_NAME, which
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Channel, Code, RpcError
 

@@ -6,11 +6,11 @@ import ipaddress
 from collections.abc import Iterator
 from typing import Final
 
+from argosy.base.places import POD_BRIDGE
 from argosy.deploy.linux import netns
 from argosy.deploy.machine.checks.result import Plan, Result, Status
 from argosy.deploy.network import ranges
 from argosy.deploy.spec.layout import CLUSTER_CIDR, SERVICE_CIDR
-from argosy.places import POD_BRIDGE
 
 DEFAULTS: Final = {"podSubnet": CLUSTER_CIDR, "serviceSubnet": SERVICE_CIDR}
 

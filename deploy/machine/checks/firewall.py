@@ -11,12 +11,12 @@ import os
 from collections.abc import Iterator
 from dataclasses import replace
 
+from argosy.base.errors import UserError
 from argosy.deploy.machine.checks.result import Plan, Result, Status
 from argosy.deploy.network import machine_firewall, machine_network
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.errors import UserError
 from argosy.pod_network.firewall import advice
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from argosy import extra
+from argosy.base import extra
 from argosy.deploy.machine import packages
 from argosy.deploy.machine.checks.result import Plan, Result, Status
 

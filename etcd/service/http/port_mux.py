@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Final
 
-from argosy import background
+from argosy.tasks import background
 from argosy.wire.http2.server import Http2Server
 from argosy.wire.rpc import Methods
 

@@ -15,8 +15,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import IO, Final
 
-from argosy import logs, syscalls
-from argosy.errors import message_of
+from argosy import logs
+from argosy.base import syscalls
+from argosy.base.errors import message_of
 from argosy.node_agent.pod.images.provider_config import Provider
 from argosy.node_agent.runtime.interface import Auth
 from argosy.objects import durations

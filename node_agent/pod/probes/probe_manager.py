@@ -13,7 +13,7 @@ import math
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 
-from argosy import background, logs
+from argosy import logs
 from argosy.events import EventRecorder
 from argosy.host import Host
 from argosy.node_agent.pod.actions import ContainerHealth
@@ -24,6 +24,7 @@ from argosy.node_agent.runtime.interface import ContainerStatus, State
 from argosy.node_agent.runtime.pod_state import PodState
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
+from argosy.tasks import background
 
 log = logs.get("node_agent.pod.probes.probe_manager")
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from argosy import logs
-from argosy.errors import message_of
+from argosy.base.errors import message_of
 from argosy.node_agent.pod.probes.exec_probe import probe_exec
 from argosy.node_agent.pod.probes.grpc_probe import probe_grpc
 from argosy.node_agent.pod.probes.http_probe import probe_http

@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
 from argosy import logs
-from argosy.errors import message_of
+from argosy.base.errors import message_of
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.resize import allocation
 from argosy.node_agent.pod_spec.resources import PodLimits, container_resources, pod_limits

@@ -8,12 +8,12 @@ from __future__ import annotations
 import asyncio
 import contextlib
 
-from argosy import background
 from argosy.client import Resource
 from argosy.host import Host
 from argosy.node_agent.pod.status.reporter import Reporter
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
+from argosy.tasks import background
 
 TELL_S = 2.0
 """An API server that is away holds up the pod's end, and its successor, no longer."""

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy import logs
-from argosy.errors import message_of
+from argosy.base.errors import message_of
 from argosy.node_agent.machine.machine import NodeLinks
 from argosy.node_agent.pod.machine_interfaces import VolumeError
 from argosy.node_agent.runtime.agent_metrics import AgentMetrics

@@ -12,7 +12,7 @@ import os
 from collections.abc import Coroutine
 from typing import Any, Final
 
-from argosy import background, logs
+from argosy import logs
 from argosy.node_agent.machine.machine import NodeLinks
 from argosy.node_agent.pod.machine_interfaces import VolumePlace, Warn
 from argosy.node_agent.runtime.agent_metrics import AgentMetrics
@@ -29,6 +29,7 @@ from argosy.node_agent.volumes.csi.use import Use
 from argosy.node_agent.volumes.source import Setting
 from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
+from argosy.tasks import background
 from argosy.wire.rpc import Network
 
 log = logs.get("node_agent.volumes.csi.manager")

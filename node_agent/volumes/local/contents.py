@@ -11,8 +11,8 @@ from collections.abc import Callable
 from typing import Final
 
 from argosy import logs
+from argosy.base.errors import message_of
 from argosy.client import Client
-from argosy.errors import message_of
 from argosy.events import EventRecorder
 from argosy.host import Host
 from argosy.informer import Informer

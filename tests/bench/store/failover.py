@@ -7,7 +7,8 @@ import contextlib
 import time
 
 from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import Channel, GrpcNetwork, RpcError
+from argosy.wire.grpc_network import GrpcNetwork
+from argosy.wire.rpc import Channel, RpcError
 from tests.bench.bench import CannotMeasure, median
 from tests.bench.store.stores import Store
 from tests.bench.table import Table, ratio

@@ -26,7 +26,8 @@ from functools import partial
 from pathlib import Path
 
 from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import GrpcNetwork, RpcError
+from argosy.wire.grpc_network import GrpcNetwork
+from argosy.wire.rpc import RpcError
 from tests.bench import peers
 from tests.bench.bench import CannotMeasure, median, need
 from tests.bench.store.stores import Store

@@ -16,7 +16,8 @@ from pathlib import Path
 import yaml
 
 from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import GrpcNetwork, RpcError
+from argosy.wire.grpc_network import GrpcNetwork
+from argosy.wire.rpc import RpcError
 from tests.bench import peers, usage
 from tests.bench.bench import CannotMeasure, need, python, terminate
 from tests.ports import free_ports

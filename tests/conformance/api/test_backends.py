@@ -13,7 +13,6 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from argosy import pki
 from argosy.client import Client, EventType
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.server import ApiServer
@@ -21,7 +20,9 @@ from argosy.etcd.local import LocalStore
 from argosy.host import real_host
 from argosy.objects.errors import ApiError
 from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import GrpcNetwork, Tls
+from argosy.wire import pki
+from argosy.wire.grpc_network import GrpcNetwork
+from argosy.wire.rpc import Tls
 from tests.ports import free_ports
 from tests.scene import scene
 

@@ -18,8 +18,9 @@ from google.protobuf.message import Message
 from argosy.etcd.local import LocalStore
 from argosy.host import SeededRng, real_host
 from argosy.pb import etcd_pb2 as pb
+from argosy.wire.grpc_network import GrpcNetwork
 from argosy.wire.memory import MemoryNetwork
-from argosy.wire.rpc import Channel, GrpcNetwork, Network, RpcError, wait_ready
+from argosy.wire.rpc import Channel, Network, RpcError, wait_ready
 from tests.ports import free_ports
 
 M = TypeVar("M", bound=Message)

@@ -11,7 +11,8 @@ from pathlib import Path
 import pytest
 
 from argosy.pb import etcd_pb2 as pb
-from argosy.wire.rpc import Channel, Code, GrpcNetwork, RpcError, wait_ready
+from argosy.wire.grpc_network import GrpcNetwork
+from argosy.wire.rpc import Channel, Code, RpcError, wait_ready
 from tests.ports import free_ports
 from tests.scene import real_time, scene
 

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from argosy.host import real_host
-from argosy.pki import Authority
+from argosy.wire.pki import Authority
 from tests.ports import free_ports
 
 pytestmark = pytest.mark.skipif(shutil.which("etcdctl") is None, reason="Debian's etcd-client is not installed")

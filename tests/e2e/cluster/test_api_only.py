@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy import places
+from argosy.base import places
 from argosy.recording import file
 from argosy.testing import run
 from tests.e2e import clients

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from argosy import pki
 from argosy.deploy.spec import cluster as spec
 from argosy.deploy.spec.layout import Layout
 from argosy.host import RealClock
 from argosy.testing import Cluster
+from argosy.wire import pki
 
 LIFE_S = 20.0
 

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from argosy import pki
 from argosy.host import real_host
 from argosy.testing import Cluster, run
+from argosy.wire import pki
 from tests.e2e.pods.test_images import sleeper
 from tests.e2e.stream import Stream
 from tests.ports import free_ports

@@ -16,12 +16,12 @@ from pathlib import Path
 import pytest
 from cryptography import x509
 
-from argosy import pki
+from argosy.base.places import TUNNEL
 from argosy.deploy.lifecycle import cleanup
 from argosy.deploy.linux.polling import wait_until
 from argosy.host import RealClock
-from argosy.places import TUNNEL
 from argosy.testing import Cluster, CommandFailed
+from argosy.wire import pki
 from tests import firewalls
 from tests.e2e import clients
 from tests.e2e.machines import GATEWAY, Machine, deployment, segment

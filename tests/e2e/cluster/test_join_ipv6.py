@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from argosy.base.ip_families import family_of, host_port
 from argosy.deploy.linux import netns
-from argosy.ip_families import family_of, host_port
 from tests.e2e import clients, planes
 from tests.e2e.machines import Machine, deployment, segment
 

@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from argosy import places
+from argosy.base import places
 from argosy.cli import main
 from argosy.deploy.linux import netns
 from argosy.deploy.spec.layout import AGENT_PORT

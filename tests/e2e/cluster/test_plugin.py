@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy import places
+from argosy.base import places
 from argosy.deploy.lifecycle import recording
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.cluster import clusters

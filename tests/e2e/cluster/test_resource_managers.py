@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
+from argosy.base.places import PACKAGES
 from argosy.node_agent.topology.layout import parse_list
 from argosy.pb import pod_resources_pb2 as pb
-from argosy.places import PACKAGES
 from argosy.testing import Cluster
-from argosy.wire.rpc import GrpcNetwork
+from argosy.wire.grpc_network import GrpcNetwork
 from tests import device_plugin
 from tests.e2e.python_pod import interpreter
 

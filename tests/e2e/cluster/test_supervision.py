@@ -15,11 +15,11 @@ from pathlib import Path
 import pytest
 import yaml
 
+from argosy.base.places import SAFE
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.linux.children import start_ticks
 from argosy.deploy.spec.cluster import current
 from argosy.deploy.spec.layout import Layout
-from argosy.places import SAFE
 from argosy.testing import Cluster, run
 from tests.e2e import host, lan
 from tests.e2e.commands import in_turn

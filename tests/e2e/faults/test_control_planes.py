@@ -7,7 +7,8 @@ import json
 
 from argosy.client import Client
 from argosy.testing import Cluster
-from argosy.wire.rpc import GrpcNetwork, Tls
+from argosy.wire.grpc_network import GrpcNetwork
+from argosy.wire.rpc import Tls
 from tests.e2e import lan
 from tests.e2e.stream import Stream
 

@@ -14,11 +14,11 @@ from pathlib import Path
 
 import pytest
 
-from argosy import pki
 from argosy.deploy.linux.children import start_ticks
 from argosy.deploy.spec.layout import Layout
 from argosy.host import real_host
 from argosy.testing import Cluster, run
+from argosy.wire import pki
 from tests.e2e import lan
 from tests.e2e.faults.conftest import MEMBERS, recorded
 from tests.e2e.stream import Stream

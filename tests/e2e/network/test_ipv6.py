@@ -15,8 +15,8 @@ from pathlib import Path
 import pytest
 import yaml
 
+from argosy.base.ip_families import family_of, host_port, of_family, url_host
 from argosy.deploy.linux import netns
-from argosy.ip_families import family_of, host_port, of_family, url_host
 from argosy.testing import Cluster, run
 from tests.e2e import web
 from tests.e2e.cluster.test_docs import IPV6

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from argosy.base.ip_families import family_of, url_host
+from argosy.base.places import TUNNEL
 from argosy.deploy.spec.layout import twin
-from argosy.ip_families import family_of, url_host
-from argosy.places import TUNNEL
 from argosy.testing import Cluster, run
 from tests.e2e import clients, lan, web
 from tests.e2e.machines import segment

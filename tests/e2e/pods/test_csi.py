@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from argosy.places import PACKAGES
+from argosy.base.places import PACKAGES
 from argosy.testing import Cluster
 from tests import csi_driver
 from tests.e2e import namespaces

@@ -17,8 +17,8 @@ from pathlib import Path
 
 import orjson
 
-from argosy import pki
 from argosy.host import real_host
+from argosy.wire import pki
 
 START_S = 60.0
 """envtest's own is 20; the machine of these tests may be busy."""

@@ -31,9 +31,9 @@ from argosy.node_agent.runtime.cri import CriRuntime
 from argosy.node_agent.runtime.shims import ContainerdShims
 from argosy.node_agent.volumes.node_volumes import NodeVolumes
 from argosy.objects import conditions
+from argosy.wire.grpc_network import GrpcNetwork
 from argosy.wire.http import StreamHttp
 from argosy.wire.memory import MemoryNetwork
-from argosy.wire.rpc import GrpcNetwork
 from tests.unit.node_agent.node_world import NODE, NodeApi, World
 
 NODE_IP = "10.77.3.1"

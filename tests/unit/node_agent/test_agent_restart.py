@@ -4,12 +4,12 @@ import asyncio
 
 import pytest
 
-from argosy.background import EssentialTaskFailed
 from argosy.node_agent.hollow.hollow_agent import hollow_agent
 from argosy.node_agent.runtime.interface import State
 from argosy.node_agent.runtime.shield import finish_despite_cancel
 from argosy.objects import conditions
 from argosy.objects import errors as status
+from argosy.tasks.background import EssentialTaskFailed
 from tests.scene import scene
 from tests.unit.node_agent.node_world import NODE, World, make_pod, play
 

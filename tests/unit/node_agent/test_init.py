@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
+from argosy.base.places import PACKAGES
 from argosy.host import RealClock
 from argosy.node_agent import init
-from argosy.places import PACKAGES
 from tests.unit.small_disk import small_disk
 
 RUN = (

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from argosy import background, logs, work_queue
+from argosy import logs, work_queue
 from argosy.control_plane.apiserver.background import own_writes
 from argosy.control_plane.apiserver.background.aggregation import progress, registration
 from argosy.control_plane.apiserver.background.aggregation.api_services import (
@@ -41,6 +41,7 @@ from argosy.objects.endpoint_slice import SERVICE_LABEL
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
+from argosy.tasks import background
 from argosy.work_queue import WorkQueue, run_workers
 
 WORKERS: Final = 4

@@ -15,7 +15,8 @@ from typing import Final
 
 from aiohttp import web
 
-from argosy import logs, syscalls
+from argosy import logs
+from argosy.base import syscalls
 from argosy.control_plane.apiserver.access.audit.record import Record
 from argosy.control_plane.apiserver.access.auth import impersonation, x509
 from argosy.control_plane.apiserver.access.auth.attributes import Action

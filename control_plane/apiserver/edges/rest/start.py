@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable
 
 from aiohttp import web
 
+from argosy.base.ip_families import host_port
 from argosy.control_plane.apiserver.assembly import Parts
 from argosy.control_plane.apiserver.background.aggregation.merged_discovery import MergedDiscovery
 from argosy.control_plane.apiserver.background.aggregation.merged_openapi import MergedOpenApi
@@ -21,7 +22,6 @@ from argosy.control_plane.apiserver.state.api_paths import ApiPath
 from argosy.control_plane.apiserver.state.discovery import Discovery
 from argosy.control_plane.apiserver.state.request import User
 from argosy.host import Host
-from argosy.ip_families import host_port
 from argosy.wire import floating
 
 BACKLOG = 1024

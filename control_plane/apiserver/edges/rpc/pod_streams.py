@@ -12,7 +12,6 @@ from typing import Any, Final
 
 import orjson
 
-from argosy import background
 from argosy.control_plane.apiserver.access.audit.record import Record
 from argosy.control_plane.apiserver.access.auth.attributes import Action
 from argosy.control_plane.apiserver.edges.streaming import connect_admission, pods
@@ -24,6 +23,7 @@ from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
 from argosy.streaming import remotecommand
+from argosy.tasks import background
 
 MAX_OPTIONS_BYTES: Final = 1 << 20
 REFUSAL_S: Final = 0.5

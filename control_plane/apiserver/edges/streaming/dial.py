@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, Final
 
-from argosy.ip_families import canonical
+from argosy.base.ip_families import canonical
 from argosy.objects import errors as status
 from argosy.objects.certificate_requests import NODE_PREFIX, node_user
 from argosy.objects.types import JsonObject

@@ -14,7 +14,6 @@ from typing import Final
 
 import orjson
 
-from argosy import background
 from argosy.control_plane.apiserver.edges.streaming import pods
 from argosy.control_plane.apiserver.edges.streaming.dial import Dialer
 from argosy.objects import errors as status
@@ -26,6 +25,7 @@ from argosy.streaming.pipe import Pipe
 from argosy.streaming.remotecommand import CLOSE, ERROR, RESIZE, STDERR, STDIN, STDOUT, ExecOptions
 from argosy.streaming.session import Closed, Session, Stream
 from argosy.streaming.spdy import SpdyError
+from argosy.tasks import background
 
 MAX_STATUS_BYTES: Final = 64 << 10
 MAX_QUEUED_FRAMES: Final = 64

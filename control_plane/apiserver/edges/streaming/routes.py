@@ -22,7 +22,6 @@ from typing import Final
 import orjson
 from aiohttp import WSMsgType, web
 
-from argosy import background
 from argosy.control_plane.apiserver.edges.streaming import node as nodes
 from argosy.control_plane.apiserver.edges.streaming import pods
 from argosy.control_plane.apiserver.edges.streaming.audited import identifying_headers, starts
@@ -32,6 +31,7 @@ from argosy.objects.types import JsonObject
 from argosy.streaming import http1, remotecommand
 from argosy.streaming.pipe import relay, take_over
 from argosy.streaming.remotecommand import ERROR, PORT_FORWARD, PORT_FORWARD_TUNNEL, RESIZE, STDIN
+from argosy.tasks import background
 
 MAX_MESSAGE_BYTES: Final = 32 << 20
 PASSED_HEADERS: Final = (

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final
 
-from argosy import json_paths
 from argosy.kinds.kind import Column
 from argosy.objects import durations
 from argosy.objects.types import JsonObject
+from argosy.sdk import json_paths
 
 AGE: Final[JsonObject] = {
     "name": "Age",

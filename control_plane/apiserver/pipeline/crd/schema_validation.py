@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from argosy import json_paths
 from argosy.cel.patterns import PatternError, compile_pattern
 from argosy.control_plane.apiserver.pipeline.crd import cel_rules
 from argosy.control_plane.apiserver.pipeline.crd.rule_validation import rule_forms
@@ -27,6 +26,7 @@ from argosy.objects.errors import (
     too_many,
 )
 from argosy.objects.types import JsonObject
+from argosy.sdk import json_paths
 
 TYPES: Final = ("array", "boolean", "integer", "number", "object", "string")
 _REFUSED: Final = ("id", "additionalItems", "patternProperties", "definitions", "dependencies", "$ref")

@@ -6,7 +6,6 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from argosy import json_paths
 from argosy.control_plane.apiserver.pipeline.crd.columns import columns
 from argosy.control_plane.apiserver.pipeline.crd.rule_evaluator import Evaluator
 from argosy.control_plane.apiserver.types.schema.structural import embedded, shape, values
@@ -27,6 +26,7 @@ from argosy.kinds.kind import (
 from argosy.objects import errors, meta
 from argosy.objects.errors import FieldError
 from argosy.objects.types import JsonObject
+from argosy.sdk import json_paths
 
 MAX_REPLICAS: Final = (1 << 31) - 1
 

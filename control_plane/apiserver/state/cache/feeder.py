@@ -28,7 +28,7 @@ from collections import OrderedDict
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final, Protocol
 
-from argosy import background, logs
+from argosy import logs
 from argosy.control_plane.apiserver.state.cache.entry import Entry
 from argosy.control_plane.apiserver.state.cache.history import Retention
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
@@ -37,6 +37,7 @@ from argosy.control_plane.apiserver.state.storage.etcd import Compacted, WatchRe
 from argosy.control_plane.apiserver.state.storage.store import ROOT, Store
 from argosy.objects.errors import ApiError
 from argosy.pb import etcd_pb2 as pb
+from argosy.tasks import background
 from argosy.wire.rpc import RpcError
 
 RETRY_S: Final = 0.1

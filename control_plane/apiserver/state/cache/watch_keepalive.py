@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Callable
 from typing import Final
 
-from argosy import background
+from argosy.tasks import background
 
 QUIET_S: Final = 2.0
 ANSWER_S: Final = 1.0

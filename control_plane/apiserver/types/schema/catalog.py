@@ -9,7 +9,8 @@ from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from typing import Any
 
-from argosy import extra
+from argosy.base import extra
+from argosy.base.places import RELEASE as RELEASE
 from argosy.control_plane.apiserver.types.schema.definitions import GVK as GVK
 from argosy.control_plane.apiserver.types.schema.definitions import INT_OR_STRING as INT_OR_STRING
 from argosy.control_plane.apiserver.types.schema.definitions import META as META
@@ -17,7 +18,6 @@ from argosy.control_plane.apiserver.types.schema.definitions import QUANTITY as 
 from argosy.control_plane.apiserver.types.schema.definitions import Definitions
 from argosy.kinds.kind import Kind
 from argosy.objects.types import JsonObject
-from argosy.places import RELEASE as RELEASE
 
 ALWAYS = (
     META + "Status",

@@ -13,7 +13,7 @@ import re
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from argosy import extra
+from argosy.base import extra
 
 PACKAGE: Final = "lightkube.models"
 

@@ -22,12 +22,12 @@ from argosy.control_plane.autoscaler.event_driven.triggers.poller import Polled,
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerError
 from argosy.control_plane.autoscaler.status_writer import write_status
 from argosy.controller import CONTROLLER_INDEX, Context, Controller, by_controller, controlled_by
+from argosy.lookup.resource_names import ENDPOINT_SLICES, JOBS, PODS
+from argosy.lookup.service_lookup import ServiceLookup
 from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
-from argosy.resource_names import ENDPOINT_SLICES, JOBS, PODS
-from argosy.service_lookup import ServiceLookup
 from argosy.wire.http import HttpClient, StreamHttp
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Network

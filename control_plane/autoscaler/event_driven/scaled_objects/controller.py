@@ -38,13 +38,13 @@ from argosy.control_plane.autoscaler.horizontal.replica_calculator import Calcul
 from argosy.control_plane.autoscaler.status_writer import write_status
 from argosy.control_plane.autoscaler.target_ref import UnknownKind, resource_of
 from argosy.controller import LABEL_INDEX, Context, Controller, ResourceName, by_labels
+from argosy.lookup.pod_lookup import select_pods
+from argosy.lookup.resource_names import ENDPOINT_SLICES, PODS
+from argosy.lookup.service_lookup import ServiceLookup
 from argosy.objects import meta, selectors
 from argosy.objects.errors import ApiError
 from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
-from argosy.pod_lookup import select_pods
-from argosy.resource_names import ENDPOINT_SLICES, PODS
-from argosy.service_lookup import ServiceLookup
 from argosy.wire.http import HttpClient, StreamHttp
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Network

@@ -32,11 +32,11 @@ from argosy.control_plane.autoscaler.registration.crd_installer import restore_k
 from argosy.control_plane.autoscaler.status_writer import write_status
 from argosy.control_plane.autoscaler.target_ref import UnknownKind
 from argosy.controller import Context, Loop
+from argosy.lookup.resource_names import ENDPOINT_SLICES, HORIZONTAL_POD_AUTOSCALERS, PODS
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
-from argosy.resource_names import ENDPOINT_SLICES, HORIZONTAL_POD_AUTOSCALERS, PODS
 
 log = logs.get("autoscaler.event_driven.keda")
 

@@ -19,9 +19,9 @@ from argosy.client import Client
 from argosy.control_plane.autoscaler.event_driven.keda_crds import OTHER_SOURCES
 from argosy.control_plane.autoscaler.event_driven.triggers.parameters import FROM_ENV, Found
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TriggerError, TriggerFailure
+from argosy.lookup.resource_names import CONFIG_MAPS, SECRETS
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
-from argosy.resource_names import CONFIG_MAPS, SECRETS
 
 CLUSTER_NAMESPACE: Final = "keda"
 """The namespace of the Secrets that ClusterTriggerAuthentications use. It is the one in KEDA's install guide."""

@@ -15,7 +15,7 @@ from typing import Any, Final
 from argosy.control_plane.autoscaler.event_driven.triggers.kafka_lag import Partition
 from argosy.control_plane.autoscaler.event_driven.triggers.tls import Tls, context_of
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import TIMEOUT_S, TriggerFailure
-from argosy.service_lookup import NoEndpoint, ServiceLookup
+from argosy.lookup.service_lookup import NoEndpoint, ServiceLookup
 from argosy.wire.http import reason
 
 Address = tuple[str, int]

@@ -14,10 +14,10 @@ from argosy.control_plane.autoscaler.event_driven.triggers.pushes import Listene
 from argosy.control_plane.autoscaler.event_driven.triggers.resource import ResourceTrigger
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import Reach, Reading, TriggerFailure
 from argosy.host import Clock
+from argosy.lookup.service_lookup import NoEndpoint, ServiceLookup
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from argosy.service_lookup import NoEndpoint, ServiceLookup
 from argosy.wire.http import HttpClient
 from argosy.wire.rpc import Network
 

@@ -9,10 +9,11 @@ from typing import Final
 
 from google.protobuf.message import DecodeError
 
-from argosy import background, logs
+from argosy import logs
 from argosy.control_plane.autoscaler.event_driven.triggers.external import ExternalTrigger
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import Reach, TriggerFailure
-from argosy.service_lookup import NoEndpoint
+from argosy.lookup.service_lookup import NoEndpoint
+from argosy.tasks import background
 from argosy.wire.rpc import RpcError
 
 log = logs.get("autoscaler.event_driven.pushes")

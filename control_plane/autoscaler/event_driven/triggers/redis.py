@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, cast
 
-from argosy import extra
+from argosy.base import extra
 from argosy.control_plane.autoscaler.event_driven.triggers.parameters import Parameters
 from argosy.control_plane.autoscaler.event_driven.triggers.tls import Tls, context_of
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (

@@ -10,11 +10,11 @@ from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass, field
 from typing import Final, Protocol
 
-from argosy import extra
+from argosy.base import extra
 from argosy.control_plane.autoscaler.horizontal.replica_calculator import Tolerances, by_value, by_value_per_pod
 from argosy.host import Clock
+from argosy.lookup.service_lookup import ServiceLookup
 from argosy.objects.types import JsonObject
-from argosy.service_lookup import ServiceLookup
 from argosy.wire.http import HttpClient, reason
 from argosy.wire.rpc import Network
 

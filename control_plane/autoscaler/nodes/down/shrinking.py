@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from argosy import background, logs
+from argosy import logs
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes import status
 from argosy.control_plane.autoscaler.nodes.down import scale_down
@@ -19,10 +19,11 @@ from argosy.control_plane.autoscaler.nodes.taints import DELETION_CANDIDATE, TO_
 from argosy.control_plane.autoscaler.nodes.totals import Totals
 from argosy.control_plane.autoscaler.nodes.up.scale_up import left_over
 from argosy.controller import NODE_INDEX, Controller
+from argosy.lookup.resource_names import DISRUPTION_BUDGETS, NODES, PODS
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from argosy.resource_names import DISRUPTION_BUDGETS, NODES, PODS
+from argosy.tasks import background
 
 log = logs.get("autoscaler.nodes.shrinking")
 

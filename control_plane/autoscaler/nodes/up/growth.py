@@ -18,9 +18,9 @@ from argosy.control_plane.autoscaler.nodes.up.priority import Priority
 from argosy.control_plane.autoscaler.nodes.up.scale_up import Candidate, Option
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.controller import Controller
+from argosy.lookup.resource_names import CONFIG_MAPS, DAEMON_SETS
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
-from argosy.resource_names import CONFIG_MAPS, DAEMON_SETS
 
 
 class Growth:

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from argosy.base.ip_families import host_port
 from argosy.control_plane.ingress.gateway.addresses import Ranges
 from argosy.control_plane.ingress.gateway.listeners import STREAMS, Listener
 from argosy.control_plane.ingress.gateway.nginx import servers, streams
 from argosy.control_plane.ingress.gateway.nginx.shared import Shared
 from argosy.control_plane.ingress.gateway.plan import Plan
 from argosy.control_plane.ingress.nginx_config import Addition
-from argosy.ip_families import host_port
 
 
 def addition(plan: Plan, own_range: str, client_address: str = "", stream_module: str = "") -> Addition:

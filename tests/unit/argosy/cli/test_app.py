@@ -12,12 +12,12 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
+from argosy.base.places import SAFE
 from argosy.cli import app
 from argosy.cli.app import COMMANDS, app_of, asked_for
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.layout import Layout
-from argosy.places import SAFE
 
 
 @pytest.mark.parametrize(

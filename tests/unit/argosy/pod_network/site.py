@@ -9,9 +9,9 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import TypeVar
 
+from argosy.base.places import POD_BRIDGE
 from argosy.deploy.linux import netns
 from argosy.host import RealRng
-from argosy.places import POD_BRIDGE
 from argosy.pod_network.plan import Peer, peer_at
 
 T = TypeVar("T")

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from argosy.places import TUNNEL
+from argosy.base.places import TUNNEL
 from argosy.pod_network import pod_routes, tunnel
 from argosy.pod_network.kernel import KernelError
 from argosy.pod_network.plan import mac_of, peer_at

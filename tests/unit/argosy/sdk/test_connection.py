@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from argosy import places
+from argosy.base import places
 from argosy.client import Client
 from argosy.objects.errors import ApiError
 from argosy.sdk import connection as connecting

@@ -14,8 +14,7 @@ import pytest
 from argosy.client import Client
 from argosy.host import SeededRng, real_host
 from argosy.objects.types import JsonObject
-from argosy.sdk import kubectl_apply
-from argosy.testing import Cluster, CommandFailed, clusters
+from argosy.testing import Cluster, CommandFailed, clusters, kubectl_apply
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from argosy import extra
+from argosy.base import extra
 from argosy.recording import file
 from argosy.ui import page
 from tests.page.recordings import Run

@@ -12,10 +12,11 @@ import pytest
 import uvloop
 from cryptography import x509
 
-from argosy import pki
 from argosy.host import real_host
+from argosy.wire import pki
+from argosy.wire.grpc_network import GrpcNetwork
 from argosy.wire.http2.network import Http2Network
-from argosy.wire.rpc import Call, GrpcNetwork, Methods, Tls
+from argosy.wire.rpc import Call, Methods, Tls
 from argosy.wire.server_tls import ServerContext
 
 AUTHORITY = pki.Authority.create("ca", real_host())

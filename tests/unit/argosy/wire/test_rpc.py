@@ -13,9 +13,10 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 from argosy.host import SeededRng
+from argosy.wire.grpc_network import GrpcNetwork
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.memory import MemoryNetwork
-from argosy.wire.rpc import Call, Code, GrpcNetwork, Methods, Network, RpcError, Tls, wait_ready
+from argosy.wire.rpc import Call, Code, Methods, Network, RpcError, Tls, wait_ready
 from tests.scene import scene
 
 Make = Callable[[], Network]

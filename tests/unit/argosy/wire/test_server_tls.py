@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 import uvloop
 
-from argosy import pki
 from argosy.host import real_host
+from argosy.wire import pki
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Methods, RpcError, Tls
 from argosy.wire.server_tls import ServerContext

@@ -7,7 +7,6 @@ import base64
 import contextlib
 import json
 
-from argosy import pki
 from argosy.control_plane.aggregated.access import Access
 from argosy.control_plane.aggregated.calls import ApiResource, GroupVersion
 from argosy.control_plane.aggregated.identity import Trust
@@ -17,6 +16,7 @@ from argosy.kinds.columns import text
 from argosy.kinds.kind import NAME_COLUMN
 from argosy.objects import errors
 from argosy.objects.errors import ApiError
+from argosy.wire import pki
 from tests.unit.control_plane.apiserver.https_server import LoopbackHttp
 
 GROUP, VERSION = "flavours.example.org", "v1alpha1"

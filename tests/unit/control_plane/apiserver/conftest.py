@@ -13,13 +13,13 @@ from pathlib import Path
 import aiohttp
 import pytest
 
-from argosy import pki
 from argosy.client import Client
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.server import ApiServer
 from argosy.etcd.local import LocalStore
 from argosy.host import Host, RealClock, RealDisk, SeededRng
 from argosy.objects.types import JsonObject
+from argosy.wire import pki
 from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Tls
 from tests.unit.prepared_store import PreparedStores
@@ -159,8 +159,8 @@ def with_rest(with_api, tmp_path):
     The server is well by then; with `begins`, it may still be beginning."""
 
     def run(body, begins=False, **options):
-        from argosy import pki
         from argosy.host import real_host
+        from argosy.wire import pki
 
         authority = pki.Authority.create("rest-ca", real_host())
         serving = authority.issue("kube-apiserver", hosts=["127.0.0.1"], server=True)

@@ -10,8 +10,8 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from argosy import pki
 from argosy.host import real_host
+from argosy.wire import pki
 from argosy.wire.http_pool import PooledHttp
 
 NAME = "hook.default.svc"

@@ -14,7 +14,8 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from argosy.host import RealRng, Rng
 from argosy.pb import kms_pb2 as pb
-from argosy.wire.rpc import Call, Code, GrpcNetwork, Methods, RpcError
+from argosy.wire.grpc_network import GrpcNetwork
+from argosy.wire.rpc import Call, Code, Methods, RpcError
 
 SERVICE = "/v2.KeyManagementService/"
 

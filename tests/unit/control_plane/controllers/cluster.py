@@ -7,7 +7,6 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
 
-from argosy import pki
 from argosy.client import Client, EventType
 from argosy.control_plane.apiserver.config import Config as ApiConfig
 from argosy.control_plane.apiserver.server import ApiServer
@@ -20,6 +19,7 @@ from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
+from argosy.wire import pki
 from argosy.wire.memory import MemoryNetwork
 from tests.sim import virtual
 from tests.unit.prepared_store import PreparedStores

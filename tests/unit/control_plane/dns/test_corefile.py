@@ -21,7 +21,7 @@ from argosy.control_plane.dns.plugins.chains import Chains
 from argosy.control_plane.dns.server import Dns
 from argosy.host import real_host
 from argosy.objects import errors
-from argosy.pki import Authority
+from argosy.wire.pki import Authority
 from tests.scene import real_time, scene
 from tests.unit.control_plane.dns.test_server import NAMESPACE, query, service, serving, tcp, udp, until, values
 

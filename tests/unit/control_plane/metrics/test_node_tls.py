@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 import uvloop
 
-from argosy import pki
 from argosy.control_plane.metrics import node_tls
 from argosy.host import real_host
+from argosy.wire import pki
 from argosy.wire.server_tls import ServerContext
 
 

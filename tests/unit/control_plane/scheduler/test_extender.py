@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
-from argosy import pki
 from argosy.control_plane.scheduler.configuration import file
 from argosy.control_plane.scheduler.extender import Extender, ExtenderError
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.host import real_host
+from argosy.wire import pki
 from argosy.wire.http import StreamHttp
 from tests.scene import real_time, scene
 from tests.unit.control_plane.scheduler.world import HEAD, pod

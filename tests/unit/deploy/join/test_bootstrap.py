@@ -13,11 +13,11 @@ from pathlib import Path
 
 import pytest
 
-from argosy import pki
 from argosy.deploy.join import bootstrap, cluster_info, discovery, tokens
 from argosy.deploy.join.cluster_info import ClusterInfo
 from argosy.host import RealClock, real_host
 from argosy.objects import certificate_requests as requests
+from argosy.wire import pki
 from argosy.wire.http import MemoryHttp, Request, Response
 
 AUTHORITY = pki.Authority.create("test", real_host())

@@ -8,12 +8,12 @@ from dataclasses import replace
 
 import pytest
 
-from argosy import pki
 from argosy.client import Client
 from argosy.deploy.join import server_tokens, tokens
 from argosy.deploy.join.server_tokens import Bundle
 from argosy.deploy.join.tokens import TokenError
 from argosy.host import Host, RealRng, SeededRng, real_host
+from argosy.wire import pki
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
 from tests.scene import scene, virtual_time

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from argosy.base.places import POD_BRIDGE
 from argosy.deploy.linux import netns
 from argosy.deploy.network.machine_network import MachineNetwork
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import NetworkMember
-from argosy.places import POD_BRIDGE
 
 PORT = 8099
 MACHINE_IP, ROUTER_IP = "172.31.9.1", "172.31.9.2"

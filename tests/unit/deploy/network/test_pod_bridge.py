@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from argosy.base.places import POD_BRIDGE
 from argosy.deploy.linux import netns
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.machine import preflight
@@ -11,7 +12,6 @@ from argosy.deploy.network import pod_bridge
 from argosy.deploy.network.lan import Lan
 from argosy.deploy.spec.layout import Layout, node_ip
 from argosy.deploy.spec.topology import NetworkMember
-from argosy.places import POD_BRIDGE
 from argosy.pod_network import fixed_tables
 
 pytestmark = pytest.mark.root

@@ -13,7 +13,7 @@ import pytest
 
 from argosy.deploy.network.registry_gateway import RegistryGateway
 from argosy.host import real_host
-from argosy.pki import Authority
+from argosy.wire.pki import Authority
 from tests.ports import free_ports
 from tests.scene import real_time, scene
 

@@ -25,8 +25,9 @@ from argosy.deploy.supervisor.node_groups_service import methods
 from argosy.deploy.supervisor.node_removal import NodeRemovals
 from argosy.deploy.supervisor.unit import State as UnitState
 from argosy.host import SeededRng, real_host
+from argosy.wire.grpc_network import GrpcNetwork
 from argosy.wire.memory import MemoryNetwork
-from argosy.wire.rpc import Call, Code, GrpcNetwork, RpcError
+from argosy.wire.rpc import Call, Code, RpcError
 from tests.scene import scene
 
 SMALL = NodeGroupConfig("small", 1, 3, 2, 1 << 30, ("pool=small",), ("dedicated=x:NoSchedule",))

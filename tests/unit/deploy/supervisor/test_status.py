@@ -8,12 +8,13 @@ from typing import Any
 
 import pytest
 
-from argosy import logs, pki
+from argosy import logs
 from argosy.cli.diagnosis import status
 from argosy.deploy.spec.processes import Probe
 from argosy.deploy.supervisor.status import _problem, brief, last_error, report
 from argosy.deploy.supervisor.unit import State
 from argosy.host import real_host
+from argosy.wire import pki
 from argosy.wire.server_tls import ServerContext
 
 

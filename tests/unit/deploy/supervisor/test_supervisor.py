@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 import argosy
+from argosy.base.places import PACKAGES
 from argosy.deploy.lifecycle import cleanup, control_socket, launch, upgrade
 from argosy.deploy.linux import children, netns
 from argosy.deploy.linux.polling import wait_until
@@ -21,7 +22,6 @@ from argosy.deploy.machine.preflight import choose_port
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, StoreConfig
 from argosy.deploy.spec.layout import Layout
-from argosy.places import PACKAGES
 
 pytestmark = pytest.mark.root
 

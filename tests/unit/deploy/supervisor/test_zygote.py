@@ -14,13 +14,13 @@ from pathlib import Path
 
 import pytest
 
+from argosy.base.places import PACKAGES
 from argosy.deploy.lifecycle.head_start import ROOM
 from argosy.deploy.linux import children, netns
 from argosy.deploy.linux.children import Running, SpawnError
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.supervisor.zygote import Zygote
-from argosy.places import PACKAGES
 
 PR_SET_CHILD_SUBREAPER = 36
 RUNS = "import socket; from argosy.deploy.supervisor import zygote; zygote.run(socket.socket(fileno={}), [])"

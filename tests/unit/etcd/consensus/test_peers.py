@@ -13,7 +13,7 @@ from argosy.etcd.consensus import messages, peers
 from argosy.etcd.consensus.peers import TcpPeers, TlsFiles
 from argosy.etcd.state.members import Contact
 from argosy.host import real_host
-from argosy.pki import Authority
+from argosy.wire.pki import Authority
 from tests.scene import scene
 
 CLUSTER = 4711

@@ -13,9 +13,9 @@ from argosy.etcd.state.machine import Kind
 from argosy.host import SeededRng, real_host
 from argosy.pb import etcd_pb2 as pb
 from argosy.pb import users_pb2
-from argosy.pki import Authority
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.memory import MemoryNetwork
+from argosy.wire.pki import Authority
 from argosy.wire.rpc import Channel, RpcError, Tls, wait_ready
 from tests.scene import real_time, scene, virtual_time
 from tests.stored.write_users import ADDRESS, config

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from argosy.base.places import POD_BRIDGE
 from argosy.node_agent.network.former_range import drop_former_gateways
-from argosy.places import POD_BRIDGE
 from tests.unit.node_agent.proxy.conftest import Lan, inside, lan  # noqa: F401
 
 

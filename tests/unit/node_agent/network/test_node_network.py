@@ -5,10 +5,10 @@ from dataclasses import replace
 
 import pytest
 
+from argosy.base.places import TUNNEL
 from argosy.node_agent.hollow.hollow_agent import hollow_config
 from argosy.node_agent.network import cni
 from argosy.node_agent.network.node_network import CniNetwork
-from argosy.places import TUNNEL
 from tests.unit.node_agent.proxy.conftest import NODE_IP, inside, lan
 
 __all__ = ["lan"]

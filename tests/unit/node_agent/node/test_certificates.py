@@ -12,13 +12,13 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 
-from argosy import pki
 from argosy.host import real_host
 from argosy.node_agent.config import Config
 from argosy.node_agent.node import certificates
 from argosy.node_agent.node.certificates import NodeCertificates
 from argosy.objects import certificate_requests as requests
 from argosy.objects.errors import ApiError, unavailable
+from argosy.wire import pki
 
 AUTHORITY = pki.Authority.create("test", real_host())
 

@@ -1,6 +1,6 @@
 """A spot notice drains the node, in virtual time."""
 
-from argosy.instance_metadata import MetadataError
+from argosy.lookup.instance_metadata import MetadataError
 from argosy.node_agent.node.interruption import Interruption
 from argosy.objects.errors import ApiError
 from tests.scene import scene

@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from argosy import quota
 from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation, Plugin
 from argosy.control_plane.apiserver.state.resources import Resources
 from argosy.objects import errors, meta, quantity
 from argosy.objects.types import JsonObject
+from argosy.scheduling import quota
 
 ANNOTATION: Final = "kubernetes.io/limit-ranger"
 

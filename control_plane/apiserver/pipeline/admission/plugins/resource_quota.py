@@ -13,7 +13,6 @@ from collections import OrderedDict
 from collections.abc import Iterable
 from typing import Final
 
-from argosy import quota as quotas
 from argosy.control_plane.apiserver.pipeline.admission.chain import Attributes, Operation, Plugin
 from argosy.control_plane.apiserver.state.cache.entry import Entry
 from argosy.control_plane.apiserver.state.resources import Resources
@@ -22,8 +21,9 @@ from argosy.control_plane.apiserver.state.storage.store import Changed, Store
 from argosy.host import Clock
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
-from argosy.quota import Usage
+from argosy.scheduling import quota as quotas
 from argosy.scheduling.devices.quota_usage import Lookups
+from argosy.scheduling.quota import Usage
 
 MAX_ATTEMPTS: Final = 64
 REMEMBERED: Final = 1000

@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import pytest
 
+from argosy.base.errors import UserError
 from argosy.cli.cluster_config import endpoint_flags
 from argosy.deploy.spec.cluster import ClusterConfig, Endpoint
-from argosy.errors import UserError
 
 SERVER = ClusterConfig("unit", stores=1, port=7443, address="192.0.2.10")
 

@@ -10,9 +10,9 @@ import sys
 import pytest
 import typer.main
 
+from argosy.base.places import KUBECONFIG_VARIABLE
 from argosy.cli.app import app_of
 from argosy.cli.clusters.kind_commands import hint
-from argosy.places import KUBECONFIG_VARIABLE
 from tests.root import ROOT
 
 ALL = "argosy clusters -o name | xargs -r -n1 argosy"

@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
+from argosy.base.errors import UserError
 from argosy.cli.app import app_of
 from argosy.cli.clusters import up as up_command
 from argosy.cli.startup import processes
@@ -25,7 +26,6 @@ from argosy.deploy.network import machine_network
 from argosy.deploy.spec import cluster, external_store
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import CLUSTER_CIDR, WIDE_CLUSTER_CIDR
-from argosy.errors import UserError
 from tests.ports import free_ports
 
 GIB = 1 << 30

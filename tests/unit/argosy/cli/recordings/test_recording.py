@@ -14,7 +14,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from typer.testing import CliRunner
 
-from argosy import extra
+from argosy.base import extra
 from argosy.cli.app import app_of
 from argosy.objects.times import rfc3339
 from argosy.recording import file

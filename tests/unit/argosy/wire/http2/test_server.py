@@ -13,9 +13,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from argosy.wire.grpc_network import GrpcNetwork
 from argosy.wire.http2 import connection, exchange, frames, headers, stream
 from argosy.wire.http2.server import Http2Server
-from argosy.wire.rpc import MAX_MESSAGE_BYTES, Call, Code, GrpcNetwork, Methods, RpcError
+from argosy.wire.rpc import MAX_MESSAGE_BYTES, Call, Code, Methods, RpcError
 from tests.scene import real_time, scene
 from tests.unit.argosy.wire.http2_client import PATIENCE_S, RawClient, prefixed
 from tests.unit.characters import ANY

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 from argosy.control_plane.apiserver.access.auth import x509
 from argosy.control_plane.apiserver.access.metrics import Metrics
 from argosy.host import real_host
-from argosy.pki import Authority
+from argosy.wire.pki import Authority
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, config_map
 from tests.unit.control_plane.apiserver.crd_cases import until

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from argosy.base.places import OLDER_AGENTS
 from argosy.control_plane.apiserver.bootstrap import rbac_objects
 from argosy.control_plane.apiserver.bootstrap.controller_roles import CONTROLLER_ROLES
 from argosy.deploy.lifecycle import bring_up
-from argosy.places import OLDER_AGENTS
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import bind, refused, registered
 

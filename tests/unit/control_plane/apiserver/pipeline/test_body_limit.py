@@ -7,8 +7,9 @@ import pytest
 from argosy.client import api_error
 from argosy.control_plane.apiserver.edges.rpc import api as grpc_api
 from argosy.control_plane.apiserver.pipeline.body_limit import MAX_BODY_BYTES
+from argosy.wire.grpc_network import GrpcNetwork
 from argosy.wire.http2.server import Http2Server
-from argosy.wire.rpc import GrpcNetwork, RpcError
+from argosy.wire.rpc import RpcError
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS, config_map, refused
 

@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 from werkzeug import Response
 
-from argosy import instance_metadata
 from argosy.control_plane.autoscaler.nodes.provider import ErrorClass, InstanceState, ProviderError
+from argosy.lookup import instance_metadata
 from argosy.wire.http import StreamHttp
 from tests.clouds.gce import ZONE, Gce
 from tests.clouds.loopback import served

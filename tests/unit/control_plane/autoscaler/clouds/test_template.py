@@ -6,7 +6,7 @@ import pytest
 
 from argosy.control_plane.autoscaler.clouds.template import TAG_PREFIX, Hardware, Template, build, hints_of_tags
 from argosy.control_plane.autoscaler.nodes.provider import GroupOptions
-from argosy.instance_metadata import Placement
+from argosy.lookup.instance_metadata import Placement
 
 
 def of(tags: dict[str, str]) -> Template:

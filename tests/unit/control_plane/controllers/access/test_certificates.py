@@ -11,11 +11,11 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
-from argosy import pki
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.controllers.access import signing
 from argosy.objects import certificate_requests, conditions, meta
 from argosy.objects.types import JsonObject
+from argosy.wire import pki
 from tests.scene import scene
 from tests.unit.control_plane.controllers import world
 from tests.unit.control_plane.controllers.cluster import Cluster, run

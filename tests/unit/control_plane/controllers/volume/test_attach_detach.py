@@ -7,9 +7,9 @@ import pytest
 from argosy.control_plane.controllers.__main__ import metrics
 from argosy.control_plane.controllers.manager import ControllerManager
 from argosy.daemon import exposition
+from argosy.lookup.resource_names import NODES
 from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
-from argosy.resource_names import NODES
 from tests.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.volume.test_binder import PVCS, PVS, claim, volume

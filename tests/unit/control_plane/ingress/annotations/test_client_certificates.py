@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from argosy.host import real_host
-from argosy.pki import Authority
+from argosy.wire.pki import Authority
 from tests.unit.control_plane.ingress.annotations.test_access_rules import asks
 from tests.unit.control_plane.ingress.edge import Edge, certificate
 from tests.unit.control_plane.ingress.objects import ingress, path

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from argosy import pki
 from argosy.control_plane.metrics.adapter.prometheus_access import access
 from argosy.host import real_host
+from argosy.wire import pki
 from argosy.wire.http import StreamHttp
 from argosy.wire.prometheus import HttpCredentials, Prometheus, PrometheusError
 

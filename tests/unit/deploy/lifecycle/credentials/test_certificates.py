@@ -16,7 +16,6 @@ from pathlib import Path
 import pytest
 import yaml
 
-from argosy import pki
 from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.credentials import certificates, renewal, user_kubeconfigs
 from argosy.deploy.linux import locks
@@ -25,6 +24,7 @@ from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import Surroundings, on_lan
 from argosy.host import Host, RealClock, RealDisk, RealRng, real_host
+from argosy.wire import pki
 
 DAY_S = 86400.0
 

@@ -11,10 +11,12 @@ from pathlib import Path
 import pytest
 import yaml
 
-from argosy import pki, places, yaml_io
+from argosy import yaml_io
+from argosy.base import places
 from argosy.deploy.lifecycle.credentials import kubeconfig
 from argosy.deploy.spec.layout import Layout
 from argosy.host import real_host
+from argosy.wire import pki
 from tests.unit.deploy.lifecycle.kubeconfig_content import entry
 
 

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from argosy import places
+from argosy.base import places
 from argosy.deploy.lifecycle.credentials import kubeconfig, user_kubeconfigs
 from argosy.deploy.spec.layout import Layout
 from tests.unit.deploy.lifecycle.kubeconfig_content import entry

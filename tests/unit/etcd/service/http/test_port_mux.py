@@ -12,8 +12,9 @@ from argosy.etcd.local import LocalStore
 from argosy.etcd.service.http import port_mux
 from argosy.etcd.service.http.plain_http import EtcdNetwork
 from argosy.host import real_host
-from argosy.pki import Authority
-from argosy.wire.rpc import GrpcNetwork, Tls
+from argosy.wire.grpc_network import GrpcNetwork
+from argosy.wire.pki import Authority
+from argosy.wire.rpc import Tls
 from tests.scene import real_time, scene
 from tests.unit.etcd.served_store import served
 

@@ -3,7 +3,8 @@
 from argosy.node_agent.pod.probes.grpc_probe import METHOD, probe_grpc
 from argosy.node_agent.pod.probes.probe import Outcome
 from argosy.pb import health_pb2
-from argosy.wire.rpc import Call, GrpcNetwork, Methods
+from argosy.wire.grpc_network import GrpcNetwork
+from argosy.wire.rpc import Call, Methods
 from tests.scene import real_time, scene
 from tests.unit.node_agent.pod.probe_cases import SUBJECT
 

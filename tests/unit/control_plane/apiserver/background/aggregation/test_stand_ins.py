@@ -7,13 +7,13 @@ import contextlib
 
 import pytest
 
-from argosy import pki
 from argosy.control_plane.aggregated.access import Access
 from argosy.control_plane.aggregated.calls import ApiResource, GroupVersion
 from argosy.control_plane.aggregated.identity import Trust
 from argosy.control_plane.aggregated.server import AggregatedServer
 from argosy.host import RealClock, real_host
 from argosy.objects.errors import ApiError
+from argosy.wire import pki
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.aggregation_cases import api_service, api_services, serve_at, until
 

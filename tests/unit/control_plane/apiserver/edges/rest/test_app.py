@@ -95,8 +95,8 @@ async def test_certificates_tokens_and_impersonation(api, http) -> None:
 
 @scene("with_rest")
 async def test_a_strangers_certificate_ends_in_the_handshake(api, http, *, tmp_path) -> None:
-    from argosy import pki
     from argosy.host import real_host
+    from argosy.wire import pki
 
     stranger = pki.Authority.create("strange-ca", real_host()).issue(
         "kubernetes-admin", organizations=["system:masters"]

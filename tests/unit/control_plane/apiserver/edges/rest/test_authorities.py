@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from argosy import pki
 from argosy.control_plane.apiserver.edges.rest import authorities
 from argosy.host import real_host
+from argosy.wire import pki
 from argosy.wire.server_tls import server_context
 
 CLIENT_CA = "the-ca-of-clients"

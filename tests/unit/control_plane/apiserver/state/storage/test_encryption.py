@@ -421,7 +421,7 @@ async def test_a_vault_that_is_away_or_unwell(vault: Vault) -> None:
 @scene(real_time)
 async def test_secrets_through_a_vault_on_a_unix_socket(*, tmp_path: Path) -> None:
     """The plug-in and its channel are real gRPC here."""
-    from argosy.wire.rpc import GrpcNetwork
+    from argosy.wire.grpc_network import GrpcNetwork
 
     path, socket = tmp_path / "config.yaml", tmp_path / "kms.sock"
     kms = {"apiVersion": "v2", "name": "vault", "endpoint": f"unix://{socket}", "timeout": "3s"}

@@ -10,7 +10,6 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 
 import pytest
 
-from argosy import pki
 from argosy.control_plane.apiserver.state.cache.feeder import Feeder
 from argosy.control_plane.apiserver.state.storage.encryption.transformer import Transformer
 from argosy.control_plane.apiserver.state.storage.endpoints_file import EndpointsFile, StoredEndpoints
@@ -20,6 +19,7 @@ from argosy.control_plane.apiserver.state.storage.store import Store
 from argosy.etcd.local import LocalStore
 from argosy.host import real_host
 from argosy.pb import etcd_pb2 as pb
+from argosy.wire import pki
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Call, Code, Methods, RpcError, Tls

@@ -14,12 +14,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import cast
 
-from argosy import pki
 from argosy.control_plane.autoscaler.event_driven.triggers.all import parse
 from argosy.control_plane.autoscaler.event_driven.triggers.parameters import Found
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import Reach, Reading, Source
 from argosy.host import real_host
-from argosy.service_lookup import NoEndpoint, ServiceLookup
+from argosy.lookup.service_lookup import NoEndpoint, ServiceLookup
+from argosy.wire import pki
 from argosy.wire.http import HttpClient, StreamHttp
 from argosy.wire.http2.network import Http2Network
 

@@ -10,11 +10,11 @@ from pathlib import Path
 import pytest
 from redis.asyncio import SSLConnection
 
-from argosy import pki
 from argosy.control_plane.autoscaler.event_driven.triggers.redis import RedisTrigger, length
 from argosy.control_plane.autoscaler.event_driven.triggers.tls import Tls
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import Goal, TriggerFailure, talking_to
 from argosy.host import real_host
+from argosy.wire import pki
 from tests.scene import real_time, scene
 
 KINDS = {"jobs": (b"+list", b"LLEN"), "names": (b"+zset", b"ZCARD"), "text": (b"+string", b"")}

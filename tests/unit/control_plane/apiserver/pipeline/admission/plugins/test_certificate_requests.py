@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 from base64 import b64encode
 
-from argosy import pki
+from argosy.wire import pki
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import entitled, refused, simple
 

@@ -10,7 +10,7 @@ import contextlib
 import io
 import os
 
-from argosy.errors import is_disk_full
+from argosy.base.errors import is_disk_full
 
 MAX_LOG_BYTES = 10 << 20
 KEPT_LOGS = 3

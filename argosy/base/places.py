@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from pathlib import Path
 
-PACKAGES: Final = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+PACKAGES: Final = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 """The folder that this package is in: with it on its path, a Python without site-packages finds Argosy."""
 SAFE: Final = {"PYTHONSAFEPATH": "1"}
 """Variables for `python -m argosy.…`: modules in the folder that it is started in are a user's, not ours."""

@@ -21,7 +21,7 @@ from dataclasses import dataclass
 from typing import Any, Final, ParamSpec, TypeVar
 
 from argosy import logs
-from argosy.errors import message_of
+from argosy.base.errors import message_of
 
 FIRST_BACKOFF_S: Final = 1.0
 MAX_BACKOFF_S: Final = 30.0

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from argosy import json_paths
+from argosy.sdk import json_paths
 
 OBJ = {
     "metadata": {"name": "n", "annotations": {"a.b/c": "v"}},

@@ -1,8 +1,8 @@
 """Resources' names are those of their kinds."""
 
-from argosy import resource_names
 from argosy.controller import ResourceName
 from argosy.kinds import KINDS
+from argosy.lookup import resource_names
 
 
 def test_every_name_is_of_a_kind_in_the_version_that_is_stored() -> None:

@@ -12,7 +12,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from argosy import extra
+from argosy.base import extra
 from argosy.cli import app
 from tests.root import ROOT
 

@@ -3,7 +3,7 @@
 import pytest
 
 from argosy.informer import InformerFactory
-from argosy.service_lookup import NoEndpoint, ServiceLookup
+from argosy.lookup.service_lookup import NoEndpoint, ServiceLookup
 from tests.scene import scene
 from tests.unit.control_plane.controllers.world import World, run
 

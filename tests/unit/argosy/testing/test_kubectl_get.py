@@ -8,7 +8,7 @@ import pytest
 from argosy.client import Client
 from argosy.host import SeededRng
 from argosy.objects.types import JsonObject
-from argosy.sdk.kubectl_get import GetResult, NotThere, answer, outdated, parse
+from argosy.testing.kubectl_get import GetResult, NotThere, answer, outdated, parse
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
 from tests.sim import virtual

@@ -10,8 +10,8 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
 from argosy.objects import errors, meta
-from argosy.sdk import kubectl_get
-from argosy.sdk.kubectl_get import Query, Target
+from argosy.testing import kubectl_get
+from argosy.testing.kubectl_get import Query, Target
 
 if TYPE_CHECKING:
     from argosy.client import Client, Resource

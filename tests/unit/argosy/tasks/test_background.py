@@ -5,7 +5,7 @@ import itertools
 
 import pytest
 
-from argosy import background
+from argosy.tasks import background
 from tests.scene import real_time, scene, virtual_time
 
 

@@ -10,12 +10,12 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy import json_paths
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from argosy.sdk import kubectl_get
+from argosy.sdk import json_paths
 from argosy.sdk import watch as following
+from argosy.testing import kubectl_get
 
 Read = Callable[[kubectl_get.Query], JsonObject]
 """An object or a List. Raises NotThere, ApiError."""

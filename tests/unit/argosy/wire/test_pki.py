@@ -11,8 +11,8 @@ import pytest
 from cryptography import x509
 from cryptography.x509.oid import NameOID
 
-from argosy import pki
 from argosy.host import Host, RealClock, RealDisk, RealRng, SeededRng, real_host
+from argosy.wire import pki
 
 
 @pytest.fixture(scope="module")

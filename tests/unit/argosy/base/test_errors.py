@@ -9,9 +9,9 @@ from collections.abc import Iterator
 
 import pytest
 
+from argosy.base.places import SAFE
 from argosy.cli import app
 from argosy.objects.errors import not_found
-from argosy.places import SAFE
 from tests.root import ROOT
 
 CLASS = re.compile(r"^class ([A-Z]\w*)\((?:\w+, )*\w*(?:Error|Exception)\):", re.MULTILINE)

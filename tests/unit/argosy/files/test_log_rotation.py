@@ -3,7 +3,7 @@
 import shutil
 from pathlib import Path
 
-from argosy import log_rotation
+from argosy.files import log_rotation
 from tests.unit.small_disk import fill, small_disk
 
 

@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from argosy import syscalls
+from argosy.base import syscalls
 
 
 def test_a_process_is_reached_by_its_pidfd_until_it_is_gone() -> None:

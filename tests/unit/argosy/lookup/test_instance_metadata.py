@@ -6,8 +6,8 @@ import asyncio
 
 import pytest
 
-from argosy import instance_metadata
-from argosy.instance_metadata import MetadataError
+from argosy.lookup import instance_metadata
+from argosy.lookup.instance_metadata import MetadataError
 from argosy.wire.http import MemoryHttp, Request, Response
 
 

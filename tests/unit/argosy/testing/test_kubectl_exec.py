@@ -2,7 +2,7 @@
 
 import pytest
 
-from argosy.sdk import kubectl_exec
+from argosy.testing import kubectl_exec
 
 
 @pytest.mark.parametrize(

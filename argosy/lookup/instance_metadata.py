@@ -11,7 +11,7 @@ import re
 from dataclasses import dataclass
 from typing import Any, Final, Protocol
 
-from argosy.errors import UserError
+from argosy.base.errors import UserError
 from argosy.wire.http import HttpClient, HttpError, Request, parse_url
 
 URL: Final = "http://169.254.169.254"

@@ -2,8 +2,8 @@
 
 import pytest
 
-from argosy import quota
 from argosy.kinds.core.resource_quota import RESOURCE_QUOTA
+from argosy.scheduling import quota
 
 
 def pod(*containers, **spec):

@@ -1,0 +1,26 @@
+"""Module attributes that are imported on first use (PEP 562), so that importing the module itself stays cheap."""
+
+import sys
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+
+def install(module_name: str, sources: "Mapping[str, str]") -> None:
+    """Give a module the attributes in `sources`, which maps each name to the module that defines it.
+
+    A source is `module`, or `module:attribute` if the attribute has another name there.
+    """
+    namespace = vars(sys.modules[module_name])
+
+    def load(name: str) -> object:
+        if name not in sources:
+            raise AttributeError(f"module {module_name!r} has no attribute {name!r}")
+        source, _, attribute = sources[name].partition(":")
+        attribute = attribute or name
+        namespace[name] = getattr(__import__(source, fromlist=[attribute]), attribute)
+        return namespace[name]
+
+    namespace["__getattr__"] = load
+    namespace["__dir__"] = lambda: sorted({*namespace, *sources})

@@ -1,0 +1,36 @@
+"""Fault injection for clusters on this machine. It needs root.
+
+    from argosy.chaos import Chaos
+
+    with Chaos("argosy").partition("node-1", from_=["apiserver-1"]):
+        ...
+
+In tests, use `cluster.chaos`, which also heals any fault that a test leaves behind.
+"""
+
+from argosy.base import lazy_names as _lazy_names
+
+TYPE_CHECKING = False  # The typing module is slow to import.
+if TYPE_CHECKING:
+    from argosy.deploy.chaos.api import Chaos, Injected
+    from argosy.deploy.chaos.fault import Fault, FaultError
+    from argosy.deploy.chaos.schedule import Step
+
+__all__ = [
+    "Chaos",
+    "Fault",
+    "FaultError",
+    "Injected",
+    "Step",
+]
+
+_lazy_names.install(
+    __name__,
+    {
+        "Chaos": "argosy.deploy.chaos.api",
+        "Injected": "argosy.deploy.chaos.api",
+        "Fault": "argosy.deploy.chaos.fault",
+        "FaultError": "argosy.deploy.chaos.fault",
+        "Step": "argosy.deploy.chaos.schedule",
+    },
+)

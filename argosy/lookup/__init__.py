@@ -1,0 +1,1 @@
+"""Lookups that several servers share: pods, Service endpoints, resource names and cloud instance metadata."""

@@ -1,0 +1,38 @@
+"""The format of a recording's lines, shared by the code that writes recordings and the code that reads them."""
+
+from __future__ import annotations
+
+import json
+from typing import Final
+
+import msgspec
+
+from argosy.base.errors import UserError
+from argosy.objects.types import JsonObject
+
+VERSION: Final = 1
+
+Line = JsonObject
+
+
+class RecordingError(UserError):
+    """There is no such recording, or it cannot be read; the message says why."""
+
+
+def encode(line: Line) -> bytes:
+    """With its line end."""
+    try:
+        return msgspec.json.encode(line) + b"\n"
+    except UnicodeEncodeError:  # half a surrogate pair, as Python makes of bytes that are no UTF-8
+        return json.dumps(line, ensure_ascii=False).encode(errors="replace") + b"\n"
+
+
+def check_first(name: str, line: Line | None) -> None:
+    """Raises RecordingError."""
+    if line is None or line.get("type") != "recording":
+        raise RecordingError(f"{name} is not a recording; `argosy record save FILE` writes one")
+    if line.get("version") != VERSION:
+        raise RecordingError(
+            f"{name} is a recording of version {line.get('version')!r}, and this release reads version {VERSION}: "
+            "upgrade Argosy"
+        )

@@ -1,0 +1,1 @@
+"""Supervision of asyncio tasks, shared by the SDK and the servers."""

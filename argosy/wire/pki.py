@@ -1,0 +1,246 @@
+"""Certificate authorities and the certificates they sign: who is who in a cluster.
+
+EC P-256 throughout: a key takes well under a millisecond. Private keys are written with mode 0600. `deploy` lays a
+cluster's files out with it, the controller manager signs with it, tests make their own authorities.
+"""
+
+from __future__ import annotations
+
+import ipaddress
+import os
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
+
+from argosy.files import atomic_file
+from argosy.host import Host
+
+AUTHORITY_S = 3650 * 86400.0
+CERTIFICATE_S = 365 * 86400.0
+SKEW = timedelta(minutes=5)
+"""How far back a certificate starts, for machines whose clocks differ."""
+
+
+@dataclass(frozen=True)
+class KeyPair:
+    """A certificate and its private key, PEM."""
+
+    certificate: bytes
+    key: bytes
+
+    def write(self, path: str) -> None:
+        """`PATH.crt` and `PATH.key`."""
+        write_file(path + ".key", self.key, 0o600)
+        write_file(path + ".crt", self.certificate, 0o644)
+
+    @staticmethod
+    def read(path: str) -> KeyPair:
+        """What `write` wrote. Raises OSError."""
+        with open(path + ".crt", "rb") as certificate, open(path + ".key", "rb") as key:
+            return KeyPair(certificate.read(), key.read())
+
+
+def write_file(path: str, data: bytes, mode: int) -> None:
+    """Write a file whole or not at all; nobody without the right to read it ever can."""
+    os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
+    atomic_file.write(path, data, mode)
+
+
+class Authority:
+    """A certificate authority that can sign."""
+
+    def __init__(self, identity: KeyPair, host: Host) -> None:
+        self.identity = identity
+        self._host = host
+        self._certificate = x509.load_pem_x509_certificate(identity.certificate)
+        self._key = _loaded(identity.key)
+
+    @classmethod
+    def create(cls, common_name: str, host: Host) -> Authority:
+        """A new self-signed authority, good for ten years."""
+        key = ec.generate_private_key(ec.SECP256R1())
+        name = _name(common_name, ())
+        builder = _builder(name, name, key.public_key(), host, AUTHORITY_S)
+        builder = builder.add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
+        builder = builder.add_extension(_usage(authority=True), critical=True)
+        builder = builder.add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
+        certificate = builder.sign(key, hashes.SHA256())
+        return cls(KeyPair(certificate.public_bytes(serialization.Encoding.PEM), _key_pem(key)), host)
+
+    @property
+    def certificate(self) -> bytes:
+        return self.identity.certificate
+
+    def issue(
+        self,
+        common_name: str,
+        *,
+        organizations: Sequence[str] = (),
+        hosts: Sequence[str] = (),
+        server: bool = False,
+        client: bool = True,
+        life_s: float = CERTIFICATE_S,
+        key: bytes = b"",
+    ) -> KeyPair:
+        """A certificate, for a new key if none is given. `hosts` are the names and IP addresses that a server answers
+        by. Raises ValueError for a key of another kind."""
+        key = key or private_key()
+        certificate = self._sign(
+            _loaded(key).public_key(),
+            _name(common_name, organizations),
+            hosts,
+            server=server,
+            client=client,
+            life_s=life_s,
+        )
+        return KeyPair(certificate, key)
+
+    def _sign(
+        self,
+        public_key: ec.EllipticCurvePublicKey,
+        subject: x509.Name,
+        hosts: Sequence[str],
+        *,
+        server: bool,
+        client: bool,
+        life_s: float,
+    ) -> bytes:
+        builder = _builder(subject, self._certificate.subject, public_key, self._host, life_s)
+        builder = builder.add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
+        builder = builder.add_extension(_usage(authority=False), critical=True)
+        purposes = [ExtendedKeyUsageOID.SERVER_AUTH] if server else []
+        purposes += [ExtendedKeyUsageOID.CLIENT_AUTH] if client else []
+        if purposes:  # a list without one is no valid certificate
+            builder = builder.add_extension(x509.ExtendedKeyUsage(purposes), critical=False)
+        builder = with_issuer(builder, self._certificate)
+        if hosts:
+            builder = builder.add_extension(
+                x509.SubjectAlternativeName([_general_name(host) for host in hosts]), critical=False
+            )
+        return builder.sign(self._key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
+
+
+def with_issuer(builder: x509.CertificateBuilder, authority: x509.Certificate) -> x509.CertificateBuilder:
+    """Names the authority's key as its own certificate does; says nothing when that does not."""
+    try:
+        identifier = authority.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
+    except x509.ExtensionNotFound:
+        return builder
+    named = x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(identifier)
+    return builder.add_extension(named, critical=False)
+
+
+def private_key() -> bytes:
+    """A new key, PEM, for `certificate_request`."""
+    return _key_pem(ec.generate_private_key(ec.SECP256R1()))
+
+
+def certificate_request(
+    key: bytes, common_name: str, *, organizations: Sequence[str] = (), hosts: Sequence[str] = ()
+) -> bytes:
+    """A PKCS #10 request, PEM: who holds `key` asks to be called so. Raises ValueError for another kind of key."""
+    loaded = _loaded(key)
+    builder = x509.CertificateSigningRequestBuilder().subject_name(_name(common_name, organizations))
+    if hosts:
+        names = x509.SubjectAlternativeName([_general_name(host) for host in hosts])
+        builder = builder.add_extension(names, critical=False)
+    return builder.sign(loaded, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
+
+
+def _loaded(key: bytes) -> ec.EllipticCurvePrivateKey:
+    """Raises ValueError."""
+    loaded = serialization.load_pem_private_key(key, None)
+    if not isinstance(loaded, ec.EllipticCurvePrivateKey):
+        raise ValueError("not an elliptic-curve key")
+    return loaded
+
+
+def key_pair() -> tuple[bytes, bytes]:
+    """A private key and its public half, PEM: what service-account tokens are signed and checked with."""
+    key = ec.generate_private_key(ec.SECP256R1())
+    public = key.public_key().public_bytes(
+        serialization.Encoding.PEM, serialization.PublicFormat.SubjectPublicKeyInfo
+    )
+    return _key_pem(key), public
+
+
+def fingerprint(certificate: bytes) -> str:
+    """`sha256:HEX` of a certificate's public key, as kubeadm's `--discovery-token-ca-cert-hash` has it."""
+    import hashlib
+
+    public = x509.load_pem_x509_certificate(certificate).public_key()
+    encoded = public.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
+    return "sha256:" + hashlib.sha256(encoded).hexdigest()
+
+
+def expires(certificate: bytes) -> float:
+    """When a PEM certificate ends, Unix seconds."""
+    return validity(certificate)[1]
+
+
+def validity(certificate: bytes) -> tuple[float, float]:
+    """From when until when a PEM certificate is good, Unix seconds. Raises ValueError when it is none."""
+    loaded = x509.load_pem_x509_certificate(certificate)
+    return loaded.not_valid_before_utc.timestamp(), loaded.not_valid_after_utc.timestamp()
+
+
+def lacks(certificate: bytes, hosts: Sequence[str]) -> bool:
+    """Whether a PEM certificate is not for all of these names and addresses. Raises ValueError when it is none."""
+    extensions = x509.load_pem_x509_certificate(certificate).extensions
+    named = [
+        name for item in extensions if isinstance(item.value, x509.SubjectAlternativeName) for name in item.value
+    ]
+    return any(_general_name(host) not in named for host in hosts)
+
+
+def _name(common_name: str, organizations: Sequence[str]) -> x509.Name:
+    parts = [x509.NameAttribute(NameOID.ORGANIZATION_NAME, item) for item in organizations]
+    return x509.Name([*parts, x509.NameAttribute(NameOID.COMMON_NAME, common_name)])
+
+
+def _builder(
+    subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePublicKey, host: Host, life_s: float
+) -> x509.CertificateBuilder:
+    now = datetime.fromtimestamp(int(host.clock.now()), UTC)
+    serial = int.from_bytes(host.rng.token(16), "big") >> 1
+    return (
+        x509.CertificateBuilder()
+        .subject_name(subject)
+        .issuer_name(issuer)
+        .public_key(key)
+        .serial_number(serial | 1)
+        .not_valid_before(now - SKEW)
+        .not_valid_after(now + timedelta(seconds=life_s))
+    )
+
+
+def _usage(*, authority: bool) -> x509.KeyUsage:
+    return x509.KeyUsage(
+        digital_signature=True,
+        key_cert_sign=authority,
+        crl_sign=authority,
+        content_commitment=False,
+        key_encipherment=not authority,
+        data_encipherment=False,
+        key_agreement=False,
+        encipher_only=False,
+        decipher_only=False,
+    )
+
+
+def _general_name(host: str) -> x509.GeneralName:
+    try:
+        return x509.IPAddress(ipaddress.ip_address(host))
+    except ValueError:
+        return x509.DNSName(host)
+
+
+def _key_pem(key: ec.EllipticCurvePrivateKey) -> bytes:
+    return key.private_bytes(
+        serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
+    )
