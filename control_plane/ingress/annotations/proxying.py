@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import hashlib
 import re
+import ssl
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
@@ -170,7 +171,13 @@ def _tls(reader: Reader, module: str) -> tuple[list[str], bool]:
     if reader.choice("proxy-ssl-server-name", "off", ("on", "off")) == "on":
         lines.append("ssl_server_name on")
     if ciphers := reader.matching("proxy-ssl-ciphers", "", _CIPHERS, "list of ciphers"):
-        lines.append(f"ssl_ciphers {ciphers}")
+        try:
+            # nginx rejects its whole configuration if OpenSSL finds no cipher in the list.
+            ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).set_ciphers(ciphers)
+        except ssl.SSLError:
+            reader.complain("proxy-ssl-ciphers", f"{ciphers!r} selects no cipher that OpenSSL knows")
+        else:
+            lines.append(f"ssl_ciphers {ciphers}")
     if protocols := reader.matching("proxy-ssl-protocols", "", _PROTOCOLS, "list of TLSv1.2 and TLSv1.3"):
         lines.append(f"ssl_protocols {' '.join(protocols.split())}")
     return [f"{module}_{line}" for line in lines], verify and not name

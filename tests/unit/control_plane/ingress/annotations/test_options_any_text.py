@@ -8,7 +8,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from hypothesis import HealthCheck, given, settings
+from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
 from argosy.control_plane.ingress.annotations import protection
@@ -50,6 +50,7 @@ def files(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
     st.sets(st.sampled_from(sorted(EXAMPLES))),
     st.sampled_from(["/", "/a(/|$)(.*)", "/(a|b)", "/a.b", '/"$x;{']),
 )
+@example(odd={"proxy-ssl-ciphers": "off"}, helpful={"backend-protocol"}, where="/")
 def test_nothing_that_annotations_say_breaks_nginx(
     tmp_path: Path, files: dict[str, str], odd: dict[str, str], helpful: set[str], where: str
 ) -> None:
