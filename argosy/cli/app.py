@@ -16,11 +16,11 @@ from collections.abc import Iterable, Sequence
 from typing import Annotated, Any, Final
 
 import typer
-from typer.core import TyperGroup
 
 from argosy.base import places
 from argosy.base.errors import UserError, message_of
 from argosy.cli import ctrl_c
+from argosy.cli.help_layout import ALIASES, GroupedCommands
 from argosy.cli.options import own_name, version_line
 
 COMMANDS: Final = {
@@ -51,6 +51,8 @@ COMMANDS: Final = {
     "examples": "machines",
     "envtest-assets": "machines",
     "chaos": "faults",
+    "version": "about",
+    "help": "about",
 }
 """In the order in which help lists them, each with its folder, where the module has its name, with _ for -."""
 _ABOUT_FILES: Final = (errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.EISDIR, errno.ENOTDIR)
@@ -64,7 +66,7 @@ INTERRUPTED: Final = 130
 """The exit code of who was stopped by Ctrl-C, as shells have it."""
 
 
-class Group(TyperGroup):
+class Group(GroupedCommands):
     """The commands, and what is said when Ctrl-C ends one."""
 
     def invoke(self, ctx: Any) -> Any:
@@ -94,7 +96,9 @@ def app_of(commands: Iterable[str] = COMMANDS) -> typer.Typer:
     app = typer.Typer(
         name="argosy",
         cls=Group,
-        help="Kubernetes in Python: real clusters in seconds, on one machine (up) or on several (server, join).",
+        help="Kubernetes in Python. Start a cluster on one machine with `up`, or across several machines with"
+        " `server` and `join`.",
+        epilog="Run `argosy help COMMAND` to see the options of a command.",
         no_args_is_help=True,
         rich_markup_mode=None,  # it takes what is in brackets, such as defaults, for markup
         context_settings={"help_option_names": ["-h", "--help"]},
@@ -122,8 +126,10 @@ def _main(
 
 
 def asked_for(arguments: Sequence[str]) -> Sequence[str]:
-    """The command that the arguments begin with, or all."""
-    return [name for name in COMMANDS if name in arguments[:1]] or list(COMMANDS)
+    """Return the commands to load: the one that the arguments name, or all for `help` and for unknown names."""
+    first = arguments[0] if arguments else ""
+    name = ALIASES.get(first, (first,))[0]
+    return [name] if name in COMMANDS and name != "help" else list(COMMANDS)
 
 
 def run() -> None:
@@ -131,7 +137,7 @@ def run() -> None:
     # System tools are in folders that a user's PATH may lack.
     os.environ["PATH"] = f"{os.environ.get('PATH', '')}:/usr/local/sbin:/usr/sbin:/sbin"
     os.environ.update(places.SAFE)
-    if sys.argv[1:2] and sys.argv[1] not in COMMANDS:
+    if sys.argv[1:2] and sys.argv[1] not in COMMANDS and sys.argv[1] not in ALIASES:
         _answer_kinds_command(sys.argv[1:])
     try:
         app_of(asked_for(sys.argv[1:]))()

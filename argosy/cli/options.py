@@ -39,7 +39,7 @@ KubeconfigOption = Annotated[
         "--kubeconfig",
         envvar=KUBECONFIG_VARIABLE,
         callback=_use_kubeconfig,
-        help="The file with the cluster's context, in the place of your own kubeconfig.",
+        help="Kubeconfig file to update instead of your default one.",
     ),
 ]
 
@@ -66,13 +66,13 @@ WaitOption = Annotated[
         "--wait",
         envvar="ARGOSY_WAIT",
         callback=_use_wait,
-        help="For slow machines: how long each step of the start may take, if more than 2m.",
+        help="Timeout for each startup step, such as 5m. Values below the default of 2m have no effect.",
     ),
 ]
 NameOption = Annotated[
-    str, typer.Option("--name", envvar=NAME_VARIABLE, autocompletion=known_clusters, help="The cluster's name.")
+    str, typer.Option("--name", envvar=NAME_VARIABLE, autocompletion=known_clusters, help="Name of the cluster.")
 ]
-OutputOption = Annotated[str, typer.Option("-o", "--output", help="text or json.")]
+OutputOption = Annotated[str, typer.Option("-o", "--output", help="Output format: text or json.")]
 DEFAULT_NAME = "argosy"
 
 

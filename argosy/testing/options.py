@@ -12,17 +12,21 @@ import pytest
 _CHOICES: Final = {
     "cluster": (
         ("auto", "nodes", "api"),
-        "what `cluster` is: with real nodes, which needs root; the API only; by default what can be had",
+        "Type of the `cluster` fixture: 'nodes' has real nodes and needs root, 'api' is API-only, and "
+        "'auto' (default) uses real nodes where possible.",
     ),
     "containers": (
         ("fail", "skip"),
-        "what becomes of tests that need containers where there are none; by default they fail",
+        "Whether tests that need containers fail (default) or are skipped when the cluster cannot run containers.",
     ),
-    "ip_family": (("ipv4", "ipv6", "dual"), "of the nodes, pods and Services of `cluster`; by default ipv4"),
-    "keep": (("failed", "always", "never"), "of which tests the cluster's logs are kept; by default of failed ones"),
+    "ip_family": (
+        ("ipv4", "ipv6", "dual"),
+        "IP family of the `cluster` fixture's nodes, pods and Services. Default: ipv4.",
+    ),
+    "keep": (("failed", "always", "never"), "When to keep a test's cluster logs. Default: failed."),
     "recording": (
         ("failed", "always", "never"),
-        "of which tests a recording is kept; by default of failed ones, unless no logs are",
+        "When to keep a test's recording. Default: failed, or never with --argosy-keep=never.",
     ),
 }
 """The first choice is the default."""
@@ -47,23 +51,27 @@ OPTIONS: Final = pytest.StashKey[Options]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    group = parser.getgroup("argosy", "clusters of Argosy")
+    group = parser.getgroup("argosy", "Argosy test clusters")
     for name, (choices, text) in _CHOICES.items():
         flag = f"--argosy-{name.replace('_', '-')}"
         group.addoption(flag, choices=choices, help=text)
-        parser.addini(f"argosy_{name}", f"as {flag}")
-    group.addoption("--argosy-results", metavar="FOLDER", help=f"where they are kept; by default {RESULTS}")
-    parser.addini("argosy_results", "as --argosy-results", default=RESULTS)
+        parser.addini(f"argosy_{name}", f"Default for {flag}.")
+    group.addoption(
+        "--argosy-results", metavar="DIR", help=f"Directory for kept logs and recordings. Default: {RESULTS}."
+    )
+    parser.addini("argosy_results", "Default for --argosy-results.", default=RESULTS)
     group.addoption(
         "--argosy-keep-cluster",
         action="store_true",
-        help="or --keep-cluster: `cluster` runs on at the end, and the next run with this option uses it again",
+        help="Leave the `cluster` fixture running after the tests, and reuse it in the next run with this "
+        "option. Alias: --keep-cluster.",
     )
     group.addoption(
         "--argosy-cluster-name",
         default="",
         metavar="NAME",
-        help="or --cluster-name: `cluster` is the one of this name; one that is there already is never removed",
+        help="Use the cluster with this name as the `cluster` fixture. A cluster that already exists is never"
+        " deleted. Alias: --cluster-name.",
     )
 
 

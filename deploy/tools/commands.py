@@ -5,37 +5,49 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
 import typer.main
 
 from argosy.cli.app import COMMANDS, app_of
+from argosy.cli.help_layout import ALIASES, COMMAND_HEADINGS, FLAG_HEADINGS, GroupedFlags, grouped, summary
 
 PAGE = Path(__file__).resolve().parents[2] / "docs/reference/cli.md"
 HEAD = """\
 # Commands
 
-Every command with its arguments and flags, made from the code by `make docs`; `argosy COMMAND --help` shows the same.
-`--name`, or the variable `ARGOSY_CLUSTER`, says which cluster a command is for; without either it is `argosy`.
-`argosy --version` shows the version, and `argosy --install-completion` has your shell complete commands and clusters.
+This page lists every command with its arguments and flags. `argosy help COMMAND` shows the same text in the terminal.
+The page is generated from the code by `make docs`.
+
+Most commands act on the cluster named `argosy`. To select another one, pass `--name` or set `ARGOSY_CLUSTER`. Run
+`argosy --install-completion` to let your shell complete commands and cluster names.
 
 """
 _IN_WORDS = re.compile(r"\s*\[default: ([^]]*)\]")
-"""A default that the help tells, where none of its type would say it."""
+"""Matches a default that a help text spells out, because the parameter's own default value does not express it."""
 
 
 def page() -> str:
-    """The text of docs/reference/cli.md."""
+    """Return the text of docs/reference/cli.md."""
     group: Any = typer.main.get_command(app_of())
-    commands = [group.commands[name] for name in COMMANDS]
-    index = "".join(f"| [{item.name}](#argosy-{item.name}) | {_first_sentence(item.help)} |\n" for item in commands)
-    sections = [text for item in commands for text in _sections(item, "argosy")]
-    return f"{HEAD}| command | |\n|---|---|\n{index}\n" + "\n".join(sections)
+    headings = grouped(COMMANDS, COMMAND_HEADINGS, "Other commands")
+    index = "".join(
+        f"| {heading} | [{name}](#argosy-{name}) | {_plain(summary(group.commands[name].help))} |\n"
+        for heading, names in headings.items()
+        for name in names
+    )
+    aliases = "".join(
+        f"- `argosy {name}` is the same as [`argosy {' '.join(words)}`](#argosy-{'-'.join(words)}).\n"
+        for name, words in ALIASES.items()
+    )
+    sections = [text for name in chain(*headings.values()) for text in _sections(group.commands[name], "argosy")]
+    return f"{HEAD}| Topic | Command | Description |\n|---|---|---|\n{index}\n{aliases}\n" + "\n".join(sections)
 
 
 def _sections(command: Any, above: str) -> Iterator[str]:
-    """The command's, or those of the commands in it."""
+    """Yield the Markdown for a command and its subcommands."""
     name = f"{above} {command.name}"
     inner = getattr(command, "commands", None)
     level = "##" if above == "argosy" else "###"
@@ -48,8 +60,19 @@ def _sections(command: Any, above: str) -> Iterator[str]:
     parameters = [item for item in command.params if not getattr(item, "hidden", False) and item.name != "help"]
     arguments = [item for item in parameters if item.param_type_name == "argument"]
     usage = " ".join([name, *(["[FLAGS]"] if len(parameters) > len(arguments) else []), *map(_metavar, arguments)])
+    yield f"{text}\n    {usage}\n"
+    if not isinstance(command, GroupedFlags):
+        yield from [_table(parameters)] if parameters else []
+        return
+    flags = {max(item.opts, key=len): item for item in parameters if item not in arguments}
+    yield from [_table(arguments)] if arguments else []
+    for heading, names in grouped(flags, FLAG_HEADINGS, "Other options").items():
+        yield f"**{heading}**\n\n{_table([flags[name] for name in names])}"
+
+
+def _table(parameters: list[Any]) -> str:
     rows = "".join(f"| {_names(item)} | {_default(item)} | {_about(item)} |\n" for item in parameters)
-    yield f"{text}\n    {usage}\n" + (f"\n| | default | |\n|---|---|---|\n{rows}" if rows else "")
+    return f"| Name | Default | Description |\n|---|---|---|\n{rows}"
 
 
 def _names(item: Any) -> str:
@@ -64,7 +87,7 @@ def _metavar(item: Any) -> str:
 
 
 def _default(item: Any) -> str:
-    """As a user would type it; nothing for what is off, or empty."""
+    """Return a parameter's default as a user would type it, or an empty string if it is off or empty."""
     in_words = _IN_WORDS.search(item.help or "")
     if in_words or isinstance(item.show_default, str):
         return in_words[1] if in_words else str(item.show_default)
@@ -82,14 +105,10 @@ def _about(item: Any) -> str:
 
 
 def _plain(text: str | None) -> str:
-    """A docstring in one line, as Markdown that shows it to the letter."""
+    """Join a help text into one line and escape its Markdown characters."""
     return re.sub(r"([*<]|\[(?=.*\]))", r"\\\1", " ".join((text or "").split()))
-
-
-def _first_sentence(text: str | None) -> str:
-    return re.split(r"(?<=[.]) |; ", _plain(text))[0].rstrip(".") + "."
 
 
 if __name__ == "__main__":
     PAGE.write_text(page(), encoding="utf-8")
-    print(f"{PAGE} is made.")
+    print(f"Wrote {PAGE}.")

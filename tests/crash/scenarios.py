@@ -37,7 +37,7 @@ VIRTUAL_IP = "10.9.0.100"
 READ_ONLY = {
     "addons list", "chaos status", "clusters", "doctor", "export logs", "image list", "logs", "node list",
     "recording show", "service url", "status", "store get", "store keys", "store members", "store watch",
-    "token list", "ui", "why",
+    "token list", "ui", "why", "help", "version",
 }  # fmt: skip
 """They change no cluster."""
 NOT_SWEPT = {

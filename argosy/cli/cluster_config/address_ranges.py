@@ -12,7 +12,9 @@ import typer
 if TYPE_CHECKING:
     from argosy.deploy.spec.cluster import ClusterConfig
 
-IpFamilyOption = Annotated[str, typer.Option(help="Of nodes, pods and Services: ipv4, ipv6 or dual. [default: ipv4]")]
+IpFamilyOption = Annotated[
+    str, typer.Option(help="IP family of nodes, pods and Services: ipv4, ipv6 or dual. [default: ipv4]")
+]
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 
 VERSIONS: Final = {"ipv4": (4,), "ipv6": (6,), "dual": (4, 6)}

@@ -15,9 +15,10 @@ if TYPE_CHECKING:
     from argosy.deploy.spec.cluster import ClusterConfig
 
 CNI_HELP = (
-    "Pods' network. auto: routes, and VXLAN between segments; vxlan: always; none: you install one. [default: auto]"
+    "Pod network: auto (direct routes, with VXLAN between subnets), vxlan (always use VXLAN) or none"
+    " (install your own CNI plugin). [default: auto]"
 )
-PROXY_MODE_HELP = "How services are routed: iptables, nftables, or none."
+PROXY_MODE_HELP = "kube-proxy mode: iptables, nftables, or none to run your own Service proxy."
 LEAST_CPUS = 0.1
 """With less its agent is not done within its own deadlines."""
 MOST_CPUS = 4096.0

@@ -9,7 +9,7 @@ import typer
 if TYPE_CHECKING:
     from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 
-KubeletConfigOption = Annotated[str, typer.Option(help="File with a KubeletConfiguration: settings of nodes.")]
+KubeletConfigOption = Annotated[str, typer.Option(help="Path to a KubeletConfiguration file.")]
 
 
 def read(path: str) -> tuple[str, ...]:

@@ -9,7 +9,7 @@ if TYPE_CHECKING:
     from argosy.deploy.spec.cluster import NodeGroupConfig
 
 FORM = "NAME=MIN:MAX[,cpus=1,memory=1Gi,labels=a=b;c=d,taints=k=v:NoSchedule]"
-HELP = f"{FORM}: nodes that come and go by need."
+HELP = f"Add an autoscaled node group, as {FORM}. Can be repeated."
 MAX_NAME_CHARS = 20
 
 

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from argosy.deploy.spec.layout import Layout
 
 SchedulerConfigOption = Annotated[
-    str, typer.Option(help="File with a KubeSchedulerConfiguration: profiles, plug-ins, extenders.")
+    str, typer.Option(help="Path to a KubeSchedulerConfiguration file with profiles, plugins and extenders.")
 ]
 
 

@@ -32,73 +32,133 @@ class Options:
             envvar=NAME_VARIABLE,
             autocompletion=known_clusters,
             callback=_not_empty,
-            help=f"The cluster's name. [default: {DEFAULT_NAME}]",
+            help=f"Name of the cluster. [default: {DEFAULT_NAME}]",
         ),
     ] = ""
-    nodes: Annotated[int | None, typer.Option(help="Nodes. [default: 3]")] = None
-    stores: Annotated[int | None, typer.Option(help="Store members: 1, 3 or 5. [default: 3]")] = None
-    apiservers: Annotated[int | None, typer.Option(help="API servers. [default: 1]")] = None
-    etcd_servers: Annotated[str, typer.Option(help="URLs of an etcd cluster to use as the store.")] = ""
-    etcd_ca: Annotated[str, typer.Option(help="PEM file: the authority of an https --etcd-servers.")] = ""
-    etcd_certificate: Annotated[str, typer.Option(help="PEM file: the certificate shown to it.")] = ""
-    etcd_key: Annotated[str, typer.Option(help="PEM file: the certificate's key.")] = ""
-    uplink: Annotated[bool | None, typer.Option(help="A way out for nodes and pods. [default: if there is one]")] = (
-        None
-    )
-    node_cpus: Annotated[float, typer.Option(help="CPUs of each node; 0: the machine's.")] = 0.0
-    node_memory: Annotated[str, typer.Option(help="Memory of each node, such as 4Gi; empty: its share.")] = ""
-    node_disk: Annotated[
-        str, typer.Option(help="A file system of its own for each node, such as 8Gi; empty: the machine's.")
+    nodes: Annotated[int | None, typer.Option(help="Number of nodes. [default: 3]")] = None
+    stores: Annotated[int | None, typer.Option(help="Number of etcd members: 1, 3 or 5. [default: 3]")] = None
+    apiservers: Annotated[int | None, typer.Option(help="Number of API servers. [default: 1]")] = None
+    etcd_servers: Annotated[
+        str, typer.Option(help="Comma-separated URLs of an external etcd to use instead of the built-in one.")
     ] = ""
-    store_disk: Annotated[str, typer.Option(help="One for each store member, such as 1Gi; empty: the machine's.")] = (
-        ""
-    )
+    etcd_ca: Annotated[str, typer.Option(help="PEM file with the CA certificate of the external etcd.")] = ""
+    etcd_certificate: Annotated[
+        str, typer.Option(help="PEM file with the client certificate for the external etcd.")
+    ] = ""
+    etcd_key: Annotated[str, typer.Option(help="PEM file with the private key of --etcd-certificate.")] = ""
+    uplink: Annotated[
+        bool | None,
+        typer.Option(
+            help="Give nodes and pods outbound network access. [default: on if the host has a default route]"
+        ),
+    ] = None
+    node_cpus: Annotated[float, typer.Option(help="CPUs per node. 0 means all of the host's CPUs.")] = 0.0
+    node_memory: Annotated[
+        str,
+        typer.Option(
+            help="Memory per node, such as 4Gi. By default the nodes share the host's memory equally, with at "
+            "least 1Gi each."
+        ),
+    ] = ""
+    node_disk: Annotated[
+        str,
+        typer.Option(
+            help="Give each node its own filesystem of this size, such as 8Gi, instead of sharing the host's."
+        ),
+    ] = ""
+    store_disk: Annotated[
+        str,
+        typer.Option(
+            help="Give each etcd member its own filesystem of this size, such as 1Gi, instead of sharing the host's."
+        ),
+    ] = ""
     proxy_mode: Annotated[str, typer.Option(help=flag_values.PROXY_MODE_HELP)] = ""
     cni: Annotated[str, typer.Option(help=flag_values.CNI_HELP)] = ""
     segments: Annotated[
-        int | None, typer.Option(help="Network segments with a router between them; nodes go in turn. [default: 1]")
+        int | None, typer.Option(help="Number of routed subnets to spread the nodes over, round-robin. [default: 1]")
     ] = None
     ip_family: IpFamilyOption = ""
     node_group: Annotated[list[str] | None, typer.Option(help=node_groups.HELP)] = None
     hollow_nodes: Annotated[
-        int | None, typer.Option(help="Nodes that only pretend to run their pods, for scale. [default: 0]")
+        int | None,
+        typer.Option(help="Number of simulated nodes for scale tests. They run no containers. [default: 0]"),
     ] = None
-    port: Annotated[int, typer.Option(help="The API's port on 127.0.0.1; 0: the first free from 6443.")] = 0
-    registry: Annotated[list[str] | None, typer.Option(help="HOST=URL: where images of HOST come from.")] = None
-    registries: Annotated[str, typer.Option(help="File with mirrors and passwords, as k3s' registries.yaml.")] = ""
+    port: Annotated[
+        int, typer.Option(help="API server port on 127.0.0.1. 0 picks the first free port from 6443.")
+    ] = 0
+    registry: Annotated[
+        list[str] | None,
+        typer.Option(help="Pull the images of a registry from another URL, as HOST=URL. Can be repeated."),
+    ] = None
+    registries: Annotated[
+        str,
+        typer.Option(
+            help="Path to a file with registry mirrors and credentials, in the format of k3s's registries.yaml."
+        ),
+    ] = ""
     local_registry: Annotated[
-        bool, typer.Option("--local-registry", help="A registry on 127.0.0.1 of this machine, to push images to.")
+        bool, typer.Option("--local-registry", help="Run an image registry on 127.0.0.1 that you can push to.")
     ] = False
-    local_registry_port: Annotated[int, typer.Option(help="And its port; 0: 5001.")] = 0
+    local_registry_port: Annotated[int, typer.Option(help="Port of the local registry. 0 means 5001.")] = 0
     manifests: Annotated[
-        list[str] | None, typer.Option(help="File or folder whose objects are applied; more than once.")
+        list[str] | None,
+        typer.Option(help="Apply the manifests in this file or directory after startup. Can be repeated."),
     ] = None
-    flag: Annotated[list[str] | None, typer.Option(help="PROCESS:--flag=value, passed on; more than once.")] = None
-    ingress: Annotated[bool, typer.Option("--ingress", help="An ingress controller (nginx), on the LAN.")] = False
-    ingress_port: Annotated[int, typer.Option(help="And its HTTP port on 127.0.0.1 of this machine.")] = 0
-    gateway: Annotated[bool, typer.Option("--gateway", help="The Gateway API, served by nginx on the LAN.")] = False
-    snapshots: Annotated[bool, typer.Option("--snapshots", help="VolumeSnapshots, of any driver's claims.")] = False
+    flag: Annotated[
+        list[str] | None, typer.Option(help="Pass a flag to a component, as PROCESS:--flag=value. Can be repeated.")
+    ] = None
+    ingress: Annotated[
+        bool, typer.Option("--ingress", help="Run an nginx ingress controller on the cluster's network.")
+    ] = False
+    ingress_port: Annotated[
+        int, typer.Option(help="Publish the ingress controller's HTTP port on this port of 127.0.0.1.")
+    ] = 0
+    gateway: Annotated[
+        bool, typer.Option("--gateway", help="Enable the Gateway API, served by nginx on the cluster's network.")
+    ] = False
+    snapshots: Annotated[
+        bool, typer.Option("--snapshots", help="Enable VolumeSnapshots for the PVCs of any CSI driver.")
+    ] = False
     publish: Annotated[
         list[str] | None,
-        typer.Option("-p", "--publish", help="PORT:NODE_PORT of this machine to a node; repeatable."),
+        typer.Option(
+            "-p", "--publish", help="Forward a host port to a node port, as PORT:NODE_PORT. Can be repeated."
+        ),
     ] = None
-    audit_policy: Annotated[str, typer.Option(help="File with an audit.k8s.io/v1 Policy: writes an audit log.")] = ""
+    audit_policy: Annotated[
+        str, typer.Option(help="Write an audit log, using the audit.k8s.io/v1 Policy in this file.")
+    ] = ""
     scheduler_config: SchedulerConfigOption = ""
     kubelet_config: KubeletConfigOption = ""
     config: Annotated[
-        str, typer.Option(help="File that says all this, Argosy's or kind's; -: standard input. Flags win over it.")
+        str,
+        typer.Option(help="Path to an Argosy or kind configuration file, or - for stdin. Flags override the file."),
     ] = ""
     like_kind: Annotated[
-        bool, typer.Option("--like-kind", help="What kind makes without a file: one node, the class standard.")
+        bool, typer.Option("--like-kind", help="Use kind's defaults: one node and a StorageClass named standard.")
     ] = False
-    image: Annotated[str, typer.Option(help="kind's node image: it is said when its Kubernetes is not ours.")] = ""
+    image: Annotated[
+        str,
+        typer.Option(
+            help="Accepted for kind compatibility. Prints a note if the node image is for another Kubernetes version."
+        ),
+    ] = ""
     wait: WaitOption = ""
     kubeconfig: KubeconfigOption = ""
     skip_unsupported: Annotated[
-        bool, typer.Option("--skip-unsupported", help="Leave out what that file asks for and Argosy lacks.")
+        bool,
+        typer.Option("--skip-unsupported", help="Ignore settings in the --config file that Argosy does not support."),
     ] = False
     api_only: Annotated[
-        bool, typer.Option("--api-only", help="No nodes and no containers: one process, which needs no root.")
+        bool,
+        typer.Option(
+            "--api-only", help="Run only the control plane, in one process. It runs no containers and needs no root."
+        ),
     ] = False
-    in_memory: Annotated[bool, typer.Option("--in-memory", help="With --api-only: nothing is kept on disk.")] = False
-    demo: Annotated[bool, typer.Option("--demo", help="Then run the demo.")] = False
+    in_memory: Annotated[
+        bool,
+        typer.Option(
+            "--in-memory", help="Keep the cluster's data in memory instead of on disk. Requires --api-only."
+        ),
+    ] = False
+    demo: Annotated[bool, typer.Option("--demo", help="Deploy the demo application after startup.")] = False

@@ -16,15 +16,22 @@ def register(app: typer.Typer) -> None:
 
 def backup(
     words: Annotated[
-        list[str], typer.Argument(metavar="[CLUSTER] FILE", help="Where to; the file must not be there yet.")
+        list[str],
+        typer.Argument(
+            metavar="[CLUSTER] FILE",
+            help="Backup file to create, optionally preceded by the cluster's name. The file must not exist.",
+        ),
     ],
     name: NameOption = DEFAULT_NAME,
     with_disks: Annotated[
-        bool, typer.Option("--with-disks", help="Also what pods and volumes keep on the nodes' disks.")
+        bool, typer.Option("--with-disks", help="Include the pod and volume data on the nodes' disks.")
     ] = False,
 ) -> None:
-    """Save a running cluster in one file: objects, keys, configuration, loaded images. Keep it safe: it has the
-    cluster's keys and Secrets."""
+    """Back up a running cluster to a file.
+
+    The backup holds the cluster's objects, configuration and loaded images. It also holds its private keys and
+    Secrets, so keep it safe.
+    """
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.backup import create
     from argosy.deploy.lifecycle.crash_safety import transitions

@@ -15,8 +15,10 @@ def register(app: typer.Typer) -> None:
     app.command("clusters")(clusters)
 
 
-def clusters(output: Annotated[str, typer.Option("-o", "--output", help="text, json or name.")] = "text") -> None:
-    """List the clusters of this machine, and whether they run."""
+def clusters(
+    output: Annotated[str, typer.Option("-o", "--output", help="Output format: text, json or name.")] = "text",
+) -> None:
+    """List the clusters on this machine."""
     from argosy.deploy.spec import cluster
 
     if output not in ("text", "json", "name"):

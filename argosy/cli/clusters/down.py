@@ -23,11 +23,17 @@ def register(app: typer.Typer) -> None:
 def down(
     name: NameOption = DEFAULT_NAME,
     force: Annotated[
-        bool, typer.Option("--force", help="One of several control planes goes also if the others cannot be told.")
+        bool,
+        typer.Option(
+            "--force", help="Delete this control plane even if it cannot notify the cluster's other control planes."
+        ),
     ] = False,
     _kubeconfig: KubeconfigOption = "",
 ) -> None:
-    """Stop a cluster and remove everything of it but its logs, whatever state it is in."""
+    """Delete a cluster and its data, keeping only its logs.
+
+    This works whatever state the cluster is in.
+    """
     from argosy.deploy.lifecycle import cleanup, launch, systemd
     from argosy.deploy.lifecycle.crash_safety import unfinished
     from argosy.deploy.lifecycle.credentials import user_kubeconfigs

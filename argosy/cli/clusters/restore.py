@@ -16,11 +16,14 @@ def register(app: typer.Typer) -> None:
 
 
 def restore(
-    file: Annotated[str, typer.Argument(help="What `argosy backup` wrote.")],
+    file: Annotated[str, typer.Argument(help="Backup file created by `argosy backup`.")],
     name: NameOption = DEFAULT_NAME,
     wait: WaitOption = "",
 ) -> None:
-    """Start a new cluster from a backup. If it is interrupted, run it again."""
+    """Create a new cluster from a backup.
+
+    If the restore is interrupted, run it again.
+    """
     import asyncio
 
     from argosy.base.places import which

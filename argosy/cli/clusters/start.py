@@ -12,7 +12,7 @@ def register(app: typer.Typer) -> None:
 
 
 def start(name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
-    """Start a cluster that was stopped, as it was."""
+    """Start a stopped cluster."""
     from argosy.cli.cluster_config.up_options import Options
     from argosy.cli.clusters.up import up
     from argosy.deploy.lifecycle import launch

@@ -15,7 +15,10 @@ def register(app: typer.Typer) -> None:
 
 
 def stop(name: NameOption = DEFAULT_NAME) -> None:
-    """Stop a cluster and keep all that it has: objects, volumes, images. Pods have up to 30 s to end."""
+    """Stop a cluster and keep its data.
+
+    Objects, volumes and images are kept. Pods get up to 30 seconds to terminate.
+    """
     from argosy.base.places import which
     from argosy.deploy.lifecycle import cleanup, launch, systemd
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished

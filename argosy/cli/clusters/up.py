@@ -16,6 +16,7 @@ import typer
 
 from argosy.base import places
 from argosy.cli.cluster_config.up_options import Options
+from argosy.cli.help_layout import GroupedFlags
 from argosy.cli.options import DEFAULT_NAME, command_of, own_name
 from argosy.cli.progress import Progress
 
@@ -33,11 +34,15 @@ CLASS_S = 30.0
 
 
 def register(app: typer.Typer) -> None:
-    app.command("up")(command_of(Options, up))
+    app.command("up", cls=GroupedFlags)(command_of(Options, up))
 
 
 def up(options: Options) -> None:
-    """Start a cluster of real nodes on this machine and write a kubeconfig context for it."""
+    """Create and start a cluster on this machine.
+
+    The command waits until every node is Ready and adds a context to your kubeconfig. If the cluster already exists,
+    it starts whatever is not running.
+    """
     with _head_start(options) as begun:
         _up(options, begun)
 

@@ -15,13 +15,13 @@ from argosy.cli.table import table
 if TYPE_CHECKING:
     from argosy.deploy.spec.layout import Layout
 
-NamesArgument = Annotated[list[str], typer.Argument(metavar="ADDON…", help="As `argosy addons list` has them.")]
+NamesArgument = Annotated[
+    list[str], typer.Argument(metavar="ADDON…", help="Add-on names, as shown by `argosy addons list`.")
+]
 
 
 def register(app: typer.Typer) -> None:
-    group = typer.Typer(
-        help="Add parts to a running cluster, such as an ingress, and remove them.", no_args_is_help=True
-    )
+    group = typer.Typer(help="Manage add-ons such as the ingress controller.", no_args_is_help=True)
     group.command("list")(list_)
     group.command("add")(add)
     group.command("remove")(remove)
@@ -31,7 +31,7 @@ def register(app: typer.Typer) -> None:
 
 
 def list_(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> None:
-    """Show which there are, and which the cluster has."""
+    """List the add-ons and show which are enabled."""
     from argosy.deploy.spec import addon_list, cluster
     from argosy.deploy.spec.layout import Layout
 
@@ -45,7 +45,10 @@ def list_(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> Non
 
 
 def add(names: NamesArgument, name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
-    """Add them, and wait until they work. One that is there already is fine."""
+    """Enable add-ons and wait until they are ready.
+
+    It is not an error if an add-on is already enabled.
+    """
     from argosy.deploy.lifecycle import addons
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.lifecycle.host_access import reachability
@@ -64,7 +67,10 @@ def add(names: NamesArgument, name: NameOption = DEFAULT_NAME, wait: WaitOption 
 
 
 def remove(names: NamesArgument, name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
-    """Remove them with all that they brought. What is yours stays, and is named."""
+    """Disable add-ons and delete what they installed.
+
+    Objects that you created are kept and listed.
+    """
     from argosy.cli.startup.processes import api_url
     from argosy.deploy.lifecycle import addons, launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished

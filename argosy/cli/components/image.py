@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 def register(app: typer.Typer) -> None:
-    group = typer.Typer(help="Images of the nodes.", no_args_is_help=True)
+    group = typer.Typer(help="Load, list, remove and build container images.", no_args_is_help=True)
     group.command("list")(list_)
     group.command("load")(load)
     group.command("remove")(remove)
@@ -35,14 +35,17 @@ def load(
         list[str],
         typer.Argument(
             metavar="FILE…",
-            help="Archives of `docker save` or in OCI layout, packed or not; a folder; - for standard input; or the "
-            "name of an image that Docker or Podman has here.",
+            help="A `docker save` or OCI archive (optionally compressed), a directory, - for stdin, or the name "
+            "of a local Docker or Podman image.",
         ),
     ],
     name: NameOption = DEFAULT_NAME,
-    node: Annotated[list[str] | None, typer.Option(help="Only into this node; more than once.")] = None,
+    node: Annotated[list[str] | None, typer.Option(help="Load only into this node. Can be repeated.")] = None,
 ) -> None:
-    """Load Docker or OCI images into every node, and into those that come later."""
+    """Load Docker or OCI images into the nodes.
+
+    Nodes that are added later get the images too.
+    """
     from argosy.deploy.spec.layout import Layout
 
     layout, progress = Layout(name), Progress()
@@ -55,9 +58,12 @@ def load(
 def remove(
     images: Annotated[list[str], typer.Argument(metavar="IMAGE…", help="Image names, such as my-app:1.")],
     name: NameOption = DEFAULT_NAME,
-    node: Annotated[list[str] | None, typer.Option(help="Only from this node; may be repeated.")] = None,
+    node: Annotated[list[str] | None, typer.Option(help="Remove only from this node. Can be repeated.")] = None,
 ) -> None:
-    """Remove images from every node, and from what nodes that are added later get."""
+    """Remove images from the nodes.
+
+    Nodes that are added later no longer get the images.
+    """
     from argosy.deploy.lifecycle.image_loading import changes
     from argosy.deploy.spec.layout import Layout
 
@@ -68,10 +74,10 @@ def remove(
 
 def list_(
     name: NameOption = DEFAULT_NAME,
-    node: Annotated[list[str] | None, typer.Option(help="Only of this node; more than once.")] = None,
+    node: Annotated[list[str] | None, typer.Option(help="List only this node's images. Can be repeated.")] = None,
     output: OutputOption = "text",
 ) -> None:
-    """Show which images each node has."""
+    """List the images on each node."""
     import asyncio
 
     from argosy.deploy.images import node_images
@@ -115,19 +121,32 @@ def _check_nodes(name: str) -> None:
 
 
 def from_packages(
-    image: Annotated[str, typer.Argument(metavar="NAME[:TAG]", help="What the image is called.")],
-    packages: Annotated[list[str], typer.Argument(help="Debian packages; what they need comes along.")],
-    command: Annotated[str, typer.Option(help="What it runs, as one string: 'redis-server --port 6379'.")] = "",
-    user: Annotated[str, typer.Option(help="Who runs it: NAME, UID or UID:GID; else root.")] = "",
-    expose: Annotated[list[str] | None, typer.Option(help="A port it serves: 6379, 53/udp; more than once.")] = None,
-    env: Annotated[list[str] | None, typer.Option(help="KEY=VALUE; more than once.")] = None,
-    writable: Annotated[list[str] | None, typer.Option(help="A folder that the user owns; more than once.")] = None,
-    without: Annotated[list[str] | None, typer.Option(help="A path to leave out, * for any; more than once.")] = None,
-    load: Annotated[bool, typer.Option("--load", help="Load it into every node.")] = False,
+    image: Annotated[str, typer.Argument(metavar="NAME[:TAG]", help="Name of the new image.")],
+    packages: Annotated[list[str], typer.Argument(help="Debian packages to include, along with their dependencies.")],
+    command: Annotated[
+        str, typer.Option(help="Command that the image runs, as one string, such as 'redis-server --port 6379'.")
+    ] = "",
+    user: Annotated[str, typer.Option(help="User to run as: NAME, UID or UID:GID. Defaults to root.")] = "",
+    expose: Annotated[
+        list[str] | None, typer.Option(help="Port to expose, such as 6379 or 53/udp. Can be repeated.")
+    ] = None,
+    env: Annotated[
+        list[str] | None, typer.Option(help="Environment variable to set, as KEY=VALUE. Can be repeated.")
+    ] = None,
+    writable: Annotated[
+        list[str] | None, typer.Option(help="Directory that the image's user owns and can write to. Can be repeated.")
+    ] = None,
+    without: Annotated[
+        list[str] | None, typer.Option(help="Path to exclude, with * as a wildcard. Can be repeated.")
+    ] = None,
+    load: Annotated[bool, typer.Option("--load", help="Load the image into every node.")] = False,
     output: Annotated[Path | None, typer.Option(help="Write the archive to this file.")] = None,
     name: NameOption = DEFAULT_NAME,
 ) -> None:
-    """Make an image of Debian packages: fetched by apt, not installed; no Docker needed."""
+    """Build an image from Debian packages.
+
+    The packages are downloaded with apt but not installed on this machine. Docker is not needed.
+    """
     from argosy.deploy.images import debian as package_image
     from argosy.deploy.spec.layout import Layout
 

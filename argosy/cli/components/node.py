@@ -20,13 +20,13 @@ if TYPE_CHECKING:
     from argosy.deploy.spec.layout import Layout
 
 T = TypeVar("T")
-NodeArgument = Annotated[str, typer.Argument(help="The node's name.", metavar="NODE")]
+NodeArgument = Annotated[str, typer.Argument(help="Name of the node.", metavar="NODE")]
 READY_TIMEOUT_S = 60.0
 _IN_NODE = re.compile(r"([^/.:][^/:]*):(.+)", re.DOTALL)
 
 
 def register(app: typer.Typer) -> None:
-    group = typer.Typer(help="Add, remove, crash and start nodes; run commands in them.", no_args_is_help=True)
+    group = typer.Typer(help="Add, remove, crash and run commands in nodes.", no_args_is_help=True)
     for command in (list_, add, remove, crash, start, exec_, cp):
         group.command(command.__name__.rstrip("_"))(command)
     group.callback()(check_root)
@@ -34,7 +34,10 @@ def register(app: typer.Typer) -> None:
 
 
 def list_(name: NameOption = DEFAULT_NAME) -> None:
-    """Print the names of the nodes on this machine, one a line; the cluster need not run."""
+    """List the names of the nodes on this machine.
+
+    The cluster does not need to be running.
+    """
     from argosy.deploy.spec import cluster
     from argosy.deploy.spec.layout import Layout
 
@@ -43,11 +46,19 @@ def list_(name: NameOption = DEFAULT_NAME) -> None:
 
 
 def add(
-    node: Annotated[str, typer.Argument(help="Its name.", metavar="[NODE]")] = "",
+    node: Annotated[str, typer.Argument(help="Name of the new node. Generated if omitted.", metavar="[NODE]")] = "",
     name: NameOption = DEFAULT_NAME,
-    node_cpus: Annotated[float, typer.Option(help="CPUs; 0: the machine's.")] = 0.0,
-    node_memory: Annotated[str, typer.Option(help="Memory, such as 4Gi; empty: its share.")] = "",
-    node_disk: Annotated[str, typer.Option(help="A file system of its own, such as 8Gi; empty: the machine's.")] = "",
+    node_cpus: Annotated[float, typer.Option(help="Number of CPUs. 0 means all of the host's CPUs.")] = 0.0,
+    node_memory: Annotated[
+        str,
+        typer.Option(help="Memory, such as 4Gi. Defaults to an equal share of the host's memory, with at least 1Gi."),
+    ] = "",
+    node_disk: Annotated[
+        str,
+        typer.Option(
+            help="Give the node its own filesystem of this size, such as 8Gi, instead of sharing the host's."
+        ),
+    ] = "",
     kubelet_config: kubelet_file.KubeletConfigOption = "",
     wait: WaitOption = "",
 ) -> None:
@@ -80,11 +91,16 @@ def add(
 def remove(
     node: NodeArgument,
     name: NameOption = DEFAULT_NAME,
-    timeout: Annotated[str, typer.Option(help="How long draining may take, such as 30s or 10m.")] = "5m",
-    force: Annotated[bool, typer.Option("--force", help="Do not drain it: what runs there is cut off.")] = False,
+    timeout: Annotated[str, typer.Option(help="Timeout for draining the node, such as 30s or 10m.")] = "5m",
+    force: Annotated[
+        bool, typer.Option("--force", help="Skip the drain and kill whatever runs on the node.")
+    ] = False,
 ) -> None:
-    """Drain a node, stop it and forget it: its Node object and its disk go too. Of a machine that joined, the Node
-    object. A node that cannot be drained in time stays."""
+    """Drain a node and delete it.
+
+    The node is stopped, and its Node object and disk are deleted. For a machine that joined, only the Node object is
+    deleted. If the drain times out, the node is kept.
+    """
     from argosy.cli.options import seconds
     from argosy.deploy.lifecycle import bring_up, cluster_nodes, launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
@@ -125,7 +141,10 @@ def _drain(layout: Layout, node: str, timeout_s: float) -> None:
 
 
 def crash(node: NodeArgument, name: NameOption = DEFAULT_NAME) -> None:
-    """Cut a node's power: everything on it is gone at once, its disk stays."""
+    """Simulate a power failure on a node.
+
+    All of the node's processes die at once. Its disk is kept.
+    """
     from argosy.deploy.lifecycle import cluster_nodes
     from argosy.deploy.spec.layout import Layout
 
@@ -135,7 +154,7 @@ def crash(node: NodeArgument, name: NameOption = DEFAULT_NAME) -> None:
 
 
 def start(node: NodeArgument, name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
-    """Switch a crashed node on again and wait until it is Ready."""
+    """Start a crashed node and wait until it is Ready."""
     from argosy.deploy.lifecycle import cluster_nodes
     from argosy.deploy.spec.layout import Layout
 
@@ -160,10 +179,15 @@ def _switching(layout: Layout, command: str, node: str) -> Iterator[None]:
 
 def exec_(
     node: NodeArgument,
-    command: Annotated[list[str], typer.Argument(help="With its arguments, after --.", metavar="COMMAND…")],
+    command: Annotated[
+        list[str], typer.Argument(help="Command and arguments to run. Put -- before them.", metavar="COMMAND…")
+    ],
     name: NameOption = DEFAULT_NAME,
 ) -> None:
-    """Run a command as root in a node, with this terminal; its exit code is the command's."""
+    """Run a command as root inside a node.
+
+    The command uses this terminal, and its exit code is passed on.
+    """
     from argosy.deploy.lifecycle import node_commands
     from argosy.deploy.spec.layout import Layout
 
@@ -171,11 +195,16 @@ def exec_(
 
 
 def cp(
-    source: Annotated[str, typer.Argument(help="PATH of this machine, or NODE:PATH.", metavar="SOURCE")],
-    target: Annotated[str, typer.Argument(help="The other of the two.", metavar="TARGET")],
+    source: Annotated[str, typer.Argument(help="Source: a local PATH or NODE:PATH.", metavar="SOURCE")],
+    target: Annotated[
+        str,
+        typer.Argument(
+            help="Destination: NODE:PATH if the source is local, otherwise a local PATH.", metavar="TARGET"
+        ),
+    ],
     name: NameOption = DEFAULT_NAME,
 ) -> None:
-    """Copy a file or a folder into a node, or out of it."""
+    """Copy a file or directory to or from a node."""
     from argosy.deploy.lifecycle import node_commands
     from argosy.deploy.spec.layout import Layout
 

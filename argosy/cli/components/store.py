@@ -13,30 +13,40 @@ from argosy.cli.progress import Progress
 if TYPE_CHECKING:
     from argosy.deploy.spec.layout import Layout
 
-MemberArgument = Annotated[str, typer.Argument(help="The member's name, such as etcd-2.", metavar="MEMBER")]
+MemberArgument = Annotated[str, typer.Argument(help="Name of the etcd member, such as etcd-2.", metavar="MEMBER")]
 
 
 def register(app: typer.Typer) -> None:
-    group = typer.Typer(help="Look into the store; add, remove and replace its members.", no_args_is_help=True)
+    group = typer.Typer(help="Inspect etcd and manage its members.", no_args_is_help=True)
     for command in (keys, get, watch, members, add, remove, replace):
         group.command(command.__name__)(command)
     app.add_typer(group, name="store")
 
 
 def add(name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
-    """Add a member. It counts once it has all data."""
+    """Add an etcd member.
+
+    The member becomes a voter once it has caught up.
+    """
     layout, member = _change(name, "store add", "", "a store member is added")
     _say(layout, f"{member} is a member of the store")
 
 
 def remove(member: MemberArgument, name: NameOption = DEFAULT_NAME) -> None:
-    """Remove a member and its data. The last one stays. Of several control planes: forget one that is gone."""
+    """Remove an etcd member and delete its data.
+
+    The last member cannot be removed. In a cluster with several control planes, use this to remove a control plane
+    that is gone.
+    """
     layout, _ = _change(name, "store remove", member, f"store member {member} is removed")
     _say(layout, f"{member} is gone")
 
 
 def replace(member: MemberArgument, name: NameOption = DEFAULT_NAME) -> None:
-    """Put a new member in the place of one that lost its data, or is to begin anew."""
+    """Replace an etcd member with a fresh one.
+
+    Use this when a member has lost its data or needs to start over.
+    """
     layout, _ = _change(name, "store replace", member, f"store member {member} is replaced")
     _say(layout, f"{member} has all data again")
 

@@ -21,14 +21,14 @@ if TYPE_CHECKING:
     from argosy.pb import etcd_pb2 as pb
 
 PrefixArgument = Annotated[
-    str, typer.Argument(help="Only keys that begin so, such as /registry/pods/.", metavar="[PREFIX]")
+    str, typer.Argument(help="Only include keys with this prefix, such as /registry/pods/.", metavar="[PREFIX]")
 ]
 _ALWAYS_CHANGING = ("metadata.managedFields",)
 """Who wrote which field: it would be named with nearly every change."""
 
 
 def keys(prefix: PrefixArgument = "", name: NameOption = DEFAULT_NAME) -> None:
-    """List keys, with the revisions that made them and that changed them last."""
+    """List keys with their create and modify revisions."""
 
     async def work(store: StoreReader) -> None:
         rows = [
@@ -43,12 +43,14 @@ def keys(prefix: PrefixArgument = "", name: NameOption = DEFAULT_NAME) -> None:
 
 
 def get(
-    key: Annotated[str, typer.Argument(help="As `argosy store keys` has it.", metavar="KEY")],
-    revision: Annotated[int, typer.Option(min=0, help="As it was at this revision; 0: now.")] = 0,
-    raw: Annotated[bool, typer.Option("--raw", help="The bytes as they are stored, for a pipe or a file.")] = False,
+    key: Annotated[str, typer.Argument(help="Key to read, as shown by `argosy store keys`.", metavar="KEY")],
+    revision: Annotated[int, typer.Option(min=0, help="Read the value at this revision. 0 means the latest.")] = 0,
+    raw: Annotated[
+        bool, typer.Option("--raw", help="Write the stored bytes unchanged, for a pipe or a file.")
+    ] = False,
     name: NameOption = DEFAULT_NAME,
 ) -> None:
-    """Show a key's value; JSON is indented."""
+    """Print a key's value, indenting it if it is JSON."""
 
     async def work(store: StoreReader) -> None:
         value = (await _existing(store, key, name, revision)).value
@@ -64,12 +66,17 @@ def get(
 def watch(
     prefix: PrefixArgument = "",
     since: Annotated[
-        str, typer.Option(help="Begin in the past: at this revision, or where this key was made.", metavar="REV|KEY")
+        str, typer.Option(help="Start at this revision, or at the revision that created this key.", metavar="REV|KEY")
     ] = "",
-    for_: Annotated[str, typer.Option("--for", help="End after so long, such as 10s; otherwise by Ctrl-C.")] = "",
+    for_: Annotated[
+        str, typer.Option("--for", help="Stop after this duration, such as 10s. By default, run until Ctrl-C.")
+    ] = "",
     name: NameOption = DEFAULT_NAME,
 ) -> None:
-    """Show each change as it happens: its revision, the key, and which fields of the object it concerns."""
+    """Print changes to keys as they happen.
+
+    Each line shows the revision, the key and the fields that changed.
+    """
     import asyncio
 
     from argosy.deploy.lifecycle.store.store_reader import Forgotten
@@ -96,7 +103,7 @@ def watch(
 
 
 def members(name: NameOption = DEFAULT_NAME) -> None:
-    """Show which member leads, and how far each is in Raft's log."""
+    """Show each member's role and Raft progress."""
 
     async def work(store: StoreReader) -> None:
         rows = [(member, *_state(status)) for member, status in (await store.statuses()).items()]

@@ -23,18 +23,21 @@ API_TIMEOUT_S = 15.0
 
 
 def register(app: typer.Typer) -> None:
-    group = typer.Typer(help="Take a cluster's logs or its kubeconfig out.", no_args_is_help=True)
+    group = typer.Typer(help="Export a cluster's logs or kubeconfig.", no_args_is_help=True)
     group.command("logs")(logs)
     group.command("kubeconfig")(kubeconfig)
     app.add_typer(group, name="export")
 
 
 def logs(
-    folder: Annotated[str, typer.Argument(help="It is made, and must be empty if it is there.")],
+    folder: Annotated[str, typer.Argument(help="Output directory. It must be empty or not exist yet.")],
     name: NameOption = DEFAULT_NAME,
 ) -> None:
-    """Write logs of processes and pods, tables of objects and facts of the machine into a folder, without keys and
-    Secrets. The cluster may be broken, stopped or removed."""
+    """Collect logs and diagnostics into a directory.
+
+    The directory gets process and pod logs, tables of objects and details of this machine, without private keys or
+    Secrets. This also works for a broken, stopped or deleted cluster.
+    """
     from argosy.deploy.lifecycle import export
     from argosy.deploy.spec.layout import Layout
     from argosy.recording.redaction import scrub
@@ -115,12 +118,19 @@ def kubeconfig(
     context: typer.Context,
     name: NameOption = DEFAULT_NAME,
     internal: Annotated[
-        bool, typer.Option("--internal", help="With the API's address for nodes and pods, not that on loopback.")
+        bool,
+        typer.Option("--internal", help="Use the API server address that nodes and pods use, instead of loopback."),
     ] = False,
-    merge: Annotated[bool, typer.Option("--merge", help="Merge it into your own again, and print no key.")] = False,
+    merge: Annotated[
+        bool, typer.Option("--merge", help="Merge the context into your kubeconfig instead of printing it.")
+    ] = False,
     file: KubeconfigOption = "",
 ) -> None:
-    """Print a cluster's kubeconfig, with its administrator's key. `argosy up` has merged it into your own."""
+    """Print a cluster's admin kubeconfig.
+
+    The output includes the administrator's private key. `argosy up` has already merged this context into your
+    kubeconfig.
+    """
     from argosy import yaml_io
     from argosy.cli.startup.processes import api_url
     from argosy.deploy.lifecycle import launch

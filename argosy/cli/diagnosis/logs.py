@@ -3,14 +3,32 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, Final
 
 import typer
 
 from argosy.cli.options import DEFAULT_NAME, NameOption, no_logs
+
+UPSTREAM_NAMES: Final = {
+    "kubelet": "agent",
+    "kube-proxy": "proxy",
+    "kube-apiserver": "apiserver",
+    "kube-scheduler": "scheduler",
+    "kube-controller-manager": "controllers",
+    "coredns": "dns",
+    "kube-dns": "dns",
+    "metrics-server": "metrics",
+    "cluster-autoscaler": "autoscaler",
+}
+"""Maps the names of Kubernetes components to the Argosy processes that do their job."""
+_API_ONLY: Final = "control-plane"
+"""The single process of an API-only cluster, which runs the components in `_IN_API_ONLY`."""
+_IN_API_ONLY: Final = ("etcd", "apiserver", "controllers", "scheduler")
+_NUMBER: Final = re.compile(r"-\d+$")
 
 
 def register(app: typer.Typer) -> None:
@@ -18,25 +36,72 @@ def register(app: typer.Typer) -> None:
 
 
 def logs(
-    component: Annotated[str, typer.Argument(help="As `argosy status` names it, such as etcd-1 or node-1/agent.")],
+    component: Annotated[
+        str,
+        typer.Argument(
+            help="A Kubernetes component (kubelet, kube-apiserver, kube-scheduler, kube-controller-manager, "
+            "kube-proxy, coredns, etcd) or a process from `argosy status`, such as etcd-1."
+        ),
+    ],
     name: NameOption = DEFAULT_NAME,
-    follow: Annotated[bool, typer.Option("-f", "--follow", help="Go on as more is written.")] = False,
-    lines: Annotated[int, typer.Option("-n", "--tail", help="Only so many lines of the end; -1: all.")] = -1,
+    follow: Annotated[
+        bool, typer.Option("-f", "--follow", help="Keep printing new lines as they are written.")
+    ] = False,
+    lines: Annotated[
+        int, typer.Option("-n", "--tail", help="Number of lines to show from the end of each log. -1 shows all.")
+    ] = -1,
 ) -> None:
-    """Show the log of a process of the cluster, of one that has ended too."""
+    """Show the logs of the kubelet, etcd or another component.
+
+    If the component has several instances, each log is shown under its own header. Select one with a name such as
+    node-2/kubelet or etcd-1. Logs remain available after a process has exited.
+    """
     from argosy.deploy.spec.layout import Layout
 
     folder = Path(Layout(name).logs)
     if not folder.is_dir():
         raise FileNotFoundError(no_logs(name))
-    files = [folder / f"{component}{suffix}" for suffix in (".err", ".log")]
-    there = [str(path) for path in files if path.is_file() and path.resolve().is_relative_to(folder)]
+    processes = matching(component, folder)
+    there = [path for process in processes for path in _files(process, folder)]
     if not there:
-        names = sorted({str(path.relative_to(folder).with_suffix("")) for path in folder.rglob("*.log")})
-        raise FileNotFoundError(f"{component} has no log in {folder}; there are: {', '.join(names) or 'none'}")
+        names = ", ".join(_processes(folder))
+        raise FileNotFoundError(f"{component} has no log in {folder}; there are: {names or 'none'}")
     count = "+1" if lines < 0 else str(lines)
-    line = ["tail", "-q", "-n", count, *(["-F"] if follow else []), *there]
+    headers = "-v" if len(processes) > 1 else "-q"
+    shown = [str(path) for path in there if follow or path.stat().st_size] or [str(there[0])]
+    line = ["tail", headers, "-n", count, *(["-F"] if follow else []), *shown]
     sys.stdout.flush()
     if follow:
         os.execvp(line[0], line)  # noqa: S606  # becomes tail
     subprocess.run(line, check=False)
+
+
+def matching(component: str, directory: Path) -> list[str]:
+    """Return the processes with a log in `directory` that `component` names.
+
+    An exact process name wins. Otherwise upstream's names are translated, and a name without a number or a node
+    matches every instance: `kubelet` matches `node-1/agent` and `node-2/agent`.
+    """
+    if _files(component, directory):
+        return [component]
+    node, _, name = component.rpartition("/")
+    kind = _NUMBER.sub("", name)
+    wanted = UPSTREAM_NAMES.get(kind, kind) + name.removeprefix(kind)
+    found = []
+    for process in _processes(directory):
+        its_node, _, its_name = process.rpartition("/")
+        if node in ("", its_node) and wanted in (its_name, _NUMBER.sub("", its_name)):
+            found.append(process)
+    if not found and not node and wanted in _IN_API_ONLY and _files(_API_ONLY, directory):
+        return [_API_ONLY]
+    return found
+
+
+def _processes(directory: Path) -> list[str]:
+    return sorted({str(path.relative_to(directory).with_suffix("")) for path in directory.rglob("*.log")})
+
+
+def _files(process: str, directory: Path) -> list[Path]:
+    """Return the process's stderr file and log file, if they exist inside `directory`."""
+    files = [directory / f"{process}{suffix}" for suffix in (".err", ".log")]
+    return [path for path in files if path.is_file() and path.resolve().is_relative_to(directory)]

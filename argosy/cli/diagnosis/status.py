@@ -30,7 +30,10 @@ def register(app: typer.Typer) -> None:
 
 
 def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> None:
-    """Show every process with its pid, health, memory and CPU, and the state of the nodes."""
+    """Show the health of a cluster's processes and nodes.
+
+    Each process is listed with its PID, memory and CPU usage.
+    """
     from argosy.cli.faults.report import as_report, show
     from argosy.deploy.chaos import journal
     from argosy.deploy.lifecycle import launch

@@ -39,10 +39,16 @@ class Access(TypedDict):
 class Flags:
     words: Annotated[
         list[str] | None,
-        typer.Argument(metavar="[TYPE/NAME]…", help="As kubectl takes them: pod/web, deploy web, pods; none: all."),
+        typer.Argument(
+            metavar="[TYPE/NAME]…",
+            help="Objects to explain, as in kubectl: pod/web, deploy web or pods. Defaults to everything.",
+        ),
     ] = None
     namespace: Annotated[
-        str, typer.Option("-n", "--namespace", help="The namespace. [default: the context's]", show_default=False)
+        str,
+        typer.Option(
+            "-n", "--namespace", help="Namespace to look in. [default: the context's namespace]", show_default=False
+        ),
     ] = ""
     everywhere: Annotated[bool, typer.Option("-A", "--all-namespaces", help="Look in every namespace.")] = False
     output: OutputOption = "text"
@@ -52,15 +58,13 @@ class Flags:
             "--name",
             envvar=NAME_VARIABLE,
             autocompletion=known_clusters,
-            help="The cluster's name. [default: the one that kubectl speaks to]",
+            help="Name of the cluster. [default: kubectl's current context]",
             show_default=False,
         ),
     ] = ""
-    context: Annotated[str, typer.Option("--context", help="A context of the kubeconfig; wins over --name.")] = ""
-    kubeconfig: Annotated[
-        str, typer.Option("--kubeconfig", help="Another file than kubectl's; wins over --name.")
-    ] = ""
-    timeout: Annotated[str, typer.Option("--timeout", help="How long to wait for the cluster's answers.")] = "15s"
+    context: Annotated[str, typer.Option("--context", help="Kubeconfig context to use. Overrides --name.")] = ""
+    kubeconfig: Annotated[str, typer.Option("--kubeconfig", help="Kubeconfig file to use. Overrides --name.")] = ""
+    timeout: Annotated[str, typer.Option("--timeout", help="Timeout for the API server's responses.")] = "15s"
 
 
 def register(app: typer.Typer) -> None:
@@ -68,8 +72,11 @@ def register(app: typer.Typer) -> None:
 
 
 def why(flags: Flags) -> None:
-    """Say why something is not as asked for, with the evidence and the next command; without a name, all that is not
-    well. Exit code 0: well, 1: not well, 2: it could not be told."""
+    """Explain why an object is unhealthy.
+
+    The explanation includes the evidence and the command to run next. Without arguments, it covers everything
+    unhealthy in the namespace. The exit code is 0 for healthy, 1 for unhealthy and 2 if the check could not be done.
+    """
     import asyncio
 
     from argosy.objects.errors import ApiError

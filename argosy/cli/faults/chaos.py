@@ -16,17 +16,23 @@ from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, check_out
 if TYPE_CHECKING:
     from argosy.deploy.chaos.schedule import Step
 
-Targets = Annotated[list[str], typer.Argument(help="Components as `argosy status` names them.", metavar="COMPONENT…")]
-ForOption = Annotated[str, typer.Option("--for", help="Heal by itself after this long, such as 10s or 1m30s.")]
-DryRunOption = Annotated[bool, typer.Option("--dry-run", help="Say what would be done, and do nothing.")]
-OneWayOption = Annotated[bool, typer.Option("--one-way", help="Only what the components named first send.")]
+Targets = Annotated[
+    list[str], typer.Argument(help="Components or nodes, as shown by `argosy status`.", metavar="COMPONENT…")
+]
+ForOption = Annotated[
+    str, typer.Option("--for", help="Heal the fault automatically after this duration, such as 10s or 1m30s.")
+]
+DryRunOption = Annotated[bool, typer.Option("--dry-run", help="Print what would be done without doing it.")]
+OneWayOption = Annotated[
+    bool, typer.Option("--one-way", help="Affect only the traffic sent by the components that are named first.")
+]
 
 _RATE = re.compile(r"(\d+(?:\.\d+)?)(k|m|g)?bit", re.IGNORECASE)
 _FACTORS = {"": 1, "k": 1_000, "m": 1_000_000, "g": 1_000_000_000}
 
 
 def register(app: typer.Typer) -> None:
-    group = typer.Typer(help="Break something of a running cluster, and heal it.", no_args_is_help=True)
+    group = typer.Typer(help="Inject faults into a running cluster and heal them.", no_args_is_help=True)
     commands: dict[str, Callable[..., None]] = {
         "kill": kill,
         "pause": pause,
@@ -49,37 +55,54 @@ def register(app: typer.Typer) -> None:
 
 def kill(
     targets: Targets,
-    hold: Annotated[bool, typer.Option("--hold", help="It is not started again until it is healed.")] = False,
+    hold: Annotated[
+        bool, typer.Option("--hold", help="Do not restart the component until the fault is healed.")
+    ] = False,
     for_: ForOption = "",
     dry_run: DryRunOption = False,
     name: NameOption = DEFAULT_NAME,
 ) -> None:
-    """Kill processes (kill -9), or cut the power of nodes; with --hold or --for they stay down."""
+    """Kill processes with SIGKILL, or power off nodes.
+
+    With --hold or --for, they stay down until the fault is healed.
+    """
     _inject(name, "kill", targets, {"hold": hold}, for_, dry_run)
 
 
 def pause(
     targets: Targets, for_: ForOption = "", dry_run: DryRunOption = False, name: NameOption = DEFAULT_NAME
 ) -> None:
-    """Stop processes, or everything on a node, where they are (SIGSTOP); healing lets them go on."""
+    """Freeze processes or whole nodes with SIGSTOP.
+
+    Healing the fault resumes them.
+    """
     _inject(name, "pause", targets, {}, for_, dry_run)
 
 
 def restart(targets: Targets, dry_run: DryRunOption = False, name: NameOption = DEFAULT_NAME) -> None:
-    """End processes or nodes in order (SIGTERM); they are started again at once."""
+    """Restart processes or nodes gracefully with SIGTERM."""
     _inject(name, "restart", targets, {}, "", dry_run)
 
 
 def partition(
-    targets: Annotated[list[str] | None, typer.Argument(help="Who is cut off.", metavar="[COMPONENT…]")] = None,
-    from_: Annotated[list[str] | None, typer.Option("--from", help="From whom; without: from all others.")] = None,
-    groups: Annotated[str, typer.Option(help="Groups that do not reach each other: a,b:c:d.")] = "",
+    targets: Annotated[
+        list[str] | None, typer.Argument(help="Components to isolate.", metavar="[COMPONENT…]")
+    ] = None,
+    from_: Annotated[
+        list[str] | None, typer.Option("--from", help="Components to isolate them from. Defaults to all others.")
+    ] = None,
+    groups: Annotated[
+        str, typer.Option(help="Groups to isolate from each other, separated by colons, such as a,b:c:d.")
+    ] = "",
     one_way: OneWayOption = False,
     for_: ForOption = "",
     dry_run: DryRunOption = False,
     name: NameOption = DEFAULT_NAME,
 ) -> None:
-    """Cut members of the LAN off each other. Components that share a link (cp-1) are cut off together."""
+    """Partition the network between components.
+
+    Components that share a network link, such as those on cp-1, are isolated together.
+    """
     if bool(groups) == bool(targets):
         raise ValueError("either components, with or without --from, or --groups a,b:c")
     if groups and from_:
@@ -98,28 +121,30 @@ def partition(
 
 def loss(
     targets: Targets,
-    percent: Annotated[float, typer.Option(help="Of the packets.")],
-    with_: Annotated[list[str] | None, typer.Option("--with", help="Only between these and those.")] = None,
+    percent: Annotated[float, typer.Option(help="Percentage of packets to drop.")],
+    with_: Annotated[
+        list[str] | None, typer.Option("--with", help="Drop only the packets exchanged with these components.")
+    ] = None,
     one_way: OneWayOption = False,
     for_: ForOption = "",
     dry_run: DryRunOption = False,
     name: NameOption = DEFAULT_NAME,
 ) -> None:
-    """Lose packets of members' links at random."""
+    """Drop a random share of components' packets."""
     settings = {"percent": percent, "others": with_ or [], "one_way": one_way}
     _inject(name, "loss", targets, settings, for_, dry_run)
 
 
 def delay(
     targets: Targets,
-    by: Annotated[str, typer.Option(help="In each direction, such as 50ms.")],
-    jitter: Annotated[str, typer.Option(help="Give or take, such as 5ms.")] = "",
+    by: Annotated[str, typer.Option(help="Delay to add in each direction, such as 50ms.")],
+    jitter: Annotated[str, typer.Option(help="Random variation of the delay, such as 5ms.")] = "",
     one_way: OneWayOption = False,
     for_: ForOption = "",
     dry_run: DryRunOption = False,
     name: NameOption = DEFAULT_NAME,
 ) -> None:
-    """Make what members send and get take longer."""
+    """Add network latency to components."""
     settings = {
         "delay_ms": seconds(by, "--by") * 1000,
         "jitter_ms": seconds(jitter, "--jitter") * 1000 if jitter else 0.0,
@@ -130,13 +155,13 @@ def delay(
 
 def rate(
     targets: Targets,
-    to: Annotated[str, typer.Option(help="Such as 512kbit or 10mbit.")],
+    to: Annotated[str, typer.Option(help="Bandwidth limit, such as 512kbit or 10mbit.")],
     one_way: OneWayOption = False,
     for_: ForOption = "",
     dry_run: DryRunOption = False,
     name: NameOption = DEFAULT_NAME,
 ) -> None:
-    """Narrow members' links."""
+    """Limit components' network bandwidth."""
     match = _RATE.fullmatch(to)
     if match is None:
         raise ValueError(f"--to {to}: a rate such as 512kbit, 10mbit or 1gbit")
@@ -146,53 +171,66 @@ def rate(
 
 def fill_disk(
     targets: Targets,
-    percent: Annotated[float, typer.Option(help="How full.")] = 100.0,
+    percent: Annotated[float, typer.Option(help="Disk usage to reach, in percent.")] = 100.0,
     for_: ForOption = "",
     dry_run: DryRunOption = False,
     name: NameOption = DEFAULT_NAME,
 ) -> None:
-    """Fill the disk of store members, or of nodes that have one of their own (`argosy up --node-disk`)."""
+    """Fill the disk of etcd members or nodes.
+
+    A node needs its own disk for this: see `argosy up --node-disk`.
+    """
     _inject(name, "fill-disk", targets, {"percent": percent}, for_, dry_run)
 
 
 def slow_disk(
     targets: Targets,
-    by: Annotated[str, typer.Option(help="What each sync takes longer, such as 200ms.")],
+    by: Annotated[str, typer.Option(help="Delay to add to each disk sync, such as 200ms.")],
     for_: ForOption = "",
     dry_run: DryRunOption = False,
     name: NameOption = DEFAULT_NAME,
 ) -> None:
-    """Make store members' syncs to disk slow."""
+    """Slow down the disk syncs of etcd members."""
     _inject(name, "slow-disk", targets, {"sync_ms": seconds(by, "--by") * 1000}, for_, dry_run)
 
 
 def skew_clock(
     targets: Targets,
-    by: Annotated[str, typer.Option(help="Such as 5m, or -90s for a clock that is slow.")],
+    by: Annotated[str, typer.Option(help="Clock offset, such as 5m, or -90s to set the clock back.")],
     for_: ForOption = "",
     dry_run: DryRunOption = False,
     name: NameOption = DEFAULT_NAME,
 ) -> None:
-    """Set the wall clock of processes, or of a node's processes, wrong."""
+    """Shift the wall clock of processes or nodes."""
     _inject(name, "skew-clock", targets, {"skew_s": seconds(by, "--by")}, for_, dry_run)
 
 
 def random(
-    seed: Annotated[int, typer.Option(help="The same seed makes the same schedule.")],
-    duration: Annotated[str, typer.Option(help="How long it goes on.")] = "60s",
-    faults: Annotated[int, typer.Option(help="How many; 0: one in 6 seconds.")] = 0,
-    kinds: Annotated[str, typer.Option(help="Only these, comma-separated. [default: all but fill-disk]")] = "",
+    seed: Annotated[int, typer.Option(help="Random seed. The same seed produces the same schedule.")],
+    duration: Annotated[str, typer.Option(help="How long to keep injecting faults.")] = "60s",
+    faults: Annotated[int, typer.Option(help="Number of faults. 0 means one for every 6 seconds.")] = 0,
+    kinds: Annotated[
+        str, typer.Option(help="Comma-separated kinds of fault to inject. [default: all except fill-disk]")
+    ] = "",
     exclude: Annotated[
-        list[str] | None, typer.Option(help="Nothing is done to this component, node or kind (etcd).")
+        list[str] | None,
+        typer.Option(help="Leave this component, node or component type (such as etcd) alone. Can be repeated."),
     ] = None,
     allow_quorum_loss: Annotated[
-        bool, typer.Option("--allow-quorum-loss", help="Hurt as many store members, API servers and nodes as drawn.")
+        bool,
+        typer.Option(
+            "--allow-quorum-loss",
+            help="Allow faults to hit any number of etcd members, API servers and nodes at once.",
+        ),
     ] = False,
     dry_run: DryRunOption = False,
     output: OutputOption = "text",
     name: NameOption = DEFAULT_NAME,
 ) -> None:
-    """Inject random faults on a schedule made from a seed, which is printed, and heal them."""
+    """Inject and heal random faults on a seeded schedule.
+
+    The schedule is printed first.
+    """
     from argosy.deploy.chaos import inject, runner, schedule
     from argosy.deploy.spec.layout import Layout
 
@@ -234,7 +272,7 @@ def _step(step: Step) -> dict[str, Any]:
 
 
 def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> None:
-    """Show the faults that are in force."""
+    """List the active faults."""
     from argosy.deploy.chaos import inject, journal
     from argosy.deploy.spec.layout import Layout
 
@@ -250,10 +288,16 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
 
 
 def heal(
-    ids: Annotated[list[str] | None, typer.Argument(help="Which; all without.", metavar="[FAULT…]")] = None,
+    ids: Annotated[
+        list[str] | None,
+        typer.Argument(
+            help="Fault numbers from `argosy chaos status`, or components. Defaults to all faults.",
+            metavar="[FAULT…]",
+        ),
+    ] = None,
     name: NameOption = DEFAULT_NAME,
 ) -> None:
-    """Heal faults: those named by their number in `argosy chaos status` or by their component, or all."""
+    """Heal some or all of the active faults."""
     from argosy.deploy.chaos import inject
     from argosy.deploy.chaos.kinds import kind_of
     from argosy.deploy.spec.layout import Layout

@@ -21,7 +21,10 @@ def register(app: typer.Typer) -> None:
 
 
 def doctor(output: OutputOption = "text") -> None:
-    """Check this host and print a fix for each problem. It changes nothing, and exits with 1 on a problem."""
+    """Check whether this machine can run clusters.
+
+    The command prints a fix for each problem and changes nothing. It exits with 1 if it finds a problem.
+    """
     from argosy.deploy.machine import preflight
     from argosy.deploy.machine.checks.result import Status
 

@@ -13,9 +13,14 @@ def register(app: typer.Typer) -> None:
 
 
 def envtest_assets(
-    folder: Annotated[Path, typer.Argument(file_okay=False, help="For KUBEBUILDER_ASSETS; it is made, or renewed.")],
+    folder: Annotated[
+        Path, typer.Argument(file_okay=False, help="Directory to create or update. Set KUBEBUILDER_ASSETS to it.")
+    ],
 ) -> None:
-    """Write kube-apiserver, etcd and kubectl for controller-runtime's envtest: with them it starts Argosy."""
+    """Set up controller-runtime's envtest to use Argosy.
+
+    The command writes kube-apiserver and etcd executables that start Argosy, and adds kubectl if it is installed.
+    """
     from argosy.base import extra
     from argosy.deploy.envtest import assets
     from argosy.deploy.machine.kubectl import which

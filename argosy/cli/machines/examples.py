@@ -22,14 +22,15 @@ def register(app: typer.Typer) -> None:
 
 def examples(
     folder: Annotated[
-        Path | None, typer.Argument(metavar="[FOLDER]", help="Where to copy them; without it they are listed.")
+        Path | None,
+        typer.Argument(metavar="[FOLDER]", help="Directory to copy the examples to. If omitted, they are listed."),
     ] = None,
     names: Annotated[
-        list[str] | None, typer.Argument(metavar="[EXAMPLE]…", help="Only these, as the list has them.")
+        list[str] | None, typer.Argument(metavar="[EXAMPLE]…", help="Names of the examples to copy. Defaults to all.")
     ] = None,
     force: Annotated[bool, typer.Option("--force", help="Overwrite files that differ from the examples.")] = False,
 ) -> None:
-    """List the example files that the pages use, or copy them into a folder."""
+    """List or copy the documentation's example files."""
     if folder is None:
         table([("EXAMPLE", "WHAT IT IS"), *((_name(entry), _about(entry)) for entry in _entries())])
         print(f"\n`{own_name()} examples FOLDER` copies all of them, `{own_name()} examples FOLDER web.yaml` one.")

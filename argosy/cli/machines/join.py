@@ -10,6 +10,7 @@ import typer
 
 from argosy.base import places
 from argosy.cli.cluster_config import flag_values, kubelet_file
+from argosy.cli.help_layout import GroupedFlags
 from argosy.cli.machines import node_options
 from argosy.cli.options import DEFAULT_NAME, NAME_VARIABLE, WaitOption, own_name
 from argosy.cli.progress import Progress
@@ -22,35 +23,43 @@ if TYPE_CHECKING:
     from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
     from argosy.deploy.spec.layout import Layout
 
-_NODE_IP_HELP = "This machine's address for the others; one a family. [default: of its route to the server]"
+_NODE_IP_HELP = (
+    "IP address that other machines use to reach this one, one per IP family. [default: the address "
+    "on the route to the server]"
+)
 
 
 def register(app: typer.Typer) -> None:
-    app.command("join")(join)
+    app.command("join", cls=GroupedFlags)(join)
 
 
 def join(
-    server: Annotated[str, typer.Argument(help="The control plane's address.", metavar="HOST:PORT")],
-    token: Annotated[str, typer.Option(help="As `argosy server` or `argosy token create` printed it.")],
+    server: Annotated[str, typer.Argument(help="Address of the control plane.", metavar="HOST:PORT")],
+    token: Annotated[str, typer.Option(help="Join token from `argosy server` or `argosy token create`.")],
     name: Annotated[
-        str, typer.Option("--name", envvar=NAME_VARIABLE, help="What this machine calls the cluster.")
+        str, typer.Option("--name", envvar=NAME_VARIABLE, help="Name of the cluster on this machine.")
     ] = DEFAULT_NAME,
-    node_name: Annotated[str, typer.Option(help="The node's name. [default: the host name]")] = "",
+    node_name: Annotated[str, typer.Option(help="Name of the node. [default: the hostname]")] = "",
     node_ip: Annotated[str, typer.Option(help=_NODE_IP_HELP)] = "",
-    node_cpus: Annotated[float, typer.Option(help="CPUs of the node; 0: the machine's.")] = 0.0,
-    node_memory: Annotated[str, typer.Option(help="Memory of the node, such as 4Gi; empty: the machine's.")] = "",
+    node_cpus: Annotated[float, typer.Option(help="Number of CPUs. 0 means all of the host's CPUs.")] = 0.0,
+    node_memory: Annotated[str, typer.Option(help="Memory, such as 4Gi. Defaults to all of the host's memory.")] = "",
     node_label: node_options.Labels = None,
     node_taint: node_options.Taints = None,
     cloud: node_options.Cloud = "",
     metadata_url: node_options.MetadataUrl = "",
     proxy_mode: Annotated[str, typer.Option(help=flag_values.PROXY_MODE_HELP)] = "iptables",
-    registry: Annotated[list[str] | None, typer.Option(help="HOST=URL: where images of HOST come from.")] = None,
-    flag: Annotated[list[str] | None, typer.Option(help="PROCESS:--flag=value, passed on; more than once.")] = None,
+    registry: Annotated[
+        list[str] | None,
+        typer.Option(help="Pull the images of a registry from another URL, as HOST=URL. Can be repeated."),
+    ] = None,
+    flag: Annotated[
+        list[str] | None, typer.Option(help="Pass a flag to a component, as PROCESS:--flag=value. Can be repeated.")
+    ] = None,
     kubelet_config: kubelet_file.KubeletConfigOption = "",
     ignore_firewall: node_options.IgnoreFirewall = False,
     wait: WaitOption = "",
 ) -> None:
-    """Make this machine a node of the cluster whose control plane is at HOST:PORT."""
+    """Join this machine to a cluster as a node."""
     from argosy.cli.cluster_config import process_flags
     from argosy.cli.startup import other_cni, processes
     from argosy.deploy.join import bootstrap, tokens

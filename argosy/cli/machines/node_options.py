@@ -10,15 +10,23 @@ IgnoreFirewall = Annotated[
     bool,
     typer.Option("--ignore-firewall", help="Start even if this machine's firewall blocks the cluster's traffic."),
 ]
-Labels = Annotated[list[str] | None, typer.Option("--node-label", help="KEY=VALUE of the Node; more than once.")]
+Labels = Annotated[
+    list[str] | None, typer.Option("--node-label", help="Label to put on the Node, as KEY=VALUE. Can be repeated.")
+]
 Taints = Annotated[
-    list[str] | None, typer.Option("--node-taint", help="KEY=VALUE:EFFECT of the Node; more than once.")
+    list[str] | None,
+    typer.Option("--node-taint", help="Taint to put on the Node, as KEY=VALUE:EFFECT. Can be repeated."),
 ]
 Cloud = Annotated[
-    str, typer.Option("--cloud", help="aws, gce or azure: name, providerID, zone and spot notices come from there.")
+    str,
+    typer.Option(
+        "--cloud",
+        help="Read the node's name, providerID, zone and spot notices from this cloud's metadata service: "
+        "aws, gce or azure.",
+    ),
 ]
 MetadataUrl = Annotated[
-    str, typer.Option("--metadata-url", help="The cloud's metadata service. [default: http://169.254.169.254]")
+    str, typer.Option("--metadata-url", help="URL of the cloud's metadata service. [default: http://169.254.169.254]")
 ]
 
 

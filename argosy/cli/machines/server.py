@@ -11,6 +11,7 @@ from argosy.base.places import anew, which
 from argosy.cli.cluster_config import address_ranges, flag_values, scheduler_file
 from argosy.cli.cluster_config.address_ranges import IpFamilyOption
 from argosy.cli.cluster_config.scheduler_file import SchedulerConfigOption
+from argosy.cli.help_layout import GroupedFlags
 from argosy.cli.machines.node_options import IgnoreFirewall
 from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption, command_of
 from argosy.cli.progress import Progress
@@ -30,41 +31,54 @@ class Options:
     name: NameOption = DEFAULT_NAME
     advertise_address: Annotated[
         str,
-        typer.Option(help="This machine's address for the others; one a family. [default: of its default route]"),
+        typer.Option(
+            help="IP address that other machines use to reach this one, one per IP family. [default: the address "
+            "on the default route]"
+        ),
     ] = ""
     ip_family: IpFamilyOption = ""
-    stores: Annotated[int | None, typer.Option(help="Store members: 1, 3 or 5. [default: 1]")] = None
-    etcd_servers: Annotated[str, typer.Option(help="URLs of an etcd cluster to use as the store.")] = ""
-    etcd_ca: Annotated[str, typer.Option(help="PEM file: the authority of an https --etcd-servers.")] = ""
-    etcd_certificate: Annotated[str, typer.Option(help="PEM file: the certificate shown to it.")] = ""
-    etcd_key: Annotated[str, typer.Option(help="PEM file: the certificate's key.")] = ""
-    port: Annotated[int | None, typer.Option(help="The API's port; the next one is gRPC's. [default: 6443]")] = None
+    stores: Annotated[int | None, typer.Option(help="Number of etcd members: 1, 3 or 5. [default: 1]")] = None
+    etcd_servers: Annotated[
+        str, typer.Option(help="Comma-separated URLs of an external etcd to use instead of the built-in one.")
+    ] = ""
+    etcd_ca: Annotated[str, typer.Option(help="PEM file with the CA certificate of the external etcd.")] = ""
+    etcd_certificate: Annotated[
+        str, typer.Option(help="PEM file with the client certificate for the external etcd.")
+    ] = ""
+    etcd_key: Annotated[str, typer.Option(help="PEM file with the private key of --etcd-certificate.")] = ""
+    port: Annotated[
+        int | None, typer.Option(help="API server port. The next port is used for gRPC. [default: 6443]")
+    ] = None
     virtual_ip: Annotated[
-        str, typer.Option(help="For several control planes: a free address of the segment, which they hold in turn.")
+        str, typer.Option(help="Unused IP address in this subnet that fails over between several control planes.")
     ] = ""
     endpoint: Annotated[
-        str, typer.Option(help="For several control planes: HOST[:PORT] of your load balancer or name for them.")
+        str, typer.Option(help="HOST[:PORT] of your load balancer or DNS name for several control planes.")
     ] = ""
     tls_san: Annotated[
-        list[str] | None, typer.Option(help="A further name or address in the API's certificate; more than once.")
+        list[str] | None,
+        typer.Option(help="Extra hostname or IP address for the API server's certificate. Can be repeated."),
     ] = None
-    join: Annotated[
-        str, typer.Option(help="HOST:PORT of a cluster that gets this one as a further control plane.")
-    ] = ""
-    token: Annotated[str, typer.Option(help="For --join, as `argosy token create --server` printed it.")] = ""
+    join: Annotated[str, typer.Option(help="Join the cluster at HOST:PORT as an additional control plane.")] = ""
+    token: Annotated[str, typer.Option(help="Token for --join, from `argosy token create --server`.")] = ""
     cni: Annotated[str, typer.Option(help=flag_values.CNI_HELP)] = ""
-    flag: Annotated[list[str] | None, typer.Option(help="PROCESS:--flag=value, passed on; more than once.")] = None
+    flag: Annotated[
+        list[str] | None, typer.Option(help="Pass a flag to a component, as PROCESS:--flag=value. Can be repeated.")
+    ] = None
     scheduler_config: SchedulerConfigOption = ""
     ignore_firewall: IgnoreFirewall = False
     wait: WaitOption = ""
 
 
 def register(app: typer.Typer) -> None:
-    app.command("server")(command_of(Options, server))
+    app.command("server", cls=GroupedFlags)(command_of(Options, server))
 
 
 def server(options: Options) -> None:
-    """Start a control plane on this machine, and say how other machines join it."""
+    """Start a control plane that other machines can join.
+
+    The command prints the `argosy join` line to run on each node.
+    """
     from argosy.cli.machines.token import join_command, make
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.machine import preflight

@@ -31,7 +31,7 @@ class _Group(TyperGroup):
 def register(app: typer.Typer) -> None:
     group = typer.Typer(
         cls=_Group,
-        help="Reach a Service from this machine; have systemd start a cluster at boot.",
+        help="Get Service URLs, or start a cluster at boot.",
         no_args_is_help=True,
     )
     group.command("url")(url)
@@ -41,15 +41,23 @@ def register(app: typer.Typer) -> None:
 
 
 def url(
-    service: Annotated[str, typer.Argument(metavar="NAME", help="A Service, or an Ingress (also ingress/NAME).")],
-    namespace: Annotated[str, typer.Option("-n", "--namespace", help="Its namespace.")] = "default",
-    https: Annotated[bool, typer.Option("--https", help="Print https:// whatever the port is called.")] = False,
+    service: Annotated[
+        str,
+        typer.Argument(metavar="NAME", help="Name of a Service or Ingress. Use ingress/NAME to select an Ingress."),
+    ],
+    namespace: Annotated[
+        str, typer.Option("-n", "--namespace", help="Namespace of the Service or Ingress.")
+    ] = "default",
+    https: Annotated[
+        bool, typer.Option("--https", help="Print https:// URLs regardless of the port's name.")
+    ] = False,
     name: NameOption = DEFAULT_NAME,
     output: OutputOption = "text",
 ) -> None:
-    """Print URLs that answer from this machine, one for each port, or for each host of an Ingress.
+    """Print the URLs of a Service or Ingress.
 
-    A Service that only has an address within the cluster is led to for as long as the command runs.
+    There is one URL for each Service port or Ingress host, reachable from this machine. A Service that only has a
+    cluster-internal address is port-forwarded for as long as the command runs.
     """
     import asyncio
 
@@ -121,7 +129,10 @@ def _carry(layout: Layout, config: ClusterConfig, found: Sequence[Url | Carried]
 
 
 def install(name: NameOption = DEFAULT_NAME) -> None:
-    """Hand what `up`, `server` or `join` started on this machine to systemd; it runs on, and comes back at boot."""
+    """Install a systemd unit that starts the cluster at boot.
+
+    The unit takes over what `up`, `server` or `join` started on this machine, which keeps running.
+    """
     from argosy.base import places
     from argosy.deploy.lifecycle import launch, systemd
     from argosy.deploy.lifecycle.crash_safety import unfinished
@@ -138,7 +149,10 @@ def install(name: NameOption = DEFAULT_NAME) -> None:
 
 
 def remove(name: NameOption = DEFAULT_NAME) -> None:
-    """Take it back from systemd; what runs goes on. `argosy down` does this, too."""
+    """Remove the cluster's systemd unit.
+
+    The cluster keeps running. `argosy down` also removes the unit.
+    """
     from argosy.deploy.lifecycle import systemd
     from argosy.deploy.machine import preflight
     from argosy.deploy.spec.layout import Layout

@@ -22,12 +22,14 @@ def register(app: typer.Typer) -> None:
 
 
 def setup(
-    yes: Annotated[bool, typer.Option("--yes", "-y", help="Do not ask, as in CI.")] = False,
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="Say what would be done, and do nothing.")] = False,
-    tests: Annotated[bool, typer.Option("--tests", help="Also what this project's own tests need.")] = False,
+    yes: Annotated[bool, typer.Option("--yes", "-y", help="Do not ask for confirmation.")] = False,
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Print what would be done without doing it.")] = False,
+    tests: Annotated[bool, typer.Option("--tests", help="Also install what Argosy's own test suite needs.")] = False,
 ) -> None:
-    """Install the system packages that clusters need and this machine lacks, and kubectl. Services stay as they are:
-    those that the packages bring do not start, neither now nor at boot."""
+    """Install missing system packages and kubectl.
+
+    Existing services are not touched. Services that come with the new packages are not started, now or at boot.
+    """
     from argosy.base import extra
     from argosy.deploy.machine import installation, kubectl, packages
     from argosy.deploy.machine.checks import runtime

@@ -21,7 +21,7 @@ DAY_S = 86_400.0
 
 
 def register(app: typer.Typer) -> None:
-    group = typer.Typer(help="Tokens by which machines join.", no_args_is_help=True)
+    group = typer.Typer(help="Manage the tokens that machines join with.", no_args_is_help=True)
     group.command("create")(create)
     group.command("list")(list_)
     group.command("delete")(delete)
@@ -33,25 +33,32 @@ def create(
     ttl: Annotated[
         str,
         typer.Option(
-            help="How long it is good, such as 2h30m; 0: until deleted. "
-            "[default: 24h; --server: 2h; --start-script: 0]"
+            help="Lifetime of the token, such as 2h30m. 0 means that it never expires. [default: 24h; 2h with "
+            "--server; 0 with --start-script]"
         ),
     ] = "",
-    description: Annotated[str, typer.Option(help="What it is for.")] = "",
+    description: Annotated[str, typer.Option(help="Description to store with the token.")] = "",
     server: Annotated[
-        bool, typer.Option("--server", help="For a further control plane: who has it gets the cluster's keys.")
+        bool,
+        typer.Option(
+            "--server",
+            help="Create a token for an additional control plane. It grants access to the cluster's private keys.",
+        ),
     ] = False,
     start_script: Annotated[
-        str, typer.Option(help="aws, gce or azure: print a script by which that cloud's machines join at boot.")
+        str, typer.Option(help="Print a startup script that joins this cloud's machines at boot: aws, gce or azure.")
     ] = "",
     install_from: Annotated[
-        str, typer.Option(help="For a start script: git+URL or a wheel's URL, where the image lacks Argosy.")
+        str,
+        typer.Option(
+            help="git+URL or wheel URL that the startup script installs Argosy from if the machine image lacks it."
+        ),
     ] = "",
     metadata_url: node_options.MetadataUrl = "",
     node_label: node_options.Labels = None,
     node_taint: node_options.Taints = None,
 ) -> None:
-    """Make a token and print the command by which a machine joins."""
+    """Create a token and print the join command."""
     from argosy.deploy.join import start_script as script
     from argosy.lookup import instance_metadata
 
@@ -81,7 +88,7 @@ def create(
 
 
 def list_(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> None:
-    """Show the tokens there are, without their secrets."""
+    """List the tokens, without their secrets."""
     import asyncio
 
     from argosy.deploy.join import tokens
@@ -123,9 +130,12 @@ def _as_json(token: TokenInfo) -> dict[str, str | None]:
 
 
 def delete(
-    token: Annotated[str, typer.Argument(help="Its ID, or the whole token.")], name: NameOption = DEFAULT_NAME
+    token: Annotated[str, typer.Argument(help="Token ID, or the whole token.")], name: NameOption = DEFAULT_NAME
 ) -> None:
-    """Make a token good for nothing; machines that joined by it stay."""
+    """Revoke a token.
+
+    Machines that have already joined with it stay in the cluster.
+    """
     import asyncio
 
     from argosy.deploy.join import tokens

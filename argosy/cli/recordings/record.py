@@ -13,7 +13,7 @@ from argosy.cli.options import DEFAULT_NAME, NameOption, own_name
 
 
 def register(app: typer.Typer) -> None:
-    group = typer.Typer(help="Record all that happens in a cluster, and save it as one file.", no_args_is_help=True)
+    group = typer.Typer(help="Record a cluster's activity and save it to a file.", no_args_is_help=True)
     group.command("start")(start)
     group.command("stop")(stop)
     group.command("save")(save)
@@ -22,9 +22,14 @@ def register(app: typer.Typer) -> None:
 
 def start(
     name: NameOption = DEFAULT_NAME,
-    limit: Annotated[str, typer.Option(help="How much of the disk it may take; then the oldest goes.")] = "256Mi",
+    limit: Annotated[
+        str, typer.Option(help="Maximum disk space to use. The oldest data is dropped first.")
+    ] = "256Mi",
 ) -> None:
-    """Begin a recording, in the place of one that was stopped. It goes on when the cluster is started again."""
+    """Start recording a cluster.
+
+    The new recording replaces a stopped one, and continues when the cluster restarts.
+    """
     from argosy.cli.cluster_config.flag_values import size
     from argosy.deploy.lifecycle import launch, recording
     from argosy.deploy.lifecycle.crash_safety import unfinished
@@ -44,7 +49,10 @@ def start(
 
 
 def stop(name: NameOption = DEFAULT_NAME) -> None:
-    """End the recording. It can be saved until the next one begins."""
+    """Stop recording.
+
+    You can still save the recording until you start the next one.
+    """
     from argosy.deploy.lifecycle import recording
     from argosy.deploy.lifecycle.crash_safety import unfinished
     from argosy.deploy.spec.layout import Layout
@@ -58,10 +66,15 @@ def stop(name: NameOption = DEFAULT_NAME) -> None:
 
 
 def save(
-    file: Annotated[str, typer.Argument(help="Compressed if it ends in .gz. It must not be there yet.")],
+    file: Annotated[
+        str, typer.Argument(help="File to create, which must not exist. It is compressed if its name ends in .gz.")
+    ],
     name: NameOption = DEFAULT_NAME,
 ) -> None:
-    """Write what is recorded so far, of a stopped or broken cluster too, without Secrets' data and tokens."""
+    """Save what has been recorded so far to a file.
+
+    Secret data and tokens are left out. This also works for a stopped or broken cluster.
+    """
     from argosy.deploy.lifecycle import export, recording
     from argosy.deploy.spec.layout import Layout
     from argosy.files import atomic_file

@@ -29,31 +29,45 @@ ROUNDING_S: Final = 0.0005
 
 
 def register(app: typer.Typer) -> None:
-    group = typer.Typer(help="Read a recording; no cluster is needed.", no_args_is_help=True)
+    group = typer.Typer(help="Inspect a saved recording without a cluster.", no_args_is_help=True)
     group.command("show")(show)
     app.add_typer(group, name="recording")
 
 
 def show(
-    file: Annotated[str, typer.Argument(help="Of `argosy record save`, a failed test or envtest.")],
+    file: Annotated[str, typer.Argument(help="Recording from `argosy record save`, a failed test or envtest.")],
     words: Annotated[
         list[str] | None,
         typer.Argument(
             metavar="[VERB [TYPE[/NAME]…]]",
-            help="get, events, logs, why, changes or diff; without one, steps, faults and gaps are shown.",
+            help="Query to run: get, events, logs, why, changes or diff. By default, show a summary of steps, "
+            "faults and gaps.",
         ),
     ] = None,
-    at: Annotated[str, typer.Option(help="The moment, such as 12.5s after the start, or -2s: before the end.")] = "",
-    from_: Annotated[str, typer.Option("--from", help="Of changes and diff; the start by default.")] = "",
-    to: Annotated[str, typer.Option(help="Of changes and diff; the end by default.")] = "",
-    namespace: Annotated[str, typer.Option("-n", "--namespace", help="Only this one.")] = "",
-    all_namespaces: Annotated[bool, typer.Option("-A", "--all-namespaces", help="Not only default.")] = False,
-    output: Annotated[str, typer.Option("-o", "--output", help="wide, yaml, json or name.")] = "",
-    selector: Annotated[str, typer.Option("-l", "--selector", help="Only objects with these labels.")] = "",
-    container: Annotated[str, typer.Option("-c", "--container", help="Whose log; the first by default.")] = "",
-    previous: Annotated[bool, typer.Option("-p", "--previous", help="The log before the last restart.")] = False,
+    at: Annotated[
+        str, typer.Option(help="Time to show, such as 12.5s (after the start) or -2s (before the end).")
+    ] = "",
+    from_: Annotated[
+        str, typer.Option("--from", help="Start time for changes and diff. Defaults to the start of the recording.")
+    ] = "",
+    to: Annotated[
+        str, typer.Option(help="End time for changes and diff. Defaults to the end of the recording.")
+    ] = "",
+    namespace: Annotated[str, typer.Option("-n", "--namespace", help="Namespace to look in.")] = "",
+    all_namespaces: Annotated[bool, typer.Option("-A", "--all-namespaces", help="Look in every namespace.")] = False,
+    output: Annotated[str, typer.Option("-o", "--output", help="Output format: wide, yaml, json or name.")] = "",
+    selector: Annotated[str, typer.Option("-l", "--selector", help="Label selector to filter objects by.")] = "",
+    container: Annotated[
+        str, typer.Option("-c", "--container", help="Container whose log to show. Defaults to the first one.")
+    ] = "",
+    previous: Annotated[
+        bool, typer.Option("-p", "--previous", help="Show the log from before the container's last restart.")
+    ] = False,
 ) -> None:
-    """Show what there was at a moment, by default at the end, or what changed between two."""
+    """Query the objects, events and logs in a recording.
+
+    Show the state at one point in time (the end by default), or what changed between two points.
+    """
     from argosy.cli.recordings import views
     from argosy.recording.file import read, reporting_damage
     from argosy.recording.history import History

@@ -28,15 +28,23 @@ def register(app: typer.Typer) -> None:
 
 def ui(
     context: typer.Context,
-    recording: Annotated[str, typer.Argument(help="A recording; without one, the cluster.", metavar="[FILE]")] = "",
-    port: Annotated[int, typer.Option(min=0, max=65535, help="On 127.0.0.1; 0: any that is free.")] = 0,
-    browser: Annotated[bool, typer.Option(help="Open a browser, if there is a desktop and this is not root.")] = True,
+    recording: Annotated[
+        str, typer.Argument(help="Recording to open. By default, show the running cluster.", metavar="[FILE]")
+    ] = "",
+    port: Annotated[
+        int, typer.Option(min=0, max=65535, help="Port to listen on at 127.0.0.1. 0 picks a free port.")
+    ] = 0,
+    browser: Annotated[bool, typer.Option(help="Open a browser, unless there is no desktop or you are root.")] = True,
     html: Annotated[
-        str, typer.Option(metavar="PAGE", help="Write FILE's page to this file, and serve nothing.")
+        str,
+        typer.Option(metavar="PAGE", help="Write the recording to this standalone HTML file instead of serving it."),
     ] = "",
     name: NameOption = DEFAULT_NAME,
 ) -> None:
-    """Show a running cluster, or a recording, in the browser, until Ctrl-C."""
+    """Open the web UI (dashboard) for a cluster or recording.
+
+    The UI is served until you press Ctrl-C.
+    """
     from argosy.recording import file
     from argosy.ui.feed import Feed
 

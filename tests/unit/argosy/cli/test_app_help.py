@@ -3,11 +3,16 @@
 from __future__ import annotations
 
 import importlib.util
+import re
+from collections.abc import Iterator
+from typing import Any
 
 import pytest
+import typer
 from typer.testing import CliRunner
 
 from argosy.cli.app import COMMANDS, app_of
+from argosy.cli.help_layout import COMMAND_HEADINGS, summary
 from tests.root import ROOT
 
 
@@ -27,5 +32,40 @@ def test_no_flag_has_two_defaults(name: str) -> None:
 
 def test_defaults_are_shown() -> None:
     shown = " ".join(CliRunner().invoke(app_of(["up"]), ["up", "--help"]).output.split())
-    assert "Nodes. [default: 3]" in shown
-    assert "[default: if there is one]" in shown
+    assert "Number of nodes. [default: 3]" in shown
+    assert "[default: on if the host has a default route]" in shown
+
+
+def contexts(command: Any, name: str, width: int, parent: Any = None) -> Iterator[Any]:
+    context = typer.Context(command, info_name=name, parent=parent, terminal_width=width)
+    yield context
+    for inner_name, inner in getattr(command, "commands", {}).items():
+        yield from contexts(inner, inner_name, width, context)
+
+
+@pytest.mark.parametrize("width", [78, 60])
+def test_no_description_is_truncated(width: int) -> None:
+    """Click uses a width of 78 on a terminal with 80 columns."""
+    for context in contexts(typer.main.get_command(app_of()), "argosy", width):
+        command, shown = context.command, context.get_help()
+        inner = getattr(command, "commands", {}).values()
+        texts = [command.help, *(summary(item.help) for item in inner if not item.hidden)]
+        for text in (*texts, *(item.help for item in command.params)):
+            assert text.endswith((".", "]")), context.command_path
+            assert "".join(text.split()) in "".join(shown.split()), context.command_path
+        assert max(map(len, shown.splitlines())) <= 80, context.command_path
+
+
+def test_every_command_is_listed_once_under_a_heading() -> None:
+    shown = CliRunner().invoke(app_of(), ["--help"]).output
+    assert re.findall(r"^(\w.*):$", shown, re.MULTILINE) == ["Options", *COMMAND_HEADINGS, "Aliases"]
+    listed = re.findall(r"^  ([a-z][a-z-]+)  ", shown, re.MULTILINE)
+    assert sorted(listed) == sorted([*COMMANDS, "dashboard", "etcd", "kubeconfig"])
+
+
+def test_long_lists_of_flags_are_grouped() -> None:
+    for context in contexts(typer.main.get_command(app_of()), "argosy", 78):
+        shown = context.get_help()
+        assert "Other options:" not in shown, "add the new flag to FLAG_HEADINGS"
+        for section in re.split(r"^\w.*:$", shown, flags=re.MULTILINE):
+            assert len(re.findall(r"^  -", section, re.MULTILINE)) <= 12, context.command_path

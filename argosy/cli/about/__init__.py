@@ -1,0 +1,1 @@
+"""Commands that describe Argosy itself: its version and its help."""

@@ -1,0 +1,16 @@
+"""`argosy version`: prints the same line as `argosy --version`, for people used to `kubectl version`."""
+
+from __future__ import annotations
+
+import typer
+
+from argosy.cli.options import version_line
+
+
+def register(app: typer.Typer) -> None:
+    app.command("version")(version)
+
+
+def version() -> None:
+    """Print the Argosy and Kubernetes API versions."""
+    print(version_line())
