@@ -1,22 +1,22 @@
-"""The command line, one command a file: `app.py` has the table that says which folder each is in.
+"""The `argosy` command line. Each command has its own module, and `app.COMMANDS` says which directory it is in.
 
-The commands' work is in `deploy`, imported when a command runs, so that `argosy --help` and `argosy[SDK only]` need
-none of it.
+Commands do their work through `deploy`, which they import only when they run. That way `argosy --help` and an
+SDK-only install do not need it.
 """
 
 from __future__ import annotations
 
 NEW_OBJECTS = 50_000
-"""So many are made between two searches for garbage in cycles."""
+"""The number of new objects between two runs of the cyclic garbage collector."""
 
 
 def main() -> None:
-    """The console script."""
+    """Run the `argosy` console script."""
     import gc
 
     from argosy.daemon import deferred_methods
 
-    # Most of a command's time goes into loading modules, which leaves no garbage to search for, then or at its end.
+    # A command spends most of its time importing modules, which creates no garbage worth collecting, even at exit.
     deferred_methods.begin()
     gc.set_threshold(NEW_OBJECTS)
     try:

@@ -1,7 +1,7 @@
-"""Puts the commands together, and turns errors that a user can act on into one message and exit code 1.
+"""Builds the Typer application, and turns errors that a user can fix into one message and exit code 1.
 
-Reading what flags each command has takes longer than most commands need to run. So only the one that is asked for is
-put together, and all of them where none is, or none of that name, as help and suggestions name them.
+Building every command's flags takes longer than most commands take to run, so only the requested command is loaded.
+All are loaded when no known command is named, because help and suggestions list them.
 """
 
 from __future__ import annotations
@@ -54,20 +54,22 @@ COMMANDS: Final = {
     "version": "about",
     "help": "about",
 }
-"""In the order in which help lists them, each with its folder, where the module has its name, with _ for -."""
+"""Maps each command to its directory, in the order of the reference page. The module is named after the command, with
+_ for -.
+"""
 _ABOUT_FILES: Final = (errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.EISDIR, errno.ENOTDIR)
-"""What a user can put right: no room, a file system that is read only, a folder in the place of a file."""
+"""File errors that a user can fix: a full disk, a read-only filesystem, or a directory and a file mixed up."""
 
 
 SUDO_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-"""Where Debian's sudo finds commands."""
+"""The PATH that Debian's sudo searches."""
 _STARTING: Final = ("up", "start", "server", "join")
 INTERRUPTED: Final = 130
-"""The exit code of who was stopped by Ctrl-C, as shells have it."""
+"""The exit code after Ctrl-C, by shell convention."""
 
 
 class Group(GroupedCommands):
-    """The commands, and what is said when Ctrl-C ends one."""
+    """The top-level command group, which prints a message instead of a traceback on Ctrl-C."""
 
     def invoke(self, ctx: Any) -> Any:
         try:
@@ -82,7 +84,7 @@ class Group(GroupedCommands):
 
 
 def _which(arguments: Sequence[str]) -> str:
-    """How these arguments name their cluster; a variable that does holds for the next command, too."""
+    """Return the `--name` flag from the arguments, if any, for use in a suggested command."""
     for at, argument in enumerate(arguments):
         if argument == "--name":
             return " ".join(["", *arguments[at : at + 2]])
@@ -92,7 +94,7 @@ def _which(arguments: Sequence[str]) -> str:
 
 
 def app_of(commands: Iterable[str] = COMMANDS) -> typer.Typer:
-    """The command line with these commands."""
+    """Build the Typer application with the given commands."""
     app = typer.Typer(
         name="argosy",
         cls=Group,
@@ -100,7 +102,7 @@ def app_of(commands: Iterable[str] = COMMANDS) -> typer.Typer:
         " `server` and `join`.",
         epilog="Run `argosy help COMMAND` to see the options of a command.",
         no_args_is_help=True,
-        rich_markup_mode=None,  # it takes what is in brackets, such as defaults, for markup
+        rich_markup_mode=None,  # Rich would treat "[default: …]" as markup.
         context_settings={"help_option_names": ["-h", "--help"]},
         pretty_exceptions_enable=False,
     )
@@ -121,8 +123,7 @@ def _main(
         bool, typer.Option("--version", callback=_print_version, is_eager=True, help="Show the version and exit.")
     ] = False,
 ) -> None:
-    """What the command line has beside its commands. Without it a single one would be all there is, and its name no
-    part of that."""
+    """Declare the global options. Without this callback, Typer would run a lone command without its name."""
 
 
 def asked_for(arguments: Sequence[str]) -> Sequence[str]:
@@ -133,8 +134,8 @@ def asked_for(arguments: Sequence[str]) -> Sequence[str]:
 
 
 def run() -> None:
-    """Run the command of this process's arguments; exits."""
-    # System tools are in folders that a user's PATH may lack.
+    """Run the command named in `sys.argv` and exit."""
+    # A user's PATH may lack the directories that hold system tools.
     os.environ["PATH"] = f"{os.environ.get('PATH', '')}:/usr/local/sbin:/usr/sbin:/sbin"
     os.environ.update(places.SAFE)
     if sys.argv[1:2] and sys.argv[1] not in COMMANDS and sys.argv[1] not in ALIASES:
@@ -158,7 +159,7 @@ def run() -> None:
 
 
 def _answer_kinds_command(arguments: Sequence[str]) -> None:
-    """Exits if it is one, as for any command that there is not."""
+    """If the arguments are a kind command, print Argosy's equivalent and exit with 2, as for any unknown command."""
     from argosy.cli.clusters import kind_commands
 
     if arguments[0] in kind_commands.VERBS:
@@ -167,21 +168,21 @@ def _answer_kinds_command(arguments: Sequence[str]) -> None:
 
 
 def _is_for_users(error: Exception) -> bool:
-    """Errors that say what to do; anything else is a bug, and its traceback helps."""
+    """Return whether the user can fix the error. Any other error is a bug and keeps its traceback."""
     if isinstance(error, UserError | ValueError | PermissionError | FileNotFoundError):
         return True
     return isinstance(error, OSError) and error.errno in _ABOUT_FILES
 
 
 def describe(error: Exception) -> str:
-    """An error of the operating system by its file, not by its number."""
+    """Return an error's message. For an OSError, show the file name instead of the error number."""
     if isinstance(error, OSError) and error.strerror:
         return f"{error.filename}: {error.strerror}" if error.filename else error.strerror
     return message_of(error)
 
 
 def _sudo_line() -> str:
-    """What to type where sudo, which looks in the system's folders only, would not find `argosy`."""
+    """Return a sudo command with the full path of `argosy` if sudo would not find it, or else an empty string."""
     is_script = os.path.basename(sys.argv[0]) == "argosy"
     if os.geteuid() == 0 or not is_script or shutil.which("argosy", path=SUDO_PATH) is not None:
         return ""

@@ -1,7 +1,7 @@
-"""Ctrl-C ends a command in one way, wherever it meets it.
+"""Makes Ctrl-C end a command the same way, wherever it interrupts it.
 
-Commands spend much of their time loading modules. There Python 3.11 wraps a KeyboardInterrupt in another error, drops
-it, or remembers it as unhandled.
+Commands spend much of their time importing modules. During an import, Python 3.11 may wrap a KeyboardInterrupt in
+another error, drop it, or remember it as unhandled.
 """
 
 from __future__ import annotations
@@ -14,12 +14,12 @@ from contextlib import contextmanager
 from typing import Final
 
 AGAIN_S: Final = 0.05
-"""After which the finalizer that dropped it has returned."""
+"""The delay before a dropped SIGINT is sent again, by which time the finalizer that dropped it has returned."""
 
 
 @contextmanager
 def as_keyboard_interrupt() -> Iterator[None]:
-    """Raises KeyboardInterrupt for every Ctrl-C within."""
+    """Make every Ctrl-C inside the block raise a plain KeyboardInterrupt."""
     usual = sys.unraisablehook
 
     def dropped(what: sys.UnraisableHookArgs) -> None:
@@ -34,7 +34,7 @@ def as_keyboard_interrupt() -> Iterator[None]:
     try:
         yield
     except KeyboardInterrupt:
-        # One that passed through `exec`, as in dataclasses, has `python -m` end by the signal, until the next `exec`.
+        # After an interrupt inside `exec` (dataclasses use it), `python -m` dies by SIGINT. A new `exec` resets that.
         exec("")  # noqa: S102
         raise
     except Exception as error:

@@ -1,4 +1,4 @@
-"""Options that several commands have."""
+"""Options and helpers that several commands share."""
 
 from __future__ import annotations
 
@@ -18,14 +18,17 @@ Flags = TypeVar("Flags")
 
 
 def known_clusters() -> list[str]:
-    """For the shell, which completes names."""
+    """Return the cluster names for shell completion."""
     from argosy.deploy.spec import cluster
 
     return cluster.clusters()
 
 
 def _use_kubeconfig(file: str) -> str:
-    """Whatever writes a context looks at the variable. Raises ValueError."""
+    """Export `--kubeconfig` as ARGOSY_KUBECONFIG, where the code that writes contexts reads it.
+
+    Raises ValueError if it lists several files.
+    """
     if os.pathsep in file:
         raise ValueError(f"--kubeconfig {file}: one file is wanted; the variable KUBECONFIG may name several")
     if file:
@@ -77,7 +80,7 @@ DEFAULT_NAME = "argosy"
 
 
 def command_of(options: Callable[..., Flags], run: Callable[[Flags], None]) -> Callable[..., None]:
-    """What typer takes as a command whose flags are the fields of a dataclass; `run` gets them as that one value."""
+    """Build a Typer command whose flags are the fields of the dataclass `options`. `run` receives an instance."""
 
     def command(**flags: Any) -> None:
         run(options(**flags))
@@ -88,14 +91,14 @@ def command_of(options: Callable[..., Flags], run: Callable[[Flags], None]) -> C
 
 
 def check_root() -> None:
-    """For a group of commands. Raises NotReady."""
+    """Raise NotReady unless the user is root. It can serve as the callback of a command group."""
     from argosy.deploy.machine import preflight
 
     preflight.check_root()
 
 
 def own_name() -> str:
-    """How to type the command that runs now: `argosy` where that is found, else the path of its script."""
+    """Return how to invoke this program: `argosy` if PATH finds it, otherwise the path of its script."""
     script = os.path.abspath(sys.argv[0])
     found = shutil.which("argosy")
     if os.path.basename(script) != "argosy" or (found and os.path.samefile(found, script)):
@@ -104,14 +107,14 @@ def own_name() -> str:
 
 
 def no_logs(name: str) -> str:
-    """What is said to who asks for those of a cluster that there never was."""
+    """Return the error message for a cluster that has no logs because it does not exist."""
     if os.geteuid() == 0:
         return f"there is no cluster {name!r} and no log of one"
     return f"you have no cluster {name!r} and no log of one; for root's, run it with sudo"
 
 
 def version_line() -> str:
-    """What `argosy --version` says."""
+    """Return the line that `argosy --version` prints."""
     from importlib.metadata import version
 
     from argosy.control_plane.apiserver.types.schema.catalog import RELEASE
@@ -120,14 +123,14 @@ def version_line() -> str:
 
 
 def check_output(output: str) -> bool:
-    """True for JSON. Raises ValueError."""
+    """Return whether `--output` selects JSON. Raises ValueError unless it is text or json."""
     if output not in ("text", "json"):
         raise ValueError(f"--output {output}: text and json are supported")
     return output == "json"
 
 
 def seconds(text: str, flag: str) -> float:
-    """A duration of the command line. Raises ValueError."""
+    """Parse a Go duration such as 1m30s into seconds. Raises ValueError that names the flag."""
     from argosy.objects import durations
 
     try:

@@ -1,4 +1,4 @@
-"""Steps with times, as they happen: a spinner on a terminal, plain lines elsewhere."""
+"""Reports a command's steps and their durations, with a spinner on a terminal and plain lines elsewhere."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from argosy.host import RealClock
 
 
 class Progress:
-    """Prints one line per finished step, with the seconds it took, and the total at the end."""
+    """Prints one line for each finished step with its duration, and tracks the total time."""
 
     def __init__(self) -> None:
         self._clock = RealClock()
@@ -19,7 +19,7 @@ class Progress:
 
     @contextmanager
     def step(self, what: str) -> Iterator[None]:
-        """Runs its block; the line says how it ended."""
+        """Run the block as one step, and print whether it succeeded or failed."""
         begun_s = self._clock.monotonic()
         spinner = None
         if self._terminal:

@@ -1,4 +1,4 @@
-"""Tables of what commands show: they fit the terminal, and states have colours there."""
+"""Prints tables for commands. On a terminal, it fits them to the width and colours the states."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ COLOURS = {
     **dict.fromkeys(("waiting", "starting", "stopping", "stopped", "Unknown"), YELLOW),
     **dict.fromkeys(("not well", "certificate ended", "NotReady", "Crashed", "leftovers"), RED),
 }
-"""Of cells that say how something is; numbers as terminals know them."""
+"""The ANSI colour code for each state."""
 
 
 def table(lines: Sequence[tuple[str, ...]], spare: Sequence[str] = ()) -> None:
-    """Print lines of cells as columns; the first line is the head. States have their colour on a terminal.
+    """Print rows as aligned columns. The first row is the header.
 
-    On one that is too narrow, columns stand closer, and those that are `spare` are left out, the first first.
+    If the terminal is too narrow, the gaps shrink and the `spare` columns are dropped in the order given.
     """
     gap, columns = 3, list(range(len(lines[0])))
     widths = [max(len(line[column]) for line in lines) for column in columns]

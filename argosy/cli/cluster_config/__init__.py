@@ -1,1 +1,1 @@
-"""From the flags of `argosy up` and its configuration file to the `ClusterConfig` that is to be."""
+"""Builds a `ClusterConfig` from the flags and the configuration file of `argosy up`."""

@@ -1,4 +1,4 @@
-"""The IP families of a new cluster, and its ranges for pods and Services: from `--ip-family` and a file's subnets."""
+"""Chooses a new cluster's IP families and its pod and Service CIDRs from `--ip-family` and the config file."""
 
 from __future__ import annotations
 
@@ -19,17 +19,20 @@ Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 
 VERSIONS: Final = {"ipv4": (4,), "ipv6": (6,), "dual": (4, 6)}
 FIELDS: Final = {"cluster_cidr": "podSubnet", "service_cidr": "serviceSubnet"}
-"""Those of a `ClusterConfig`, as files call them."""
+"""Maps `ClusterConfig` fields to their names in configuration files."""
 NODE_RANGE_BITS: Final = {4: 24, 6: 64}
-"""Each node has such a part of the pods' addresses."""
+"""The prefix length of each node's pod CIDR, by IP version."""
 SERVICE_BITS: Final = {4: (12, 28), 6: (64, 124)}
 DNS_ADDRESS: Final = 10
-"""Of the addresses of Services, as kubeadm has it."""
+"""The offset of the cluster DNS address in the Service CIDR, as in kubeadm."""
 
 
 def chosen(config: ClusterConfig, ip_family: str, said: Mapping[str, Any], nodes: int) -> ClusterConfig:
-    """With its ranges and the address of the DNS service. `said` holds a file's `FIELDS`, which give the families
-    where `ip_family` is empty. Raises ValueError where ranges are of other families, overlap, or are too small."""
+    """Return the config with its pod CIDRs, Service CIDRs and cluster DNS address set.
+
+    `said` holds the `FIELDS` from a configuration file, which decide the families if `ip_family` is empty. Raises
+    ValueError if the CIDRs have the wrong family, overlap or are too small.
+    """
     from argosy.deploy.config import checks
     from argosy.deploy.spec import layout
 
@@ -53,13 +56,13 @@ def chosen(config: ClusterConfig, ip_family: str, said: Mapping[str, Any], nodes
 
 
 def asked_of(existing: ClusterConfig, ip_family: str) -> tuple[str, bool, bool]:
-    """For `flag_values.refuse_others`: a cluster keeps its families. Raises ValueError."""
+    """Return the `--ip-family` check for `flag_values.refuse_others`. Raises ValueError for an unknown family."""
     there = _name_of(tuple(map(ipaddress.ip_network, existing.service_ranges)))
     return "--ip-family", bool(ip_family), _checked(ip_family) == there
 
 
 def as_stored(said: Mapping[str, Any]) -> dict[str, Any]:
-    """A file's settings with the ranges spelled as `chosen` writes them. Raises ValueError."""
+    """Return a file's settings with the CIDRs normalized as `chosen` stores them. Raises ValueError if invalid."""
     from argosy.deploy.config import checks
 
     return {key: _text(checks.subnets(value)) if key in FIELDS else value for key, value in said.items()}

@@ -1,4 +1,4 @@
-"""`argosy up` on a cluster that is there: what can change does, the same is fine, the rest is refused by name."""
+"""Applies the flags of `argosy up` to an existing cluster, and rejects changes to settings that are immutable."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 
 def applied(existing: ClusterConfig, layout: Layout, options: Options, wanted: FileSettings) -> ClusterConfig:
-    """What is there with what is asked for. Raises ValueError naming the first thing that cannot change."""
+    """Return the existing config with the requested changes. Raises ValueError for the first immutable setting."""
     from argosy.deploy.lifecycle.host_access import published_ports
     from argosy.deploy.spec import port_mapping
 
@@ -55,7 +55,7 @@ def applied(existing: ClusterConfig, layout: Layout, options: Options, wanted: F
 
 
 def _with_ingress(existing: ClusterConfig, options: Options) -> ClusterConfig:
-    """As `argosy addons add ingress` has it, on the port that was asked for. Raises AddonError, ValueError."""
+    """Return the config with the ingress add-on enabled, if the flags request it. Raises AddonError or ValueError."""
     from argosy.deploy.lifecycle import addons
     from argosy.deploy.lifecycle.host_access import published_ports
     from argosy.deploy.spec.addon_list import INGRESS
@@ -70,7 +70,7 @@ def _with_ingress(existing: ClusterConfig, options: Options) -> ClusterConfig:
 
 
 def _with_registry(existing: ClusterConfig, options: Options) -> ClusterConfig:
-    """The same for `argosy addons add registry`."""
+    """Return the config with the local registry enabled, if the flags request it."""
     from argosy.deploy.lifecycle import addons
     from argosy.deploy.spec.addon_list import REGISTRY
 
@@ -107,7 +107,7 @@ def _check_counts(existing: ClusterConfig, options: Options, wanted: FileSetting
 
 
 def _check_ways(existing: ClusterConfig, options: Options) -> None:
-    """How it is built. Raises ValueError naming the first flag that asks for something else."""
+    """Raise ValueError if a network, component or node size flag differs from the existing cluster."""
     nodes = [node for node in existing.nodes if not node.group]
     cpus, memory_bytes = flag_values.node_size(options.node_cpus, options.node_memory, len(nodes))
     flag_values.refuse_others(
@@ -129,8 +129,11 @@ def _check_ways(existing: ClusterConfig, options: Options) -> None:
 
 
 def has_flags(config: ClusterConfig, flags: dict[str, list[str]]) -> bool:
-    """An audit log and a scheduler's file add their own to what was asked for. Add-ons come and go: raises
-    ValueError for one that is not there."""
+    """Return whether the cluster's components already run with these `--flag` values.
+
+    Only the end of each list is compared, because an audit policy or a scheduler configuration adds flags of its own.
+    Raises ValueError if a flag belongs to an add-on that is not enabled.
+    """
     from argosy.deploy.spec import addon_list
 
     for process, given in flags.items():
@@ -144,7 +147,7 @@ def has_flags(config: ClusterConfig, flags: dict[str, list[str]]) -> bool:
 
 
 def _check_disks(existing: ClusterConfig, options: Options) -> None:
-    """Raises ValueError: a disk keeps its size."""
+    """Raise ValueError if the flags request other disk sizes, because disks cannot be resized."""
     flags = (("--node-disk", options.node_disk), ("--store-disk", options.store_disk))
     asked = {flag: flag_values.disk_size(text, flag) for flag, text in flags if text}
     there = {"--node-disk": {node.disk_bytes for node in existing.nodes}, "--store-disk": {existing.store_disk_bytes}}
@@ -162,7 +165,7 @@ def _check_audit(layout: Layout, options: Options) -> None:
 
 
 def _with_nodes(config: ClusterConfig, options: Options, wanted: FileSettings) -> ClusterConfig:
-    """Labels change; what a node is made of does not. Raises ValueError naming node and field."""
+    """Return the config with the file's node labels applied. Raises ValueError if any other node setting differs."""
     there = [node for node in config.nodes if not node.group]
     for at, node in enumerate(wanted.nodes or ()):
         found = next((item for item in there if item.name == node.name), None) if node.name else there[at]
@@ -178,7 +181,7 @@ def _with_nodes(config: ClusterConfig, options: Options, wanted: FileSettings) -
 
 
 def _parts(found: NodeConfig, node: NodeSettings, options: Options, nodes: int) -> dict[str, bool]:
-    """Whether a node has what is said of it."""
+    """Return, for each setting of a node, whether the existing node matches the request."""
     cpus = options.node_cpus or node.cpus
     memory = options.node_memory or node.memory
     disk = options.node_disk or node.disk
@@ -194,7 +197,7 @@ def _parts(found: NodeConfig, node: NodeSettings, options: Options, nodes: int) 
 
 
 def own_nodes(config: ClusterConfig) -> int:
-    """Those that do not come and go by themselves."""
+    """Count the nodes that are not in an autoscaled node group."""
     return sum(not node.group for node in config.nodes)
 
 
@@ -205,6 +208,6 @@ def _said(wanted: FileSettings) -> str:
 
 
 def merged(options: Options, wanted: FileSettings) -> Options:
-    """What the file says where no flag does."""
+    """Return the options with the configuration file's values filled in where no flag was given."""
     unsaid = {item.name for item in fields(options) if getattr(options, item.name) == item.default}
     return replace(options, **{key: value for key, value in wanted.flags.items() if key in unsaid})

@@ -1,4 +1,4 @@
-"""`argosy server --virtual-ip`, `--endpoint` and `--tls-san`: what the API is called by, read and tried."""
+"""Parses and validates the flags that name the API endpoint: `--virtual-ip`, `--endpoint` and `--tls-san`."""
 
 from __future__ import annotations
 
@@ -20,17 +20,20 @@ _HOST: Final = re.compile(r"([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z]([a-z0-9
 
 
 def names(given: Iterable[str]) -> tuple[str, ...]:
-    """Of `--tls-san`. Raises ValueError."""
+    """Parse the values of `--tls-san`. Raises ValueError for an invalid hostname or address."""
     return tuple(_host(part, f"--tls-san {item}") for item in given for part in item.split(",") if part.strip())
 
 
 def with_names(config: ClusterConfig, given: Iterable[str]) -> ClusterConfig:
-    """Those that it has stay. Raises ValueError."""
+    """Return the config with the `--tls-san` names added to its existing ones. Raises ValueError for a bad name."""
     return replace(config, api_names=tuple(dict.fromkeys((*config.api_names, *names(given)))))
 
 
 def with_endpoint(config: ClusterConfig, virtual_ip: str, endpoint: str) -> ClusterConfig:
-    """As the first of several control planes, where that is asked for. Raises ValueError, NoAddress, JoinError."""
+    """Return the config with a shared endpoint for several control planes, if one is requested.
+
+    Raises ValueError, NoAddress or JoinError if the endpoint cannot be used.
+    """
     if virtual_ip and endpoint:
         raise ValueError("--virtual-ip and --endpoint: the cluster has one address; --tls-san gives it further names")
     if not virtual_ip and not endpoint:
@@ -71,7 +74,7 @@ def _users(text: str, own_port: int, flag: str) -> Endpoint:
 
 
 def _host(text: str, flag: str) -> str:
-    """A name or an address, as certificates have it."""
+    """Normalize a hostname or IP address to the form used in certificates."""
     host = text.strip().lower().removesuffix(".")
     try:
         return str(ipaddress.ip_address(host))

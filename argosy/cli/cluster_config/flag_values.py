@@ -1,6 +1,6 @@
-"""What flags say that several commands have, such as sizes of nodes: read, and refused by the flag's name.
+"""Parses and validates flags that several commands share, such as node sizes.
 
-`argosy up`, `server`, `join` and `node add` take the same words for the same things, and refuse them alike.
+This lets `argosy up`, `server`, `join` and `node add` accept the same values and report the same errors.
 """
 
 from __future__ import annotations
@@ -20,16 +20,16 @@ CNI_HELP = (
 )
 PROXY_MODE_HELP = "kube-proxy mode: iptables, nftables, or none to run your own Service proxy."
 LEAST_CPUS = 0.1
-"""With less its agent is not done within its own deadlines."""
+"""With fewer CPUs, the kubelet misses its own deadlines."""
 MOST_CPUS = 4096.0
 MOST_DISK_BYTES = 16 << 40
-"""Of an ext4 file system."""
+"""The maximum size of an ext4 filesystem."""
 
 
 def refuse_others(existing: ClusterConfig, *checks: tuple[str, bool, bool]) -> None:
-    """Each is a flag, whether it is said, and whether the cluster is there with it.
+    """Raise ValueError for the first flag that conflicts with the existing cluster.
 
-    Raises ValueError naming the first that asks for something else.
+    Each check is a flag's name, whether it was given, and whether the cluster matches it.
     """
     for flag, is_said, is_so in checks:
         if is_said and not is_so:
@@ -37,13 +37,13 @@ def refuse_others(existing: ClusterConfig, *checks: tuple[str, bool, bool]) -> N
 
 
 def check_stores(stores: int, external: tuple[str, ...]) -> None:
-    """Raises ValueError."""
+    """Raise ValueError unless there are 1, 3 or 5 etcd members, or etcd is external."""
     if stores not in (1, 3, 5) and not external:
         raise ValueError(f"--stores {stores}: 1, 3 or 5 members form a majority sensibly")
 
 
 def manifest_paths(paths: list[str]) -> tuple[str, ...]:
-    """Raises ValueError for what is not there."""
+    """Return the paths as absolute paths. Raises ValueError if one does not exist."""
     for path in paths:
         if not os.path.exists(path):
             raise ValueError(f"--manifests {path}: there is no such file or folder")
@@ -51,7 +51,7 @@ def manifest_paths(paths: list[str]) -> tuple[str, ...]:
 
 
 def check_proxy_mode(proxy_mode: str) -> None:
-    """Raises ValueError."""
+    """Raise ValueError if `--proxy-mode` is not a supported mode."""
     from argosy.deploy.spec.cluster import PROXY_MODES
 
     if proxy_mode not in PROXY_MODES:
@@ -59,7 +59,7 @@ def check_proxy_mode(proxy_mode: str) -> None:
 
 
 def check_pod_network(cni: str, segments: int = 1) -> None:
-    """Raises ValueError."""
+    """Raise ValueError if `--cni` or `--segments` is invalid."""
     from argosy.deploy.spec.cluster import CNIS
     from argosy.deploy.spec.layout import MAX_SEGMENTS
 
@@ -70,7 +70,7 @@ def check_pod_network(cni: str, segments: int = 1) -> None:
 
 
 def check_ingress(ingress: bool, port: int) -> None:
-    """Raises ValueError."""
+    """Raise ValueError if ingress is requested without nginx installed, or if its port is invalid."""
     import shutil
 
     if ingress and shutil.which("nginx") is None:
@@ -80,7 +80,7 @@ def check_ingress(ingress: bool, port: int) -> None:
 
 
 def with_addons(config: ClusterConfig, **is_asked: bool) -> ClusterConfig:
-    """As `argosy addons add` has them, by their names. Raises AddonError."""
+    """Return the config with the add-ons enabled whose keyword is true. Raises AddonError if one cannot run."""
     if not any(is_asked.values()):
         return config
     from argosy.deploy.lifecycle import addons
@@ -94,7 +94,10 @@ def with_addons(config: ClusterConfig, **is_asked: bool) -> ClusterConfig:
 
 
 def local_registry_port(is_asked: bool, port: int, present: int = 0) -> int:
-    """0: no registry. `present` is the port of the one that the cluster has. Raises ValueError, RegistryError."""
+    """Return the local registry's port, or 0 for no registry. `present` is the port that the cluster already uses.
+
+    Raises ValueError for an invalid port, and RegistryError if the registry is not installed.
+    """
     from argosy.deploy.images import local_registry
     from argosy.deploy.spec.layout import LOCAL_REGISTRY_PORT
 
@@ -107,7 +110,7 @@ def local_registry_port(is_asked: bool, port: int, present: int = 0) -> int:
 
 
 def check_registries(registries: tuple[str, ...]) -> None:
-    """Raises ValueError."""
+    """Raise ValueError if a `--registry` value is not a valid HOST=URL."""
     from argosy.deploy.config.registry_hosts import endpoint, host_name
 
     for item in registries:
@@ -123,7 +126,10 @@ def check_registries(registries: tuple[str, ...]) -> None:
 
 
 def node_size(node_cpus: float, node_memory: str, nodes: int) -> tuple[float, int]:
-    """CPUs and memory of a node; unset ones are the machine's CPUs and a share of its memory. Raises ValueError."""
+    """Return a node's CPUs and memory in bytes. Raises ValueError for an invalid size.
+
+    The defaults are all of the host's CPUs and an equal share of its memory.
+    """
     from argosy.objects.quantity import value
 
     whole_bytes = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
@@ -141,7 +147,7 @@ def node_size(node_cpus: float, node_memory: str, nodes: int) -> tuple[float, in
 
 
 def size(text: str, flag: str) -> int:
-    """In bytes. Raises ValueError."""
+    """Parse a quantity such as 8Gi into bytes. Raises ValueError that names the flag."""
     from argosy.objects.quantity import value
 
     try:
@@ -151,7 +157,7 @@ def size(text: str, flag: str) -> int:
 
 
 def disk_size(text: str, flag: str) -> int:
-    """Bytes of a disk; 0 for none of its own. Raises ValueError."""
+    """Parse a disk size into bytes, or return 0 for no dedicated disk. Raises ValueError if it cannot be created."""
     from argosy.deploy.nodes.disks import LEAST_BYTES
 
     if not text:

@@ -1,4 +1,4 @@
-"""`--kubelet-config FILE`: a node's settings as a KubeletConfiguration, for `up`, `node add` and `join`."""
+"""Reads the KubeletConfiguration of `--kubelet-config` for `up`, `node add` and `join`."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ KubeletConfigOption = Annotated[str, typer.Option(help="Path to a KubeletConfigu
 
 
 def read(path: str) -> tuple[str, ...]:
-    """The agent's flags for it; what has no effect is said. Raises ValueError naming line and field."""
+    """Convert the file to kubelet flags, and print a note for each setting that has no effect.
+
+    Raises ValueError with the line and field of an invalid setting.
+    """
     if not path:
         return ()
     from argosy.deploy.config import file, kubelet
@@ -28,7 +31,7 @@ def read(path: str) -> tuple[str, ...]:
 
 
 def check(config: ClusterConfig, node: NodeConfig) -> None:
-    """Raises ValueError where the node's agent would end with its settings, on this machine."""
+    """Raise ValueError if the node's kubelet would fail to start with its settings on this machine."""
     flags = config.agent_flags(node)
     if not flags:
         return

@@ -1,4 +1,4 @@
-"""What `argosy up` makes of its flags and of a configuration file: the cluster that is to be."""
+"""Builds the configuration of a new cluster from the flags and the configuration file of `argosy up`."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 def config(options: Options, wanted: FileSettings, *, uplink: bool) -> ClusterConfig:
-    """Raises ValueError naming the flag that cannot be."""
+    """Build a new cluster's configuration. Raises ValueError that names the invalid flag."""
     from argosy.deploy.spec import port_mapping
     from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
     from argosy.deploy.spec.layout import MAX_HOLLOW_NODES, MAX_MEMBERS
@@ -83,7 +83,7 @@ def config(options: Options, wanted: FileSettings, *, uplink: bool) -> ClusterCo
 
 
 def _check_named(config: ClusterConfig) -> None:
-    """Processes that flags name are there. Raises ValueError."""
+    """Raise ValueError if `--flag` names a numbered process that the cluster does not have."""
     for process in config.flags:
         kind, _, number = process.rpartition("-")
         most = config.stores if kind == "etcd" else config.apiservers
@@ -92,7 +92,7 @@ def _check_named(config: ClusterConfig) -> None:
 
 
 def node_list(options: Options, wanted: FileSettings) -> tuple[NodeSettings, ...]:
-    """Those of the file, cut or filled up to the number that a flag says. Raises ValueError."""
+    """Return the file's nodes, truncated or padded to the count in `--nodes`. Raises ValueError if it is negative."""
     from argosy.deploy.config.file_settings import NodeSettings
 
     if options.nodes is None:

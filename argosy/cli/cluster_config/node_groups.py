@@ -1,4 +1,4 @@
-"""`--node-group NAME=MIN:MAX[,cpus=1,memory=1Gi,labels=a=b;c=d,taints=k=v:NoSchedule]`: reading it."""
+"""Parses `--node-group NAME=MIN:MAX[,cpus=1,memory=1Gi,labels=a=b;c=d,taints=k=v:NoSchedule]`."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ MAX_NAME_CHARS = 20
 
 
 def node_groups(given: list[str], nodes: int) -> tuple[NodeGroupConfig, ...]:
-    """`nodes`: how many others share the machine's memory. Raises ValueError naming what cannot be."""
+    """Parse all `--node-group` values. Raises ValueError for an invalid or duplicate group.
+
+    `nodes` is the number of other nodes that share the host's memory.
+    """
     found: dict[str, NodeGroupConfig] = {}
     for text in given:
         group = node_group(text, nodes)
@@ -32,7 +35,7 @@ def _number(text: str) -> float:
 
 
 def node_group(text: str, nodes: int) -> NodeGroupConfig:
-    """Raises ValueError."""
+    """Parse one `--node-group` value. Raises ValueError if it is invalid."""
     from argosy.cli.cluster_config.flag_values import node_size
     from argosy.deploy.config import checks
     from argosy.deploy.spec.cluster import NodeGroupConfig

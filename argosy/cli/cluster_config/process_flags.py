@@ -1,4 +1,4 @@
-"""`--flag PROCESS:--flag=value`: what is passed on to a cluster's processes, read and tried as they would read it."""
+"""Parses `--flag PROCESS:--flag=value`, and validates each flag with the parser of the process that receives it."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ PROCESSES = {
     "agent": "argosy.node_agent.config",
     "proxy": "argosy.node_agent.proxy.proxy",
 }
-"""Those that flags can be passed on to, with the module of their `Config`."""
+"""Maps each process that accepts `--flag` to the module that defines its `Config`."""
 
 
 def read(given: list[str]) -> dict[str, list[str]]:
-    """`controllers:--node-monitor-grace-period=10` … by process kind, or name (`etcd-1`). Raises ValueError."""
+    """Group `--flag` values by process type or name (`controllers`, `etcd-1`). Raises ValueError for a bad one."""
     result: dict[str, list[str]] = {}
     for item in given:
         process, colon, flag = item.partition(":")
@@ -37,7 +37,7 @@ def read(given: list[str]) -> dict[str, list[str]]:
 
 
 def merged(there: dict[str, list[str]], given: dict[str, list[str]]) -> dict[str, list[str]]:
-    """Those that are given anew take the place of those with their names."""
+    """Merge new flags into the existing ones, replacing those with the same name."""
 
     def name(flag: str) -> str:
         return flag.partition("=")[0].removeprefix("--").removeprefix("no-")
@@ -51,7 +51,7 @@ def merged(there: dict[str, list[str]], given: dict[str, list[str]]) -> dict[str
 
 
 def _checked(process: str, flag: str) -> str:
-    """As it is kept. Raises ValueError for one that the process would end with."""
+    """Return the flag in its stored form. Raises ValueError if the process would reject it."""
     import importlib
 
     from argosy.config_file.schema import suggestion

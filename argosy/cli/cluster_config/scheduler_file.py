@@ -1,4 +1,4 @@
-"""`--scheduler-config FILE`. The scheduler's modules are loaded only by who gives it."""
+"""Handles `--scheduler-config FILE`. The scheduler's modules are imported only if the flag is given."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ SchedulerConfigOption = Annotated[
 def install(
     path: str, layout: Layout, config: ClusterConfig, before_change: Callable[[], None] = lambda: None
 ) -> ClusterConfig:
-    """The cluster with that file; as it is without one. Raises ValueError, OSError."""
+    """Store the scheduler configuration and return a config that uses it. An empty path changes nothing.
+
+    Raises ValueError or OSError if the file is invalid or unreadable.
+    """
     if not path:
         return config
     from argosy.deploy.lifecycle import scheduler_config
@@ -34,7 +37,7 @@ def install(
 
 
 def check_same(path: str, layout: Layout, config: ClusterConfig) -> None:
-    """Raises ValueError when one is given, and the cluster that is there has another, or none."""
+    """Raise ValueError if a file is given and the existing cluster does not use the same scheduler configuration."""
     if path:
         from argosy.deploy.lifecycle import scheduler_config
 

@@ -1,4 +1,4 @@
-"""The flags of `argosy up`, which a configuration file can say too (`argosy.deploy.config.argosy_format`)."""
+"""Declares the flags of `argosy up`. A configuration file can set them too (`argosy.deploy.config.argosy_format`)."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from argosy.cli.options import DEFAULT_NAME, NAME_VARIABLE, KubeconfigOption, Wa
 
 
 def _not_empty(context: typer.Context, name: str) -> str:
-    """Empty is what was not said, and never what an unset variable makes of --name. Raises ValueError."""
+    """Raise ValueError for an explicitly empty `--name`, which usually comes from an unset shell variable."""
     source = context.get_parameter_source("name")
     if not name and source is not None and source.name != "DEFAULT":
         raise ValueError("--name: a name is wanted")
@@ -24,7 +24,7 @@ def _not_empty(context: typer.Context, name: str) -> str:
 
 @dataclass(frozen=True)
 class Options:
-    """The flags of `argosy up`. None, or nothing: not said, which a cluster that is there takes as it is."""
+    """The flags of `argosy up`. None or an empty value means not given, so an existing cluster keeps its setting."""
 
     name: Annotated[
         str,

@@ -1,1 +1,1 @@
-"""Commands on a cluster as a whole: made, stopped, started again, saved, removed."""
+"""Commands that create, stop, start, back up, restore and delete whole clusters."""

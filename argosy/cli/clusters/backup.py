@@ -1,4 +1,4 @@
-"""`argosy backup FILE`: a whole cluster in one file, while it runs; `argosy restore` makes another one of it."""
+"""`argosy backup FILE`: saves a running cluster to one file, from which `argosy restore` creates a new cluster."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`argosy clusters`: what there is on this machine."""
+"""`argosy clusters`: lists the clusters on this machine and their states."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def clusters(
 
 
 def _describe(name: str) -> dict[str, str | int]:
-    """`leftovers` are what is left of one that was not removed to its end."""
+    """Return a cluster's row in the listing. The state `leftovers` means that it has no readable configuration."""
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.spec import cluster, restore_marker

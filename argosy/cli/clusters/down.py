@@ -1,4 +1,4 @@
-"""`argosy down`: stop a cluster and remove everything of it but its logs."""
+"""`argosy down`: stops a cluster and deletes everything except its logs."""
 
 from __future__ import annotations
 
@@ -59,12 +59,15 @@ def down(
             print(
                 f"There is no cluster {name!r}." if is_root else f"You have no cluster {name!r}; root may: try sudo."
             )
-    # What a kubeconfig is like does not change that the cluster is gone.
+    # This comes last, so that a broken kubeconfig cannot prevent the deletion.
     user_kubeconfigs.remove(os.environ, name)
 
 
 def _leave_others(layout: Layout, *, force: bool) -> None:
-    """Control planes that went on counting on this one could lose their majority with it. Raises StoreError."""
+    """Take this control plane out of etcd, so that the others do not lose quorum when it is deleted.
+
+    Raises StoreError if that fails, unless `force` is set.
+    """
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.spec import cluster
 

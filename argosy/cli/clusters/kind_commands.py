@@ -1,6 +1,6 @@
-"""What is said to somebody who types one of kind's commands: ours, with their own arguments.
+"""Suggests the equivalent Argosy command, with the same arguments, when a user types a kind command.
 
-Commands and flags are those of kind's pkg/cmd/kind. Nothing is run: README's table is the one set of names.
+The commands and flags come from kind's pkg/cmd/kind. They are never run, so that Argosy has only one syntax for them.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _FLAGS: Final = {
     "load docker-image": ("--nodes",),
     "load image-archive": ("--nodes",),
 }
-"""Beside --name, --quiet and --verbosity."""
+"""The flags of each kind command, in addition to --name, --quiet and --verbosity."""
 _SWITCHES: Final = ("--retain", "--internal", "--all", "--all-clusters")
 _WITH_ARGUMENTS: Final = ("delete clusters", "load docker-image", "load image-archive")
 VERBS: Final = frozenset(command.split()[0] for command in _FLAGS)
@@ -34,7 +34,7 @@ class _Parser(argparse.ArgumentParser):
 
 
 def hint(arguments: Sequence[str], environment: Mapping[str, str]) -> str:
-    """For a command line that begins with one of VERBS."""
+    """Return the message for a command line that starts with one of `VERBS`."""
     verb, command = arguments[0], " ".join(arguments[:2])
     if command not in _FLAGS:
         return _overview(arguments)
@@ -65,7 +65,7 @@ def _ours(verb: str) -> str:
 
 
 def _parsed(command: str, arguments: Sequence[str]) -> argparse.Namespace:
-    """Raises ValueError."""
+    """Parse the arguments of a kind command. Raises ValueError if they are invalid."""
     parser = _Parser(add_help=False, allow_abbrev=False)
     parser.add_argument("-n", "--name", default="")
     parser.add_argument("-v", "--verbosity")
@@ -82,7 +82,7 @@ def _parsed(command: str, arguments: Sequence[str]) -> argparse.Namespace:
 
 
 def _plain_switches(arguments: Sequence[str]) -> list[str]:
-    """Go's `--retain=true` and `--retain=false`."""
+    """Rewrite Go-style boolean flags for argparse: `--retain=true` becomes `--retain`, and `=false` is dropped."""
     result = []
     for argument in arguments:
         flag, _, value = argument.partition("=")
@@ -94,7 +94,7 @@ def _plain_switches(arguments: Sequence[str]) -> list[str]:
 
 
 def _translated(command: str, given: argparse.Namespace) -> list[str]:
-    """Lines for a shell."""
+    """Return the Argosy shell commands that are equivalent to a kind command."""
 
     def line(*words: str, name: str = given.name) -> str:
         return shlex.join([own_name(), *words, *(["--name", name] if name else [])])

@@ -1,4 +1,4 @@
-"""`argosy restore FILE --name NEW`: a new cluster from what `argosy backup` saved, also beside that one."""
+"""`argosy restore FILE --name NEW`: creates a cluster from a backup. It can run alongside the original."""
 
 from __future__ import annotations
 

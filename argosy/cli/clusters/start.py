@@ -1,4 +1,4 @@
-"""`argosy start`: start a cluster that was stopped, by `argosy stop` or with its machine."""
+"""`argosy start`: starts a cluster that was stopped by `argosy stop` or by a shutdown of its machine."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`argosy stop`: end a cluster's processes in order; its data stays, and `argosy start` goes on with it."""
+"""`argosy stop`: shuts a cluster down gracefully and keeps its data for `argosy start`."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def stop(name: NameOption = DEFAULT_NAME) -> None:
     layout = Layout(name)
     was_running = launch.is_running(layout)
     if os.geteuid() == 0 and systemd.keeps(layout):
-        # Before the lock is taken, because a start by the unit holds it.
+        # Stop the unit before taking the lock, because the unit holds the lock while it starts.
         with Progress().step(f"{systemd.unit_name(layout)} is stopped"):
             systemd.stop(layout)
     with transitions.changing(layout, unfinished.FINISHED_BY_UP):

@@ -1,7 +1,7 @@
-"""`argosy up`: start a cluster, or whatever of it is missing, and wait until every node is Ready.
+"""`argosy up`: starts a cluster, or its missing parts, and waits until every node is Ready.
 
-A control plane and nodes as `argosy server` and `argosy join` start them, on a LAN within this machine. Where one of
-those two was run before, it starts again what they left.
+It runs the same control plane and nodes as `argosy server` and `argosy join`, on a virtual LAN inside this machine.
+If one of those commands created the cluster, `up` restarts what it set up.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ def up(options: Options) -> None:
 
 
 def _head_start(options: Options) -> contextlib.AbstractContextManager[HeadStart | None]:
-    """Unless it is plain to see that no supervisor will be started."""
+    """Start the supervisor's process early to save time, unless it is clear that none will be needed."""
     if options.api_only or os.geteuid() != 0 or places.api_sockets(options.name or DEFAULT_NAME):
         return contextlib.nullcontext()
     from argosy.deploy.lifecycle import head_start
@@ -152,7 +152,7 @@ def _say_version(options: Options) -> None:
 
 
 def _ensure_class(layout: Layout, config: ClusterConfig, name: str) -> None:
-    """Raises NotUp."""
+    """Create the StorageClass if it is missing. Raises NotUp on timeout."""
     import asyncio
 
     from argosy.deploy.lifecycle import bring_up, storage_class
@@ -165,7 +165,7 @@ def _ensure_class(layout: Layout, config: ClusterConfig, name: str) -> None:
 
 
 def _say_notes(wanted: FileSettings) -> None:
-    """What a user should know once."""
+    """Print the notes about configuration and proxies that are shown once, when a cluster is created."""
     from argosy.deploy.nodes import containerd
 
     unreachable = "is on loopback, which nodes do not reach: they pull images without it"
@@ -176,7 +176,7 @@ def _say_notes(wanted: FileSettings) -> None:
 def _up_api_only(
     layout: Layout, options: Options, wanted: FileSettings, known: ClusterConfig | None, objects: Sequence[Manifest]
 ) -> None:
-    """Raises ValueError naming what is for clusters with nodes only."""
+    """Start an API-only cluster. Raises ValueError for a setting that requires nodes."""
     from argosy.cli.cluster_config import address_ranges
     from argosy.cli.startup import api_only, manifests, resume
     from argosy.deploy.lifecycle import cleanup, launch
@@ -202,7 +202,7 @@ def _up_api_only(
 
 
 def _wanted(options: Options) -> FileSettings:
-    """What --config says. Raises Mistake, OSError."""
+    """Return the settings from `--config` or `--like-kind`. Raises Mistake or ValueError for a bad file."""
     from argosy.deploy.config.file_settings import FileSettings
 
     if options.like_kind and options.config:
@@ -223,7 +223,7 @@ def _wanted(options: Options) -> FileSettings:
 
 @contextlib.contextmanager
 def _reading(flag: str, path: str) -> Iterator[None]:
-    """What keeps a file from being read, by the flag that names it."""
+    """Convert an OSError in the block to a ValueError that names the flag and the file."""
     try:
         yield
     except OSError as error:
@@ -231,7 +231,10 @@ def _reading(flag: str, path: str) -> Iterator[None]:
 
 
 def _registries(options: Options, wanted: FileSettings) -> dict[str, Any] | None:
-    """What nodes are to be given; None: not said. Raises Mistake, OSError."""
+    """Return the registry files for the nodes, or None if none were specified.
+
+    Raises Mistake or ValueError for a bad `--registries` file.
+    """
     if not options.registries:
         return None if wanted.registries is None else dict(wanted.registries)
     from argosy.deploy.config import file, registries
@@ -250,7 +253,7 @@ def _are_other_registries(layout: Layout, given: dict[str, Any] | None) -> bool:
 def _new_cluster(
     layout: Layout, options: Options, wanted: FileSettings, files: Files, progress: Progress, *, uplink: bool
 ) -> ClusterConfig:
-    """Return a new cluster's configuration. Raises ValueError naming the flag that cannot be, NotReady."""
+    """Return a new cluster's configuration. Raises ValueError for a bad flag, or NotReady if a host check fails."""
     from argosy.cli.cluster_config import new_cluster
     from argosy.deploy.lifecycle import cleanup
     from argosy.deploy.machine import preflight

@@ -1,1 +1,1 @@
-"""Commands on what a running cluster consists of: nodes and their images, members of the store, add-ons."""
+"""Commands that manage the parts of a running cluster: nodes, images, etcd members and add-ons."""

@@ -1,4 +1,4 @@
-"""`argosy addons`: parts that a cluster can be given, and rid of, while it runs."""
+"""`argosy addons`: enables and disables optional components of a running cluster."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def register(app: typer.Typer) -> None:
     group.command("list")(list_)
     group.command("add")(add)
     group.command("remove")(remove)
-    for theirs, command in (("enable", add), ("disable", remove)):  # minikube's words
+    for theirs, command in (("enable", add), ("disable", remove)):  # minikube's names for them
         group.command(theirs, hidden=True)(command)
     app.add_typer(group, name="addons")
 

@@ -1,4 +1,4 @@
-"""`argosy image`: image archives into the nodes, without a registry, and images made of Debian packages."""
+"""`argosy image`: loads image archives into nodes without a registry, and builds images from Debian packages."""
 
 from __future__ import annotations
 

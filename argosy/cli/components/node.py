@@ -1,4 +1,4 @@
-"""`argosy node`: machines come and go, and are looked into."""
+"""`argosy node`: adds, removes, crashes and starts nodes, and runs commands or copies files in them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`argosy store add|remove|replace`: the store's members come and go."""
+"""`argosy store add|remove|replace`: changes the membership of the cluster's etcd."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def replace(member: MemberArgument, name: NameOption = DEFAULT_NAME) -> None:
 
 
 def _change(name: str, command: str, member: str, step: str) -> tuple[Layout, str]:
-    """Make a change of the members, or finish it if it was begun before. Return the cluster and the member."""
+    """Run or resume an etcd membership change. Return the cluster's layout and the member's name."""
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.lifecycle.store import planes, store_members
@@ -79,7 +79,7 @@ def _change(name: str, command: str, member: str, step: str) -> tuple[Layout, st
 
 
 def _say(layout: Layout, done: str) -> None:
-    """And how many may fail now."""
+    """Print the result of a change, and how many member failures etcd now tolerates."""
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.store import planes, store_members
 

@@ -1,4 +1,4 @@
-"""`argosy store keys|get|watch|members`: a look into the store, which changes nothing and needs no etcdctl."""
+"""`argosy store keys|get|watch|members`: inspects etcd read-only, without needing etcdctl."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ PrefixArgument = Annotated[
     str, typer.Argument(help="Only include keys with this prefix, such as /registry/pods/.", metavar="[PREFIX]")
 ]
 _ALWAYS_CHANGING = ("metadata.managedFields",)
-"""Who wrote which field: it would be named with nearly every change."""
+"""Fields left out of `watch` output, because nearly every write changes them."""
 
 
 def keys(prefix: PrefixArgument = "", name: NameOption = DEFAULT_NAME) -> None:
@@ -127,13 +127,13 @@ def _read(name: str, work: Callable[[StoreReader], Awaitable[None]]) -> None:
     try:
         store_reader.read(Layout(name), work)
         sys.stdout.flush()
-    except BrokenPipeError:  # `| head` has seen enough
+    except BrokenPipeError:  # The reader, such as `head`, has closed the pipe.
         signal.signal(signal.SIGPIPE, signal.SIG_DFL)
         signal.raise_signal(signal.SIGPIPE)
 
 
 async def _existing(store: StoreReader, key: str, name: str, revision: int = 0) -> pb.KeyValue:
-    """Raises ValueError."""
+    """Read a key from etcd. Raises ValueError if it does not exist at that revision."""
     found = await store.get(os.fsencode(key), revision) if key else None
     if found is None:
         then = f" at revision {revision}" if revision else ""
@@ -142,7 +142,7 @@ async def _existing(store: StoreReader, key: str, name: str, revision: int = 0) 
 
 
 def describe(event: pb.Event) -> str:
-    """What became of which key."""
+    """Describe a watch event in one line: the operation, the key and the changed fields."""
     key = _text(event.kv.key)
     if event.type == event.DELETE:
         return f"deleted  {key}"
@@ -157,7 +157,10 @@ def describe(event: pb.Event) -> str:
 
 
 def _differing(old: object, new: object, above: str = "") -> Iterator[str]:
-    """Paths of two steps, such as `spec.nodeName`; a status as a whole, whose fields change by the dozen."""
+    """Yield the changed fields up to two levels deep, such as `spec.nodeName`.
+
+    `status` is reported as a whole, because many of its fields change at once.
+    """
     if not (isinstance(old, dict) and isinstance(new, dict)):
         return
     for field in {**old, **new}:
@@ -168,7 +171,7 @@ def _differing(old: object, new: object, above: str = "") -> Iterator[str]:
 
 
 def _parsed(value: bytes) -> object:
-    """None of what is no JSON, such as an encrypted Secret."""
+    """Parse a value as JSON, or return None if it is not JSON, such as an encrypted Secret."""
     try:
         return json.loads(value)
     except ValueError:
@@ -176,6 +179,6 @@ def _parsed(value: bytes) -> object:
 
 
 def _text(data: bytes) -> str:
-    """Nothing in it is a command to the terminal."""
+    """Decode bytes for display, escaping any character that could control the terminal."""
     text = data.decode(errors="backslashreplace")
     return "".join(char if char.isprintable() else char.encode("unicode_escape").decode() for char in text)

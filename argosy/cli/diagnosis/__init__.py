@@ -1,1 +1,1 @@
-"""Commands that show how a cluster is, and what its processes say."""
+"""Commands that show a cluster's health and logs."""

@@ -1,4 +1,4 @@
-"""`argosy export logs FOLDER`: what a bug report or a CI job keeps of a cluster; `argosy export kubeconfig`."""
+"""`argosy export`: collects a cluster's logs for a bug report or a CI job, or prints its kubeconfig."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def logs(
         for part, make in parts.items():
             try:
                 text = make()
-            except Exception as error:  # whatever is broken, the rest is wanted
+            except Exception as error:  # One broken part must not prevent exporting the others.
                 problems[part] = getattr(error, "strerror", None) or str(error) or type(error).__name__
                 continue
             if not part.endswith("/"):
@@ -73,7 +73,7 @@ def logs(
 
 
 def _status(name: str) -> str:
-    """As `argosy status` prints it."""
+    """Return the output of `argosy status`."""
     import io
 
     from argosy.cli.diagnosis.status import status

@@ -1,4 +1,4 @@
-"""`argosy logs COMPONENT`: what a process of the cluster wrote."""
+"""`argosy logs COMPONENT`: prints the logs of a cluster's processes, by Argosy's or Kubernetes' name for them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`argosy status`: every process of a cluster, and its nodes."""
+"""`argosy status`: reports the state of a cluster's processes and nodes."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 SPARE = ("UP", "RESTARTS", "PID", "CPUS", "MEMORY", "ADDRESS", "CPU", "STATE")
-"""Columns that a narrow terminal does without, in this order."""
+"""The columns to drop on a narrow terminal, in this order."""
 
 
 def register(app: typer.Typer) -> None:
@@ -78,7 +78,7 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
 
 
 def _add_store(report: dict[str, Any], problems: Sequence[Problem]) -> None:
-    """A member that takes no writes is not well, though its process is."""
+    """Add etcd's problems to the report, and mark the affected members unhealthy even if their processes run."""
     report["store"] = [problem.text for problem in problems]
     members = {name for problem in problems for name in problem.members}
     for item in report["processes"]:
@@ -86,9 +86,9 @@ def _add_store(report: dict[str, Any], problems: Sequence[Problem]) -> None:
 
 
 def _add_node_states(layout: Layout, config: ClusterConfig, report: dict[str, Any]) -> None:
-    """Each node's `state` as the API has it; `Crashed` for one taken down, `Unknown` when the API does not answer.
+    """Add each node's `state` to the report: as in the API, `Crashed` if powered off, or `Unknown` without an API.
 
-    Where the control plane is, machines that joined are added, and how many hollow nodes are in which state.
+    On a control plane, also add the machines that joined and the number of hollow nodes in each state.
     """
     import asyncio
     from collections import Counter
@@ -167,7 +167,7 @@ def _print_network_problems(report: dict[str, Any]) -> None:
 
 
 def _machine(node: JsonObject) -> dict[str, Any]:
-    """A node that is another machine, as the report has nodes."""
+    """Convert the Node object of a joined machine to an entry of the report."""
     from argosy.objects.quantity import milli, value
 
     status = node.get("status") or {}

@@ -1,4 +1,4 @@
-"""`argosy why`: why something is not as asked for, with the evidence and the next command."""
+"""`argosy why`: explains why an object is unhealthy, with the evidence and the command to run next."""
 
 from __future__ import annotations
 
@@ -24,11 +24,11 @@ if TYPE_CHECKING:
 
 NOT_WELL: Final = 1
 CANNOT_TELL: Final = 2
-"""Exit codes, as diff and grep have them."""
+"""The exit codes follow the convention of diff and grep."""
 
 
 class Access(TypedDict):
-    """How suggested commands reach the cluster that was asked."""
+    """The values that suggested commands need in order to reach the same cluster."""
 
     cluster: str
     context: str
@@ -101,7 +101,7 @@ def why(flags: Flags) -> None:
 
 
 async def _ask(flags: Flags) -> tuple[list[Explanation], str]:
-    """What there is to tell, and what to say if that is nothing. Raises ApiError, ValueError, OSError."""
+    """Return the explanations, and the message to print if there are none. Raises ApiError, ValueError or OSError."""
     import asyncio
 
     from argosy.why import live
@@ -131,7 +131,7 @@ async def _ask(flags: Flags) -> tuple[list[Explanation], str]:
 
 
 def _targets(words: Sequence[str]) -> list[tuple[str, str]]:
-    """(type, name); without a name all of the type are meant. Raises ValueError."""
+    """Parse the arguments into (type, name) pairs, where an empty name means all. Raises ValueError if malformed."""
     given = [word.strip() for word in words if word.strip()]
     if not any("/" in word for word in given):
         return [
@@ -146,7 +146,7 @@ def _targets(words: Sequence[str]) -> list[tuple[str, str]]:
 
 
 def _connect(flags: Flags) -> tuple[Reader, Access, str]:
-    """The last is the namespace that kubectl would take."""
+    """Return a reader for the cluster, its `Access` values and the namespace that kubectl would use."""
     from argosy.client import Client
     from argosy.sdk import connection
     from argosy.why.readers import ClientReader, HttpsReader
@@ -168,7 +168,7 @@ def _connect(flags: Flags) -> tuple[Reader, Access, str]:
 
 
 async def _served(reader: Reader, access: Access, timeout_s: float) -> Sequence[ApiResource]:
-    """Raises ApiError, ValueError."""
+    """Discover the API resources. Raises ValueError if the server is down or rejects the user, otherwise ApiError."""
     import asyncio
 
     from argosy import discovery
@@ -189,7 +189,10 @@ async def _served(reader: Reader, access: Access, timeout_s: float) -> Sequence[
 
 
 def _resource(served: Sequence[ApiResource], type_: str) -> ApiResource:
-    """By any of its names, with `.GROUP` or `.VERSION.GROUP` or without. Raises ValueError."""
+    """Find a resource by kind, plural or short name, optionally followed by `.GROUP` or `.VERSION.GROUP`.
+
+    Raises ValueError if the cluster does not serve it.
+    """
     from argosy.why.rules.phrases import nearest
 
     short, _, rest = type_.partition(".")

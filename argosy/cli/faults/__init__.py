@@ -1,1 +1,1 @@
-"""The command that breaks things on purpose, and how faults are shown."""
+"""The `argosy chaos` command, which injects faults, and the report of active faults."""

@@ -1,4 +1,4 @@
-"""`argosy chaos …`: faults of a running cluster, and healing them."""
+"""`argosy chaos`: injects faults into a running cluster and heals them."""
 
 from __future__ import annotations
 

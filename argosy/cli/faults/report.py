@@ -1,4 +1,4 @@
-"""Faults in force, as `argosy status` and `argosy chaos status` show them."""
+"""Formats the active faults for `argosy status` and `argosy chaos status`."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 
 def as_report(fault: Fault) -> dict[str, Any]:
-    """A fault as `-o json` has it."""
+    """Convert a fault to its entry in the `-o json` output."""
     from argosy.deploy.chaos.kinds import kind_of
     from argosy.host import RealClock
     from argosy.objects.times import rfc3339

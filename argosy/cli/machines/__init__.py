@@ -1,1 +1,1 @@
-"""Commands on machines: what they need, how several make a cluster, and how things are reached from one."""
+"""Commands that prepare a machine, join several machines into a cluster, and reach Services from the host."""

@@ -1,4 +1,4 @@
-"""`argosy envtest-assets FOLDER`: the programs that controller-runtime's envtest starts, done by Argosy."""
+"""`argosy envtest-assets`: writes Argosy's replacements for the binaries that controller-runtime's envtest runs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`argosy examples`: the files that the pages use, copied out of wherever Argosy is installed."""
+"""`argosy examples`: copies the documentation's example files out of the installed package."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def examples(
         )
     for path, content in lacking.items():
         path.parent.mkdir(parents=True, exist_ok=True)
-        path.unlink(missing_ok=True)  # a link is replaced, not followed
+        path.unlink(missing_ok=True)  # Replace a symlink instead of following it.
         path.write_bytes(content)
     there = f", {len(files) - len(lacking)} already there" if len(lacking) < len(files) else ""
     print(f"{len(lacking)} file{'s' * (len(lacking) != 1)} copied to {folder}{there}.")
@@ -57,7 +57,7 @@ def _has(path: Path, content: bytes) -> bool:
 
 
 def _entries(folder: Path = EXAMPLES) -> list[Path]:
-    """Without what Python and pytest leave where an example was run."""
+    """List a directory's entries, without the caches that Python and pytest leave after running an example."""
     return sorted(entry for entry in folder.iterdir() if not entry.name.startswith((".", "__pycache__")))
 
 
@@ -66,7 +66,7 @@ def _files(entries: Sequence[Path]) -> list[Path]:
 
 
 def _chosen(names: Sequence[str]) -> list[Path]:
-    """All, if none is named; `web` is `web.yaml`. Raises ValueError."""
+    """Return the named examples, or all if none is named. The suffix is optional. Raises ValueError if unknown."""
     known = {name: entry for entry in _entries() for name in (entry.stem, entry.name, _name(entry))}
     known |= {str(file.relative_to(EXAMPLES)): file for file in _files(_entries())}
     if unknown := [name for name in names if name.lower() not in known]:
@@ -79,7 +79,7 @@ def _name(entry: Path) -> str:
 
 
 def _about(entry: Path) -> str:
-    """The first sentence of a file's first comment, up to its details; what is in a folder."""
+    """Describe an example: return the start of a file's first comment, or the entries of a directory."""
     if entry.is_dir():
         return ", ".join(map(_name, _entries(entry)))
     heading = _HEADING.match(entry.read_text(encoding="utf-8"))

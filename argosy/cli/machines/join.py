@@ -1,4 +1,4 @@
-"""`argosy join`: this machine becomes a node of a control plane elsewhere."""
+"""`argosy join`: makes this machine a node of a cluster whose control plane runs elsewhere."""
 
 from __future__ import annotations
 
@@ -118,7 +118,7 @@ def _say_joined(name: str, node: str, progress: Progress) -> None:
 
 
 def _node_name(asked: str) -> str:
-    """Raises ValueError."""
+    """Return the requested node name, or the short hostname. Raises ValueError if it is not a valid name."""
     from argosy.deploy.spec.layout import check_name
 
     if asked:
@@ -131,7 +131,10 @@ def _node_name(asked: str) -> str:
 
 
 def _in_cloud(node: NodeConfig, cloud: str, url: str) -> NodeConfig:
-    """With what the cloud's metadata service says of this machine. Raises ValueError, MetadataError."""
+    """Return the node with its name, labels and provider ID from the cloud's metadata service.
+
+    Raises ValueError or MetadataError.
+    """
     import asyncio
 
     from argosy.deploy.spec.cluster import check_node_name
@@ -210,7 +213,7 @@ def _make_room(layout: Layout, progress: Progress) -> None:
 
 
 def _request_identity(server: tuple[str, int], token: JoinToken, node: str, node_ip: str) -> Identity:
-    """Raises JoinError, DiscoveryError."""
+    """Exchange the join token for the node's credentials. Raises JoinError or DiscoveryError."""
     import asyncio
 
     from argosy.deploy.join import bootstrap
@@ -221,7 +224,7 @@ def _request_identity(server: tuple[str, int], token: JoinToken, node: str, node
 
 
 def _member_config(alone: ClusterConfig, cluster: ClusterInfo) -> ClusterConfig:
-    """With what only the control plane can say."""
+    """Return the node's config completed with the cluster-wide settings that the control plane reported."""
     return replace(
         alone,
         api_servers=cluster.grpc_servers,

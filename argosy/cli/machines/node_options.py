@@ -1,4 +1,4 @@
-"""What `argosy join` is told about the node, and `argosy token create` passes on to it in a start script."""
+"""Node flags of `argosy join`, most of which `argosy token create` also passes on in a startup script."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ MetadataUrl = Annotated[
 
 
 def checked(labels: list[str] | None, taints: list[str] | None) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Raises ValueError."""
+    """Validate and return the node's labels and taints. Raises ValueError for an invalid one."""
     from argosy.deploy.config import checks
 
     return tuple(map(checks.own_label, labels or ())), tuple(map(checks.taint, taints or ()))

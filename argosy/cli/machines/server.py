@@ -1,4 +1,4 @@
-"""`argosy server`: a control plane on this machine, for machines that join; with `--join`, one more of several."""
+"""`argosy server`: starts a control plane that other machines can join, or adds one to a cluster with `--join`."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ DEFAULT_PORT = 6443
 
 @dataclass(frozen=True)
 class Options:
-    """The command's flags."""
+    """The flags of `argosy server`."""
 
     name: NameOption = DEFAULT_NAME
     advertise_address: Annotated[
@@ -105,7 +105,7 @@ def server(options: Options) -> None:
 
 
 def _start(layout: Layout, options: Options, progress: Progress, change: Change) -> ClusterConfig:
-    """A new control plane, or the one that is there."""
+    """Create a control plane or update the existing one, start it, and return its configuration."""
     from argosy.cli.cluster_config import endpoint_flags, process_flags
     from argosy.cli.startup import processes, resume
     from argosy.deploy.lifecycle import cleanup, launch
@@ -160,7 +160,7 @@ def _start(layout: Layout, options: Options, progress: Progress, change: Change)
 
 
 def _join(layout: Layout, options: Options, progress: Progress) -> None:
-    """Raises ValueError for flags that the cluster has settled."""
+    """Join a cluster as an additional control plane. Raises ValueError for flags that the cluster determines."""
     from argosy.cli.cluster_config import endpoint_flags, process_flags
     from argosy.cli.startup import further_plane
     from argosy.deploy.join import bootstrap, server_tokens
@@ -195,7 +195,7 @@ def _join(layout: Layout, options: Options, progress: Progress) -> None:
 def _new_config(
     name: str, address: str, *, ip_family: str, stores: int, etcd_servers: str, port: int, flags: dict[str, list[str]]
 ) -> ClusterConfig:
-    """Raises ValueError, NoAddress."""
+    """Build a new control plane's configuration. Raises ValueError for a bad flag, or NoAddress."""
     from argosy.deploy.network import machine_network, own_addresses
     from argosy.deploy.spec.cluster import ClusterConfig
 
@@ -220,7 +220,7 @@ def _new_config(
 
 
 def _check_same(existing: ClusterConfig, options: Options) -> None:
-    """A control plane that is there keeps its address, port and store. Raises ValueError saying how it can be."""
+    """Raise ValueError if the existing cluster is not from `argosy server`, or has another address, port or etcd."""
     its_flag = which(existing.name)
     if existing.is_on_lan:
         raise ValueError(

@@ -1,5 +1,4 @@
-"""`argosy service`: how a Service is reached from this machine (`url`), and whether systemd starts a cluster at boot
-(`install`, `remove`)."""
+"""`argosy service`: prints a Service's URLs (`url`), and manages a cluster's systemd unit (`install`, `remove`)."""
 
 from __future__ import annotations
 
@@ -20,7 +19,7 @@ if TYPE_CHECKING:
 
 
 class _Group(TyperGroup):
-    """Also takes minikube's `service NAME --url` for `service url NAME`."""
+    """A command group that also accepts minikube's `service NAME --url` for `service url NAME`."""
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         if "--url" in args and args[0] not in self.commands:
@@ -83,7 +82,7 @@ def url(
 
 
 def _show(urls: Sequence[Url], as_json: bool) -> None:
-    """What may be read by a script goes to the standard output, and nothing else."""
+    """Print the URLs to stdout and the hints to stderr, so that scripts can read the URLs."""
     import json
     import sys
     from dataclasses import asdict
@@ -99,7 +98,7 @@ def _show(urls: Sequence[Url], as_json: bool) -> None:
 
 
 def _carry(layout: Layout, config: ClusterConfig, found: Sequence[Url | Carried], as_json: bool) -> None:
-    """Lead ports of this machine to the Service until the command is interrupted. Raises NoUrlError."""
+    """Forward local ports to the Service until the command is interrupted. Raises NoUrlError."""
     import asyncio
     import sys
 
@@ -122,7 +121,7 @@ def _carry(layout: Layout, config: ClusterConfig, found: Sequence[Url | Carried]
     _show(urls, as_json)
     print("They answer until you press Ctrl-C.", file=sys.stderr)
     if path:
-        # Sockets stay in this machine's network, and what is dialled from now on is the node's.
+        # The listeners stay in the host's network namespace, while new connections start from the node's.
         with open(path, "rb") as file:
             syscalls.enter_network(file.fileno())
     asyncio.run(relay.run(relay.Config(tuple(sockets.values()), tuple(map(str, sockets)))))

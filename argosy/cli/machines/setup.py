@@ -1,4 +1,4 @@
-"""`argosy setup`: installs what clusters need and this machine lacks, after it has said what and has asked."""
+"""`argosy setup`: lists the missing system packages, asks for confirmation and installs them."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def setup(
 
 
 def _check_host() -> None:
-    """Print what installing packages does not fix. It fails nothing, as an image may be built for another host."""
+    """Print the problems that packages do not fix. They are not errors, as this may be an image for another host."""
     from argosy.cli.machines import doctor
     from argosy.deploy.machine import preflight
     from argosy.deploy.machine.checks.result import Status
@@ -78,7 +78,7 @@ def _check_host() -> None:
 
 
 def _kubectl_to_copy() -> Kubectl | None:
-    """None where one that is new enough can be typed, and where only the user can put it right, which is said."""
+    """Return the kubectl to install, or None if PATH has a recent one or the user must install it by hand."""
     from argosy.deploy.machine import kubectl
 
     found = kubectl.on_path()
@@ -94,7 +94,7 @@ def _kubectl_to_copy() -> Kubectl | None:
 
 
 def _by_hand(names: Collection[str], distribution: Distribution) -> str:
-    """For systems on which nobody has tried Argosy."""
+    """Return manual installation instructions for a distribution on which Argosy is untested."""
     from argosy.deploy.machine import packages
 
     if not distribution.family:
@@ -106,7 +106,7 @@ def _by_hand(names: Collection[str], distribution: Distribution) -> str:
 
 
 def _agrees() -> bool:
-    """Enter is yes; without anyone to ask, it is no."""
+    """Ask for confirmation, with yes as the default. Raises ValueError if stdin is at its end."""
     try:
         return input("Go on? [Y/n] ").strip().lower() in ("", "y", "yes")
     except EOFError:

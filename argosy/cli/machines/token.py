@@ -1,4 +1,4 @@
-"""`argosy token create|list|delete`: by what machines join, on the machine of the control plane."""
+"""`argosy token create|list|delete`: manages join tokens. It runs on a control plane's machine."""
 
 from __future__ import annotations
 
@@ -122,7 +122,7 @@ def _whom(token: TokenInfo) -> str:
 
 
 def _as_json(token: TokenInfo) -> dict[str, str | None]:
-    """`expires`: null for one that is good until it is deleted."""
+    """Convert a token to its JSON output. `expires` is null for a token that never expires."""
     from argosy.objects import times
 
     expires = None if token.expires_s is None else times.rfc3339(token.expires_s)
@@ -155,7 +155,7 @@ def delete(
 
 
 def make(layout: Layout, config: ClusterConfig, *, ttl_s: float = DAY_S, description: str = "") -> JoinToken:
-    """A new token. Raises ApiError."""
+    """Create a join token for nodes. Raises ApiError."""
     import asyncio
 
     from argosy.deploy.join import tokens
@@ -176,7 +176,7 @@ def make(layout: Layout, config: ClusterConfig, *, ttl_s: float = DAY_S, descrip
 
 
 def _make_for_servers(layout: Layout, config: ClusterConfig, ttl_s: float, description: str) -> ServerToken:
-    """Raises ValueError, StoreError, TokenError, ApiError."""
+    """Create a join token for control planes. Raises ValueError, StoreError, TokenError or ApiError."""
     import asyncio
 
     from argosy.base.places import which
@@ -200,12 +200,12 @@ def _make_for_servers(layout: Layout, config: ClusterConfig, ttl_s: float, descr
 
 
 def join_command(config: ClusterConfig, token: JoinToken) -> str:
-    """What is typed on a machine that joins."""
+    """Return the `argosy join` command to run on a new node."""
     return f"argosy join {shlex.quote(config.api_address)} --token {token}"
 
 
 def _server(name: str) -> tuple[Layout, ClusterConfig]:
-    """Raises ValueError where machines cannot join."""
+    """Return the cluster's layout and config. Raises ValueError unless it is a control plane that can be joined."""
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.crash_safety import unfinished
     from argosy.deploy.spec.layout import Layout
@@ -221,7 +221,7 @@ def _server(name: str) -> tuple[Layout, ClusterConfig]:
 
 
 def _seconds(ttl: str) -> float:
-    """Raises ValueError."""
+    """Parse `--ttl` into seconds. Raises ValueError if it is malformed or negative."""
     from argosy.objects import durations
 
     seconds = durations.parse_go(ttl)

@@ -1,1 +1,1 @@
-"""Making recordings, and reading them."""
+"""Commands that record a cluster, query recordings and open the web UI."""

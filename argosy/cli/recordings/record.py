@@ -1,4 +1,4 @@
-"""`argosy record`: keep all that happens in a cluster, and save it as a file that `argosy recording` reads."""
+"""`argosy record`: records a cluster's activity and saves it to a file that `argosy recording` reads."""
 
 from __future__ import annotations
 
@@ -81,7 +81,7 @@ def save(
 
     if os.path.lexists(file):
         raise ValueError(f"{file} is there already: give another name")
-    # The temporary name ends like the final one, which says whether to compress.
+    # The temporary name keeps the final suffix, which decides whether the file is compressed.
     partial = os.path.join(os.path.dirname(file), f".partial-{os.path.basename(file)}")
     with atomic_file.renamed(partial, file):
         recording.save(Layout(name), partial)

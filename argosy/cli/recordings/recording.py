@@ -1,4 +1,4 @@
-"""`argosy recording show FILE …`: ask a recording what there was at a moment, as kubectl asks a cluster."""
+"""`argosy recording show`: queries a recording at a point in time, the way kubectl queries a cluster."""
 
 from __future__ import annotations
 
@@ -23,9 +23,9 @@ VERBS: Final = {
     "changes": ("changes", ("--from", "--to", *_SPACES)),
     "diff": ("diff", ("--from", "--to", *_SPACES)),
 }
-"""Each with its function in `views`, and the flags that it takes."""
+"""Maps each verb to its function in `views` and the flags that it accepts."""
 ROUNDING_S: Final = 0.0005
-"""Moments are shown in milliseconds, and one that is shown must find what happened at it."""
+"""Times are printed in whole milliseconds. This margin lets a printed time find what happened at it."""
 
 
 def register(app: typer.Typer) -> None:
@@ -95,7 +95,10 @@ def show(
 
 
 def _moment(history: History, text: str, flag: str) -> float:
-    """Raises ValueError."""
+    """Convert an offset from the start, or from the end if negative, to a timestamp.
+
+    Raises ValueError if it is malformed or outside the recording.
+    """
     offset_s = float(text) if re.fullmatch(r"-?\d+(\.\d+)?", text) else seconds(text, flag)
     length_s = history.end_s - history.start_s
     if abs(offset_s) > length_s + ROUNDING_S:

@@ -1,4 +1,4 @@
-"""The resources of a recording at a moment, by the names that kubectl takes for them."""
+"""Resolves kubectl-style resource names against the kinds in a recording."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from argosy.recording.history import DEFINITIONS, History
 
 @dataclass(frozen=True)
 class Choice:
-    """Objects that a command line names."""
+    """The objects of one kind that a command line selects."""
 
     kind: Kind
     names: tuple[str, ...] = ()
-    """None are all."""
+    """The selected names. Empty means all."""
 
     @property
     def resource(self) -> str:
@@ -30,7 +30,7 @@ class Choice:
         return f"{self.resource}/{namespace}/{name}" if self.kind.namespaced else f"{self.resource}/{name}"
 
     def has(self, key: str, namespace: str) -> bool:
-        """An empty namespace is all."""
+        """Return whether the object with this key is selected. An empty namespace matches all namespaces."""
         resource, *space, name = key.split("/")
         is_there = not namespace or space in ([], [namespace])
         return resource == self.resource and is_there and (not self.names or name in self.names)
@@ -41,7 +41,7 @@ def resource_of(kind: Kind) -> str:
 
 
 def known(history: History, t: float) -> list[Kind]:
-    """Built-in kinds, and those of every definition in the recording: as it was then, or else as it last was."""
+    """Return the built-in kinds and those of every recorded CRD, as of time `t` or else in its last state."""
     found = [kind for kind in kinds.ALL if not kind.virtual]
     for key in history.all_keys():
         if key.startswith(f"{DEFINITIONS}/"):
@@ -52,7 +52,7 @@ def known(history: History, t: float) -> list[Kind]:
 
 
 def _custom(spec: JsonObject) -> Kind:
-    """In the version that is stored, which is the one that is recorded."""
+    """Build the kind for a CRD's storage version, which is the version that gets recorded."""
     version, names = next(item for item in spec["versions"] if item.get("storage")), spec["names"]
     return Kind(
         spec["group"],
@@ -69,7 +69,7 @@ def _custom(spec: JsonObject) -> Kind:
 
 
 def choose(words: Sequence[str], among: Sequence[Kind]) -> list[Choice]:
-    """`pods,svc`, `pods NAME…` or `pod/NAME…`. Raises ValueError."""
+    """Parse `pods,svc`, `pods NAME…` or `pod/NAME…`. Raises ValueError for bad syntax or an unknown type."""
     pairs = [word.partition("/") for word in words]
     if not any(slash for _, slash, _ in pairs):
         return [Choice(kind, tuple(words[1:])) for word in words[0].split(",") for kind in _named(word, among)]
@@ -84,7 +84,7 @@ def choose(words: Sequence[str], among: Sequence[Kind]) -> list[Choice]:
 
 
 def _named(word: str, among: Sequence[Kind]) -> list[Kind]:
-    """One kind, or those of a category such as `all`. Raises ValueError."""
+    """Return the kind with this name, or the kinds in a category such as `all`. Raises ValueError if unknown."""
     name, _, group = word.lower().partition(".")
     for kind in among:
         groups = ("", kind.group, f"{kind.version}.{kind.group}")

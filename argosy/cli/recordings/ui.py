@@ -1,4 +1,4 @@
-"""`argosy ui [FILE]`: a running cluster, or a recording, in the browser."""
+"""`argosy ui [FILE]`: serves the web UI (dashboard) for a running cluster or a recording."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ def ui(
         _write_html(recording, html)
         print(f"Wrote {html}.")
         return
-    # Each ends it in order, so that a recording that it started is stopped.
+    # Shut down cleanly on each of these signals, so that a recording started by this command is stopped.
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.default_int_handler)
     with file.reporting_damage(recording):
@@ -84,7 +84,7 @@ def _write_html(recording: str, html: str) -> None:
     from argosy.ui import page
 
     with file.reporting_damage(recording):
-        # Earlier releases left more in their recordings, and a page is made to be passed on.
+        # Recordings from earlier releases were redacted less, and an HTML file is meant to be shared.
         page.write(RecordingRedactor().redact(file.read(recording)), html)
     if os.path.isfile(html) and not os.path.islink(html):
         export.give(html, os.environ)
@@ -92,7 +92,7 @@ def _write_html(recording: str, html: str) -> None:
 
 @contextlib.contextmanager
 def _live(name: str) -> Iterator[tuple[Feed, Actions]]:
-    """Follows the cluster's recording; one that is not on is on meanwhile."""
+    """Follow the cluster's recording. If the cluster is not being recorded, record it for the duration."""
     from argosy.base.errors import UserError
     from argosy.cli.startup.processes import api_url
     from argosy.deploy.lifecycle import recording
@@ -116,7 +116,7 @@ def _live(name: str) -> Iterator[tuple[Feed, Actions]]:
     finally:
         stop.set()
         if is_ours:
-            with contextlib.suppress(UserError):  # the cluster is gone
+            with contextlib.suppress(UserError):  # The cluster has been deleted.
                 recording.stop(layout)
 
 
@@ -132,7 +132,7 @@ def _listen(port: int, feed: Feed, actions: Actions | None) -> Server:
 
 
 def _open_browser(url: str, folder: Path) -> None:
-    """By a private file that leads on to the address: every user of the machine can read a command line."""
+    """Open the URL through a private redirect file, because other users can read a browser's command line."""
     import sys
     import webbrowser
 

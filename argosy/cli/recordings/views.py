@@ -1,4 +1,4 @@
-"""What `argosy recording show` prints. Others wrote what is in a recording, so none of it may steer a terminal."""
+"""Prints the output of `argosy recording show`. Recordings are untrusted, so terminal control codes are removed."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from argosy.why.snapshot import event_time, kind_name, seconds
 
 OUTPUTS: Final = ("wide", "yaml", "json", "name")
 NOISE: Final = ("events", "leases.coordination.k8s.io")
-"""They change all the time, and are shown to who names them."""
+"""Resources that change constantly, and are therefore shown only when named."""
 _LONGEST: Final = 1 << 20
 _OPS: Final = {"create": "created", "update": "updated", "delete": "deleted"}
 
@@ -35,12 +35,12 @@ _OPS: Final = {"create": "created", "update": "updated", "delete": "deleted"}
 class Question:
     history: History
     words: Sequence[str]
-    """Those after the verb."""
+    """The arguments after the verb."""
     at_s: float
-    """The moment, or the end of the span."""
+    """The time to show, or the end of the time range."""
     from_s: float
     namespace: str | None = None
-    """Empty for all; None where none was named."""
+    """The namespace: empty for all namespaces, or None if none was given."""
     output: str = ""
     selector: str = ""
     container: str = ""
@@ -48,7 +48,7 @@ class Question:
 
     @property
     def one_namespace(self) -> str:
-        """For the verbs that kubectl has, which take `default`."""
+        """The namespace for kubectl's verbs, which fall back to `default`."""
         return "default" if self.namespace is None else self.namespace
 
     def choices(self) -> list[Choice]:
@@ -58,7 +58,7 @@ class Question:
         return f"{max(0.0, t - self.history.start_s):.3f}s"
 
     def wants(self) -> Callable[[str], bool]:
-        """Whether a key is among those asked for; of all namespaces, unless one is named."""
+        """Return a predicate for the selected object keys. It covers all namespaces unless one was given."""
         namespace, choices = self.namespace or "", self.choices() if self.words else []
         if choices:
             return lambda key: any(choice.has(key, namespace) for choice in choices)
@@ -138,7 +138,7 @@ def _prefix(kind: Kind) -> str:
 
 
 def _objects(asked: Question, choice: Choice) -> list[JsonObject]:
-    """Raises ValueError for a name that nothing has."""
+    """Return the selected objects at the requested time. Raises ValueError if a named object does not exist."""
     selector, there = selectors.parse(asked.selector), asked.history.objects(asked.at_s, choice.resource)
     found = [there[key] for key in sorted(there) if choice.has(key, asked.one_namespace)]
     for name in choice.names:
@@ -171,7 +171,7 @@ def _cell(value: object) -> object:
 
 
 def events(asked: Question) -> None:
-    """Oldest first; all, or those about the objects that are named."""
+    """Print the Events, oldest first: all of them, or those about the named objects."""
     among = resources.known(asked.history, asked.at_s)
     (all_events,) = resources.choose(["events"], among)
     found = _objects(asked, all_events)
@@ -193,7 +193,7 @@ def _is_about(event: JsonObject, choice: Choice) -> bool:
 
 
 def changes(asked: Question) -> None:
-    """With the requests that were refused."""
+    """Print the changes and the rejected requests in the time range."""
     wants, rows = asked.wants(), []
     for line in asked.history.between(asked.from_s, asked.at_s):
         if line["type"] in ("change", "refusal") and wants(line["key"]):
@@ -209,7 +209,7 @@ def changes(asked: Question) -> None:
 
 
 def diff(asked: Question) -> None:
-    """As `diff -u` of YAML; what came and went in between is named."""
+    """Print a unified YAML diff for each changed object, and name the objects that were created or deleted."""
     wants, history = asked.wants(), asked.history
     authors: dict[str, dict[str, None]] = {}
     for line in history.between(asked.from_s, asked.at_s):
@@ -227,7 +227,7 @@ def diff(asked: Question) -> None:
 
 
 def logs(asked: Question) -> None:
-    """Of a pod that is gone by then, too."""
+    """Print a container's log, even if its pod had been deleted by the requested time."""
     if len(asked.words) != 1 or not asked.one_namespace:
         raise ValueError("logs needs one pod, such as `logs web-0`, of one namespace")
     words = asked.words if "/" in asked.words[0] else ["pods", *asked.words]
@@ -247,7 +247,7 @@ def logs(asked: Question) -> None:
 
 
 def explain(asked: Question) -> None:
-    """Of the objects that are named, or of all that is not well."""
+    """Explain the named objects, or everything that is unhealthy."""
     snapshot, told = asked.history.snapshot(asked.at_s), []
     if not asked.words:
         told = why.unwell(snapshot, asked.namespace or None)

@@ -1,1 +1,1 @@
-"""From a configuration to something that runs: what `argosy up`, `argosy server` and `argosy join` do then."""
+"""The steps that `argosy up`, `argosy server` and `argosy join` use to start a cluster from its configuration."""

@@ -1,4 +1,4 @@
-"""`argosy up --api-only`: an API without nodes, for who tests operators and needs no containers. It needs no root."""
+"""`argosy up --api-only`: starts a control plane without real nodes or root, for tests that need no containers."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ TAKEN: Final = {
     "wait",
     "kubeconfig",
 }
-"""Flags of `argosy up` that mean something here."""
+"""The flags of `argosy up` that apply to an API-only cluster."""
 
 
 def configured(
@@ -48,7 +48,7 @@ def configured(
 
 
 def await_running(layout: Layout, config: ClusterConfig, *, is_resumed: bool) -> None:
-    """Report that the cluster runs; after an interrupted start, only once it is ready. Raises NotUp."""
+    """Report that the cluster is running. After an interrupted start, first wait until it is ready or raise NotUp."""
     if is_resumed:
         _await_ready(layout, config)
     print(f"Cluster {layout.name!r} runs.")
@@ -87,7 +87,7 @@ def start(layout: Layout, config: ClusterConfig, new: Options | None, default_po
 
 
 def _check_same(existing: ClusterConfig, options: Options, ranges: Mapping[str, Any]) -> None:
-    """A cluster that is there is not changed by other flags. Raises ValueError naming the first."""
+    """Raise ValueError for the first flag that conflicts with the existing cluster."""
     _check_flags(options)
     flag_values.refuse_others(
         existing,
@@ -119,7 +119,7 @@ def _await_ready(layout: Layout, config: ClusterConfig) -> None:
 
 
 def _check_flags(options: Options) -> None:
-    """Raises ValueError naming the first that says something of nodes."""
+    """Raise ValueError for the first given flag that requires nodes."""
     for item in fields(options):
         if item.name not in TAKEN and getattr(options, item.name) != item.default:
             flag = "--" + item.name.replace("_", "-")
@@ -129,7 +129,7 @@ def _check_flags(options: Options) -> None:
 
 
 def _new_config(options: Options, ranges: Mapping[str, Any]) -> ClusterConfig:
-    """Raises ValueError naming the flag that cannot be."""
+    """Build a new API-only cluster's configuration. Raises ValueError that names the invalid flag."""
     from argosy.deploy.spec.cluster import ClusterConfig
     from argosy.deploy.spec.layout import MAX_HOLLOW_NODES
     from argosy.deploy.spec.topology import LOOPBACK

@@ -1,4 +1,4 @@
-"""The demo of `argosy up --demo`: the Deployment and its two Services, run and asked."""
+"""Deploys the demo of `argosy up --demo`: one Deployment and its two Services."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ PLURALS["Service"] = ("", "v1", "services")
 
 
 def run(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
-    """Apply it, wait for its pods, print what to try. Raises NotUp, ApiError."""
+    """Create the demo's objects, wait for its pods and print commands to try. Raises NotUp or ApiError."""
     from argosy.deploy.lifecycle import bring_up
     from argosy.deploy.lifecycle.credentials import kubeconfig
 

@@ -1,8 +1,8 @@
-"""`argosy server --join`: this machine becomes a further control plane.
+"""`argosy server --join`: adds this machine to a cluster as an additional control plane.
 
-It fetches the cluster's keys and configuration, makes its own certificates, has the store expect its member as a
-learner, and starts; `processes.wait` lets the member count once it has all data. A join that fails leaves nothing,
-here or in the store.
+It fetches the cluster's keys and configuration, issues its own certificates, registers its etcd member as a learner,
+and starts. `processes.wait` promotes the member once it has caught up. A failed join is rolled back, both on this
+machine and in etcd.
 """
 
 from __future__ import annotations
@@ -38,20 +38,20 @@ from argosy.wire.http import StreamHttp
 
 @dataclass(frozen=True)
 class Wanted:
-    """What the flags say."""
+    """The parsed flags of `argosy server --join`."""
 
     server: tuple[str, int]
     token: ServerToken
     address: str
-    """Empty: that of the route to the server."""
+    """The address to advertise. If empty, the address on the route to the server is used."""
     names: tuple[str, ...]
     flags: dict[str, list[str]]
-    """These two come after the cluster's."""
+    """`names` and `flags` are added after the cluster's own."""
     ignore_firewall: bool = False
 
 
 def join(layout: Layout, wanted: Wanted, progress: Progress) -> None:
-    """Raises UserError, ValueError, OSError."""
+    """Join the cluster as a control plane, or resume an interrupted join. Raises UserError, ValueError or OSError."""
     with transitions.changing(layout, unfinished.STARTS) as change:
         config = cluster.load(layout)
         if config is None:
@@ -85,7 +85,7 @@ def _new_plane(layout: Layout, wanted: Wanted, progress: Progress) -> ClusterCon
 
 
 def _configuration(layout: Layout, bundle: Bundle, addresses: Sequence[str], wanted: Wanted) -> ClusterConfig:
-    """With the files that asking the store takes."""
+    """Build this control plane's configuration from the bundle, and write the credentials needed to reach etcd."""
     config = handover.unpack(bundle, layout, addresses[0])
     config = own_addresses.placed(config, addresses, "--advertise-address", are_given=bool(wanted.address))
     flags = process_flags.merged(config.flags, wanted.flags)
@@ -99,7 +99,7 @@ def _configuration(layout: Layout, bundle: Bundle, addresses: Sequence[str], wan
 
 
 def _start(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
-    """Ctrl-C leaves what is there to `argosy up` or `argosy down`."""
+    """Start the control plane, and roll back on failure. After Ctrl-C, `argosy up` or `argosy down` takes over."""
     try:
         launch.prepare(config, layout)
         with progress.step(f"the store expects {topology_of(layout, config).stores[0].name}"):
@@ -107,7 +107,7 @@ def _start(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
         processes.start(layout, config, progress, is_changed=True)
         processes.wait(layout, config, progress)
     except (UserError, OSError):
-        # One that counts and cannot leave stays: the others may have no majority without it.
+        # A voting member that cannot leave keeps running, because the others may need it for quorum.
         with contextlib.suppress(UserError, OSError):
             planes.leave(layout, launch.current(layout))
             launch.stop(layout)

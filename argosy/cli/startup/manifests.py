@@ -1,4 +1,4 @@
-"""`argosy up --manifests FOLDER`: objects are read before anything changes, and applied once the cluster is up."""
+"""Handles `argosy up --manifests`: reads the files before anything changes, and applies them after startup."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 def read(paths: Sequence[str]) -> Sequence[Manifest]:
-    """Raises ManifestError, ValueError, OSError."""
+    """Read the manifests at the given paths. Raises ManifestError, ValueError or OSError."""
     if not paths:
         return ()
     from argosy.cli.cluster_config import flag_values
@@ -25,7 +25,7 @@ def read(paths: Sequence[str]) -> Sequence[Manifest]:
 
 
 def read_again(config: ClusterConfig) -> Sequence[Manifest]:
-    """Those of an earlier `up`. A folder that is gone is no reason not to start."""
+    """Read the manifests of an earlier `up`. A path that no longer exists is skipped with a note."""
     for path in config.manifests:
         if not os.path.exists(path):
             print(f"Note: {path}, whose objects were to be applied, is not there any more.")
@@ -33,7 +33,7 @@ def read_again(config: ClusterConfig) -> Sequence[Manifest]:
 
 
 def apply(layout: Layout, config: ClusterConfig, found: Sequence[Manifest], progress: Progress) -> None:
-    """Raises ManifestError. Objects that are as they were the last time are left alone."""
+    """Apply the manifests, unless they are unchanged since they were last applied. Raises ManifestError."""
     if not found:
         return
     import asyncio

@@ -1,4 +1,4 @@
-"""What `up` and `join` tell somebody who brings a network plug-in or a service proxy of their own."""
+"""Prints the next steps after `up` and `join` for users who bring their own CNI plugin or Service proxy."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 
 def awaited(config: ClusterConfig) -> str:
-    """What a node is when its start is over."""
+    """Return the node state that startup waits for, as worded in progress messages."""
     return "Ready" if config.has_own_cni else "there for a network plug-in"
 
 

@@ -1,7 +1,6 @@
-"""From a configuration to something that runs: what `argosy up`, `argosy server` and `argosy join` have in common.
+"""Starts a cluster's processes and waits for them, for `argosy up`, `argosy server` and `argosy join`.
 
-A control plane is started and waited for in one way, and so is a node, wherever they are; the configuration says what
-there is to be on this machine.
+Control planes and nodes start the same way on every machine. The configuration says which of them run on this one.
 """
 
 from __future__ import annotations
@@ -41,9 +40,9 @@ def start(
     is_changed: bool = False,
     begun: HeadStart | None = None,
 ) -> None:
-    """Processes run, images are on disk. A cluster that runs already is brought to its configuration if `is_changed`.
+    """Start the processes and put the built-in images on disk. Reconfigure a running cluster if `is_changed`.
 
-    `files` are those of an external store; `begun` becomes the supervisor, if one is needed.
+    `files` are the credentials of an external etcd. `begun` becomes the supervisor if one is needed.
     """
     from argosy.deploy.lifecycle import image_loading, launch, upgrade
     from argosy.deploy.lifecycle.crash_safety import transitions
@@ -75,7 +74,7 @@ def start(
 
 
 def api_url(config: ClusterConfig) -> str:
-    """Of the API, as this machine reaches it."""
+    """Return the URL at which this machine reaches the API server."""
     if config.endpoint is not None:
         return f"https://{config.endpoint}"
     is_everywhere = config.listen_address in ("0.0.0.0", "::")  # noqa: S104  # compared
@@ -83,7 +82,7 @@ def api_url(config: ClusterConfig) -> str:
 
 
 def _parts(config: ClusterConfig) -> str:
-    """What is started, in words."""
+    """Describe the components that start, for the progress message."""
     if not config.has_control_plane:
         return "the node's container runtime, agent and proxy"
     if config.is_on_lan:
@@ -92,9 +91,10 @@ def _parts(config: ClusterConfig) -> str:
 
 
 def wait(layout: Layout, config: ClusterConfig, progress: Progress, ready_s: float = READY_TIMEOUT_S) -> None:
-    """Until the API answers, every node of this machine is Ready and the rest runs too; meanwhile images are loaded.
+    """Wait until the API server responds, this machine's nodes are Ready and all other processes run.
 
-    Raises NotUp, LaunchError when the supervisor ends meanwhile or a process does so time and again.
+    Images are loaded in the meantime. Raises NotUp on timeout, and LaunchError if the supervisor exits or a process
+    keeps crashing.
     """
     import asyncio
     import threading
@@ -133,7 +133,10 @@ def wait(layout: Layout, config: ClusterConfig, progress: Progress, ready_s: flo
 
 
 def _await_endpoint(layout: Layout, endpoint: Endpoint, progress: Progress) -> None:
-    """A load balancer may be set up later. Raises LaunchError for a virtual IP."""
+    """Wait for the virtual IP to respond, or raise LaunchError.
+
+    An unreachable load balancer only causes a note, because it may be set up later.
+    """
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.linux import netns
     from argosy.deploy.linux.polling import wait_until
@@ -214,5 +217,5 @@ async def wait_pods(api: Client, layout: Layout, names: Sequence[str]) -> None:
 
 
 def _own_nodes(config: ClusterConfig) -> list[str]:
-    """Nodes that are waited for: those of groups come and go by themselves."""
+    """Return the names of the nodes to wait for, which excludes crashed nodes and autoscaled ones."""
     return [node.name for node in config.nodes if node.is_wanted and not node.group]

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Plan:
-    """What a start has to do that the saved configuration does not say. A later start without flags inherits it."""
+    """The work of a start that the saved configuration does not describe. A later start without flags inherits it."""
 
     files: dict[str, str] = field(default_factory=dict)
     """The paths of an external etcd's certificates."""
@@ -36,7 +36,7 @@ class Plan:
     manifests: list[str] = field(default_factory=list)
     """The paths of an API-only cluster's manifests, which its configuration does not keep."""
     is_changed: bool = False
-    """A running cluster has to be brought to the configuration."""
+    """Whether a running cluster must be reconfigured."""
 
     @property
     def etcd_files(self) -> Files:
@@ -63,7 +63,7 @@ def is_joining(layout: Layout, ca_file: str, token: JoinToken) -> bool:
 
 
 def finish_members(layout: Layout, config: ClusterConfig, progress: Progress) -> ClusterConfig:
-    """Finish the changes of nodes and etcd members that a start would wait for in vain. Return the result."""
+    """Finish interrupted node and etcd member changes that would block the start. Return the updated config."""
     if unfinished.interrupted(layout, (*unfinished.NODE_STATES, "node remove")):
         control_socket.call(layout, "reload")
     for record in unfinished.interrupted(layout, unfinished.STORE):
@@ -83,5 +83,5 @@ def finish_others(layout: Layout) -> None:
         words = [*record.command.split(), record.subject, *record.details.get("flags", ()), "--name", layout.name]
         if subprocess.run([sys.executable, "-m", "argosy.cli", *words], check=False).returncode:
             raise launch.LaunchError(f"cluster {layout.name!r} is up, but `{record}` has failed; run it again")
-    # The configuration says all that these commands do, and the start has waited until it is true.
+    # The configuration fully describes these commands' results, and the start has already waited for them.
     unfinished.discard(layout, unfinished.NODE_STATES)
