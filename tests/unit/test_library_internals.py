@@ -43,7 +43,11 @@ INTERNALS = {
     ),
     "pysyncobj": ("pysyncobj.syncobj:_COMMAND_TYPE", "pysyncobj.syncobj:_RAFT_STATE"),
     "dnspython": ("dns.wire:Parser.get_name", "dns.wire:Parser.restrict_to", "dns.tokenizer:Tokenizer.as_name"),
-    "typer": ("typer.core:TyperGroup.invoke", "typer.main:get_command"),
+    "typer": (
+        *(f"typer.core:TyperGroup.{name}" for name in ("invoke", "resolve_command", "format_commands")),
+        "typer.core:TyperCommand.format_options",
+        "typer.main:get_command",
+    ),
     "lightkube-models": (),  # Its source is read as text; test_definitions.py checks that.
 }
 

@@ -7,7 +7,9 @@ from __future__ import annotations
 
 import os
 import shutil
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Annotated
+
+import typer
 
 from argosy.base.places import anew
 
@@ -19,6 +21,12 @@ CNI_HELP = (
     " (install your own CNI plugin). [default: auto]"
 )
 PROXY_MODE_HELP = "kube-proxy mode: iptables, nftables, or none to run your own Service proxy."
+FlagOption = Annotated[
+    list[str] | None, typer.Option(help="Pass a flag to a component, as PROCESS:--flag=value. Can be repeated.")
+]
+RegistryOption = Annotated[
+    list[str] | None, typer.Option(help="Pull a registry's images from another URL, as HOST=URL. Can be repeated.")
+]
 LEAST_CPUS = 0.1
 """With fewer CPUs, the kubelet misses its own deadlines."""
 MOST_CPUS = 4096.0

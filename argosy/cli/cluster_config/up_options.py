@@ -86,10 +86,7 @@ class Options:
     port: Annotated[
         int, typer.Option(help="API server port on 127.0.0.1. 0 picks the first free port from 6443.")
     ] = 0
-    registry: Annotated[
-        list[str] | None,
-        typer.Option(help="Pull the images of a registry from another URL, as HOST=URL. Can be repeated."),
-    ] = None
+    registry: flag_values.RegistryOption = None
     registries: Annotated[
         str,
         typer.Option(
@@ -104,9 +101,7 @@ class Options:
         list[str] | None,
         typer.Option(help="Apply the manifests in this file or directory after startup. Can be repeated."),
     ] = None
-    flag: Annotated[
-        list[str] | None, typer.Option(help="Pass a flag to a component, as PROCESS:--flag=value. Can be repeated.")
-    ] = None
+    flag: flag_values.FlagOption = None
     ingress: Annotated[
         bool, typer.Option("--ingress", help="Run an nginx ingress controller on the cluster's network.")
     ] = False

@@ -48,13 +48,8 @@ def join(
     cloud: node_options.Cloud = "",
     metadata_url: node_options.MetadataUrl = "",
     proxy_mode: Annotated[str, typer.Option(help=flag_values.PROXY_MODE_HELP)] = "iptables",
-    registry: Annotated[
-        list[str] | None,
-        typer.Option(help="Pull the images of a registry from another URL, as HOST=URL. Can be repeated."),
-    ] = None,
-    flag: Annotated[
-        list[str] | None, typer.Option(help="Pass a flag to a component, as PROCESS:--flag=value. Can be repeated.")
-    ] = None,
+    registry: flag_values.RegistryOption = None,
+    flag: flag_values.FlagOption = None,
     kubelet_config: kubelet_file.KubeletConfigOption = "",
     ignore_firewall: node_options.IgnoreFirewall = False,
     wait: WaitOption = "",

@@ -62,9 +62,7 @@ class Options:
     join: Annotated[str, typer.Option(help="Join the cluster at HOST:PORT as an additional control plane.")] = ""
     token: Annotated[str, typer.Option(help="Token for --join, from `argosy token create --server`.")] = ""
     cni: Annotated[str, typer.Option(help=flag_values.CNI_HELP)] = ""
-    flag: Annotated[
-        list[str] | None, typer.Option(help="Pass a flag to a component, as PROCESS:--flag=value. Can be repeated.")
-    ] = None
+    flag: flag_values.FlagOption = None
     scheduler_config: SchedulerConfigOption = ""
     ignore_firewall: IgnoreFirewall = False
     wait: WaitOption = ""
