@@ -32,7 +32,6 @@ LEEWAY: dict[str, tuple[str, ...]] = {
     "networking": (_APPLIED,),
     "recordings": (r"s +(\d+) +deployments",),
     "scale": (r"CrashLoopBackOff +(\d.*\))",),
-    "sdk": (r"state: (.*)", r"pod/hello-\w+-\w+( and 1 more like it): ", r"test_a_website_answers-(\w+)"),
     "storage": (r"^pod/scratch (configured)",),
     "etcd": (
         r"the store has (\d.*)\.$",  # the shared cluster has one member

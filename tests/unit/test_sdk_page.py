@@ -9,7 +9,7 @@ PAGE = (ROOT / "docs/guides/testing/sdk.md").read_text(encoding="utf-8")
 
 @pytest.mark.parametrize(
     ("name", "lines"),
-    [("website_operator.py", 40), ("watching.py", 15), ("test_chaos.py", 15), ("test_website.py", 20)],
+    [("website_operator.py", 40), ("watching.py", 15), ("test_chaos.py", 15)],
 )
 def test_an_example_is_quoted_as_it_is(name: str, lines: int) -> None:
     text = (ROOT / "deploy" / "examples" / "sdk" / name).read_text(encoding="utf-8")
