@@ -1,13 +1,8 @@
-"""The Python client of an Argosy cluster: the operations of the Kubernetes API over gRPC.
+"""The asyncio client for an Argosy cluster. It offers the operations of the Kubernetes API over gRPC.
 
-    async with Client.from_cluster() as client:
-        pod = await client.pods.get("web-0", namespace="default")
-        async for event in client.pods.follow(namespace="default"): ...
-
-Every call raises `ApiError` (argosy.objects.errors) with the server's Status, or one with code 503 when no server
-could be reached and 504 when it did not answer in time. Reads are tried on every server, and again for the client's
-`patience_s`; writes are sent once, for the one that failed may have been done. What a server put off, with a 429 and
-a time to come again, it did not do: that is asked again, within the same patience, be it a read or a write.
+async with Client.from_cluster() as client:
+    pod = await client.pods.get("web-0", namespace="default")
+    async for event in client.pods.follow(namespace="default"): ...
 """
 
 from __future__ import annotations
@@ -42,13 +37,13 @@ SERVICE: Final = "/argosy.v1.Api/"
 STATUS_KEY: Final = "argosy-status-bin"
 CALL_TIMEOUT_S: Final = 30.0
 PATIENCE_S: Final = 15.0
-"""An API server that is started again answers within a few seconds."""
+"""The default retry period. It covers a restart of the API server, which takes a few seconds."""
 RETRY_MIN_S: Final = 0.1
 RETRY_MAX_S: Final = 1.0
 
 
 def api_error(error: RpcError) -> errors.ApiError:
-    """The Status that a failed call carries, or one made from its gRPC code."""
+    """Convert a gRPC error into an ApiError, using the server's Status if the error carries one."""
     body = error.metadata.get(STATUS_KEY)
     if isinstance(body, bytes):
         return errors.ApiError(orjson.loads(body))
@@ -64,11 +59,17 @@ def api_error(error: RpcError) -> errors.ApiError:
 
 
 class Client(BuiltinResources):
-    """One cluster, through any of its API servers. Use it within one event loop, and close it (`async with` does).
+    """An asyncio client for one Argosy cluster, which fails over between its API servers.
 
-    `token`, where given, is sent as a bearer token; otherwise the certificate in `tls` names the user. `patience_s`
-    is how long reads are tried again while no server answers, calls while a server puts them off, and followed
-    watches made anew.
+    Create one with `from_kubeconfig` or `from_cluster`, use it in a single event loop, and close it, usually with
+    `async with`. Each built-in resource is an attribute with its plural name, such as `client.deployments`.
+
+    A failed request raises `ApiError` with the server's Status, or with code 503 if no server was reachable and 504
+    on a timeout. Reads are retried for `patience_s` seconds while no server is reachable. Writes are sent only once,
+    because a write without a response may have been applied. A request that is rejected with 429 and a retry delay
+    was not applied, so it is retried within the same period.
+
+    If `token` is given, it is sent as a bearer token. Otherwise the client certificate identifies the user.
     """
 
     def __init__(
@@ -91,16 +92,16 @@ class Client(BuiltinResources):
         self.traffic = Traffic()
         self._closed = False
         self._answered = asyncio.Event()
-        """Cleared when a server cannot be reached."""
+        """Cleared when a server is unreachable, and set again by any response."""
         self._answered.set()
 
     @staticmethod
     def from_cluster(
         name: str = "argosy", *, field_manager: str = "argosy", patience_s: float = PATIENCE_S
     ) -> Client:
-        """The cluster of that name that `argosy up` or `argosy server` started on this machine, as its administrator.
+        """Connect as administrator to a cluster that `argosy up` or `argosy server` started on this machine.
 
-        Raises ApiError 503 when there is none, PermissionError for who may not read its key (root may).
+        Raises ApiError 503 if there is no such cluster, and PermissionError if this user cannot read its key.
         """
         from argosy.sdk import connection as connecting
 
@@ -110,12 +111,12 @@ class Client(BuiltinResources):
     def from_kubeconfig(
         path: str = "", *, context: str = "", field_manager: str = "argosy", patience_s: float = PATIENCE_S
     ) -> Client:
-        """The cluster and user of a kubeconfig's context; without `path` of the first of $KUBECONFIG, else of
-        ~/.kube/config, without `context` the current one.
+        """Connect to the cluster of a kubeconfig context.
 
-        A cluster of this machine is reached by its Unix sockets, any other at the port after the API's, where Argosy
-        serves gRPC; so it must be an Argosy cluster, and the user must have a client certificate (gRPC asks everybody
-        for one). Raises ValueError for a kubeconfig that cannot be used, and says why.
+        `path` defaults to the first existing file in `$KUBECONFIG`, or `~/.kube/config`, and `context` to the current
+        context. The cluster must be an Argosy cluster, and the user must have a client certificate. A cluster on this
+        machine is reached through its Unix sockets, any other at the gRPC port, which is the HTTPS port plus one.
+        Raises ValueError if the kubeconfig cannot be used.
         """
         from argosy.sdk import connection as connecting
 
@@ -128,50 +129,56 @@ class Client(BuiltinResources):
         await self.close()
 
     def resource(self, group: str, version: str, plural: str) -> Resource:
+        """Return the handle for a resource without checking that it exists. `group` is empty for the core group."""
         return Resource(self, group, version, plural)
 
     @property
     def pods(self) -> Pods:
-        """With logs and commands."""
+        """The handle for pods, which can also read logs and run commands."""
         from argosy.sdk.pods import Pods
 
         return Pods(self, "", "v1", "pods")
 
     def kind(self, name: str) -> Resource:
-        """A built-in kind by any of its names: `Deployment`, `deployments`, `deploy`, `deployments.apps`.
+        """Return the handle for a built-in resource, such as `Deployment`, `deployments`, `deploy` or
+        `deployments.apps`.
 
-        Raises ApiError 404 for others; `find` asks the cluster for those.
+        Raises ApiError 404 for any other name. Use `find` for custom resources.
         """
         from argosy import discovery
 
         return discovery.builtin(self, name)
 
     async def find(self, name: str) -> Resource:
-        """Whatever the cluster serves, custom resources too, by kind, plural, singular or short name, with
-        `.GROUP` after it where that is needed to tell several apart. Raises ApiError 404 when it serves no such."""
+        """Return the handle for any resource that the cluster serves, including custom resources.
+
+        `name` is a kind or a plural, singular or short name, optionally followed by `.GROUP`. Raises ApiError 404 if
+        the cluster does not serve it.
+        """
         from argosy import discovery
 
         return await discovery.find(self, name)
 
     async def resource_of(self, obj: JsonObject) -> Resource:
-        """The resource of an object, by its apiVersion and kind. Raises ApiError 404 when the cluster serves none."""
+        """Return the handle for an object's apiVersion and kind. Raises ApiError 404 if the cluster does not serve
+        it.
+        """
         from argosy import discovery
 
         return await discovery.resource_of(self, obj)
 
     async def get_raw(self, path: str) -> JsonObject:
-        """GET a path that is no resource's: of an aggregated API, such as /apis/custom.metrics.k8s.io/v1beta2/…, or
-        /api and /apis, the discovery documents (argosy.discovery reads them)."""
+        """Send a GET request for a discovery document (`/api`, `/apis`) or for a path of an aggregated API."""
         return object_of(await self.call("GetRaw", pb.RawRequest(path=path).SerializeToString(), read=True))
 
     async def close(self) -> None:
-        """Calls that are under way end with ApiError 503."""
+        """Close the connections. Requests in flight fail with ApiError 503."""
         self._closed = True
         for channel in self._channels:
             await channel.close()
 
     async def pause(self, seconds: float) -> None:
-        """Before another try: so long, but where no server could be reached only until one answers any other call."""
+        """Sleep before a retry. If no API server was reachable, wake as soon as one responds to another request."""
         if self._answered.is_set():
             await asyncio.sleep(seconds)
             return
@@ -180,17 +187,21 @@ class Client(BuiltinResources):
                 await self._answered.wait()
 
     def is_closed(self) -> bool:
+        """Return whether `close` has been called."""
         return self._closed
 
     def write_options(
         self, dry_run: bool = False, field_manager: str = "", field_validation: str = ""
     ) -> pb.WriteOptions:
+        """Build the options of a write request, using the client's field manager by default."""
         manager = field_manager or self._field_manager
         return pb.WriteOptions(field_manager=manager, field_validation=field_validation, dry_run=dry_run)
 
     async def call(self, method: str, request: bytes, *, read: bool) -> bytes:
-        """One unary call. A server that is away is left for the next one; reads are tried on each, and again until
-        the client's patience is over; so is whatever a server asks to be asked later."""
+        """Make a unary gRPC call, switching to the next API server if the current one is unreachable.
+
+        Reads are retried until `patience_s` has passed, as is any request that the server rejects with a retry delay.
+        """
         if read:
             return await self._call(method, request, read=True)
         self.traffic.began()
@@ -219,7 +230,7 @@ class Client(BuiltinResources):
                         raise failure from None
                     await asyncio.sleep(later_s)
                     continue
-                # One that hangs is as bad as one that is gone, but what it was asked may still be done.
+                # Leave a server that hangs too, but do not retry: it may still process the request.
                 self._move_on(index)
                 tried += 1
                 if not read or self._closed or error.code is not Code.UNAVAILABLE:
@@ -234,7 +245,7 @@ class Client(BuiltinResources):
     async def stream(
         self, method: str, request: bytes | AsyncIterator[bytes], *, retry: bool = False
     ) -> AsyncIterator[bytes]:
-        """One streaming call. With `retry`, which is for reads, each server is tried until one answers."""
+        """Make a streaming gRPC call. With `retry`, which is only for reads, try each server until one responds."""
         attempts = len(self._channels) if retry else 1
         for attempt in range(attempts):
             index = self._current

@@ -1,4 +1,4 @@
-"""What every controller is: a declaration of what it watches and writes, and `reconcile(key)`.
+"""The controller framework: a controller declares what it watches and writes, and implements `reconcile(key)`.
 
     class Greeter(Controller[None]):
         name = "greeter"
@@ -13,9 +13,7 @@
 
     await run_controllers(Context(None, host, client), [Greeter])
 
-A controller reads state from informer caches, writes through the client, and returns nothing, a number of seconds
-after which it wants to come again, or raises to be tried again. The controller manager, the autoscalers and operators
-written with the SDK are made of it.
+The controller manager, the autoscalers and operators written with the SDK are all built on it.
 """
 
 from __future__ import annotations
@@ -37,17 +35,19 @@ from argosy.work_queue import WorkQueue, run_workers
 log = logs.get("argosy.controller")
 
 C = TypeVar("C")
-"""The configuration that a process gives to its controllers."""
+"""The type of the configuration that a process passes to its controllers."""
 
 Loop = Callable[[], Awaitable[None]]
 
 
 class ResourceName(NamedTuple):
+    """Identifies a resource that a controller watches or writes: `ResourceName("apps", "v1", "deployments")`."""
+
     group: str
     version: str
     plural: str
     fields: str = ""
-    """A field selector, for a controller that needs only some of them in its cache."""
+    """A field selector that limits which objects are cached."""
 
 
 NODE_INDEX = "node"
@@ -62,7 +62,7 @@ def by_node(pod: JsonObject) -> Iterable[str]:
 
 
 def by_labels(obj: JsonObject) -> Iterable[str]:
-    """`namespace/key=value` of each label, so that a selector's objects are found without looking at the others."""
+    """Index an object under `namespace/key=value` for each label, so that selectors need not scan every object."""
     space = meta.namespace(obj)
     return [f"{space}/{key}={value}" for key, value in meta.labels(obj).items()]
 
@@ -73,20 +73,23 @@ def by_controller(obj: JsonObject) -> Iterable[str]:
 
 
 def controlled_by(informer: Informer, owner: JsonObject) -> list[JsonObject]:
-    """Of an informer that has CONTROLLER_INDEX."""
+    """Return the cached objects whose controller is `owner`. The informer must have CONTROLLER_INDEX."""
     return [obj for obj in informer.by_index(CONTROLLER_INDEX, meta.uid(owner)) if meta.is_controlled_by(obj, owner)]
 
 
 def by_orphanhood(obj: JsonObject) -> Iterable[str]:
-    """The namespace of what nobody controls: what a controller may adopt."""
+    """Index an object under its namespace if it has no controller and so can be adopted."""
     return () if meta.controller_of(obj) else (meta.namespace(obj),)
 
 
 class Context(Generic[C]):
-    """What a process hands to each of its controllers."""
+    """What the controllers of one process share: configuration, client and informers.
+
+    `config` is any value of your own, or None. `host` is normally `real_host()`.
+    """
 
     def __init__(self, config: C, host: Host, client: Client, *, lean: bool = False) -> None:
-        """`lean`: objects in the caches have no managedFields."""
+        """Create the context. With `lean`, cached objects have no managedFields, which saves memory."""
         self.config = config
         self.host = host
         self.client = client
@@ -94,22 +97,30 @@ class Context(Generic[C]):
         self.recorders: list[EventRecorder] = []
 
     def recorder(self, component: str) -> EventRecorder:
+        """Return a new EventRecorder for a component. `run_controllers` runs those that exist when it starts."""
         recorder = EventRecorder(self.client, self.host, component)
         self.recorders.append(recorder)
         return recorder
 
 
 class Controller(Generic[C]):
-    """Subclasses set the class attributes, add handlers in `__init__` and implement `reconcile`."""
+    """The base class for controllers and operators.
+
+    A subclass sets `name`, `watches` and `writes`, registers event handlers in `__init__`, and implements
+    `reconcile`. It reads from informer caches and writes through the client. Instances have `config` and `host` from
+    the `Context`, the `WorkQueue` `queue`, and the `EventRecorder` `events`. Run them with `run_controllers`.
+    """
 
     name: ClassVar[str]
-    """As in upstream's --controllers, e.g. `replicaset-controller`."""
+    """The name in logs, metrics and Events, such as `replicaset-controller`."""
     event_source: ClassVar[str] = ""
-    """Whose name its events carry where upstream gives them another than the controller's."""
+    """The component name on this controller's Events, if it differs from `name`."""
     watches: ClassVar[tuple[ResourceName, ...]]
+    """The resources that this controller caches and can pass to `informer`."""
     writes: ClassVar[tuple[ResourceName, ...]]
+    """The resources that this controller can pass to `writer`."""
     pause_s: ClassVar[float] = 0.0
-    """How long a busy key waits between two reconciles."""
+    """The minimum interval between reconciles of a key that changes continuously. Zero means no limit."""
 
     def __init__(self, context: Context[C]) -> None:
         self.config = context.config
@@ -124,30 +135,36 @@ class Controller(Generic[C]):
 
     @property
     def workers(self) -> int:
+        """The number of keys that are reconciled concurrently. Override it to use more than one."""
         return 1
 
     def informer(self, resource: ResourceName) -> Informer:
-        """Raises KeyError for what the controller does not declare to watch."""
+        """Return the informer for a resource. Raises KeyError if the resource is not in `watches`."""
         return self._informers[resource]
 
     def reader(self, resource: ResourceName) -> Resource:
-        """For live reads, past the cache."""
+        """Return a handle that reads from the API server, bypassing the cache."""
         return self._client.resource(*resource[:3])
 
     def writer(self, resource: ResourceName) -> Resource:
-        """Raises KeyError for what the controller does not declare to write."""
+        """Return a handle for writing a resource. Raises KeyError if the resource is not in `writes`."""
         if resource not in self.writes:
             raise KeyError(f"{self.name} does not declare to write {resource.plural}")
         return self._client.resource(*resource[:3])
 
     async def reconcile(self, key: str) -> float | None:
+        """Bring the object with this key (`namespace/name`) to its desired state. It may no longer exist.
+
+        Return None when done, or a number of seconds after which to run again. Raise to be retried with backoff.
+        """
         raise NotImplementedError
 
     def loops(self) -> tuple[Loop, ...]:
-        """What runs beside the workers, until cancelled; started when the caches are filled."""
+        """Return async functions to run beside the workers. They start once the caches sync and must not return."""
         return ()
 
     async def run(self) -> None:
+        """Wait for the caches to sync, then run the workers and `loops` until cancelled."""
         for informer in self._informers.values():
             await informer.wait_synced()
         workers = run_workers(self.queue, self.reconcile, count=self.workers, name=self.name)
@@ -161,22 +178,23 @@ class Controller(Generic[C]):
             await asyncio.gather(*tasks, return_exceptions=True)
 
     def enqueue(self, obj: JsonObject) -> None:
+        """Queue an object's key to be reconciled."""
         self.queue.add(meta.key(obj))
 
     def enqueue_changes(self, informer: Informer) -> None:
-        """Every change of the informer's objects makes work under their own keys."""
+        """Queue an object's key whenever the informer sees the object added, updated or deleted."""
         informer.add_handler(added=self.enqueue, updated=lambda _old, new: self.enqueue(new), deleted=self.enqueue)
 
     def wrote(self, key: str, resource: ResourceName, obj: JsonObject) -> None:
-        """Remember that working on `key` wrote `obj`, which the cache of `resource` may not show yet."""
+        """Record that reconciling `key` wrote `obj`, so that `is_behind` can detect a stale cache."""
         version = meta.resource_version(obj)
         if version.isdecimal():
             self._written.setdefault(key, {})[resource] = int(version)
 
     def is_behind(self, key: str) -> bool:
-        """The cache does not show yet what was written for `key`; its informer will bring it.
+        """Return whether a cache has yet to see a write that `wrote` recorded for `key`.
 
-        resourceVersions are compared as numbers, as clients may since Kubernetes 1.35 (KEP-5504).
+        resourceVersions are compared as numbers, which Kubernetes allows since 1.35 (KEP-5504).
         """
         for resource, version in self._written.get(key, {}).items():
             shown = self.informer(resource).resource_version
@@ -197,10 +215,11 @@ async def run_controllers(
     kinds: Sequence[type[Controller[C]]],
     started: Callable[[list[Controller[C]]], None] = lambda _controllers: None,
 ) -> None:
-    """Run one controller of each kind over shared informers, until cancelled or until one fails as a whole.
+    """Run one instance of each controller class in `kinds`, until cancelled or until a controller crashes.
 
-    A fresh set of controllers and caches is made for each call, so that nothing an old term of leadership believed
-    outlives it. `started` is told the controllers.
+    An exception in `reconcile` only causes a retry. The controllers share the context's informers. Under leader
+    election, create a new `Context` for each term, so that no cached state survives from the previous one. `started`
+    is called with the new instances before they run.
     """
     controllers = [kind(context) for kind in kinds]
     started(controllers)
@@ -218,7 +237,7 @@ async def run_controllers(
 
 
 async def _keep(controller: Controller[C]) -> None:
-    """A controller that fails as a whole ends the process: the supervisor starts it with a clean state."""
+    """Run a controller, and log and re-raise a crash so that the process restarts with a clean state."""
     try:
         await controller.run()
     except Exception:

@@ -1,9 +1,9 @@
-"""Which resources a cluster's API has now: built-in ones, custom ones, and those of aggregated servers.
+"""API discovery: finds the built-in, custom and aggregated resources that a cluster serves.
 
     found = await discover(client)
     for each in found.resources: client.resource(each.group, each.version, each.plural)
 
-Each resource comes once, in the version that its group prefers. Source: apidiscovery.k8s.io/v2 (KEP-3352).
+It reads the apidiscovery.k8s.io/v2 documents (KEP-3352).
 """
 
 from __future__ import annotations
@@ -25,13 +25,15 @@ NEWCOMERS: Final = (
     ("apiextensions.k8s.io", "v1", "customresourcedefinitions"),
     ("apiregistration.k8s.io", "v1", "apiservices"),
 )
-"""What tells of resources to come or go."""
+"""The resources to watch in order to notice when other resources are added or removed."""
 
 
 @dataclass(frozen=True)
 class ApiResource:
+    """A resource that the cluster serves, as discovery describes it."""
+
     group: str
-    """Empty for the core group."""
+    """The API group, or an empty string for the core group."""
     version: str
     plural: str
     kind: str
@@ -42,21 +44,25 @@ class ApiResource:
 
     @property
     def api_version(self) -> str:
+        """The apiVersion of the resource's objects, such as `apps/v1`."""
         return f"{self.group}/{self.version}" if self.group else self.version
 
     def is_called(self, name: str) -> bool:
+        """Return whether `name` is the resource's kind or its plural, singular or short name."""
         return name in (self.plural, self.kind, self.singular or self.kind.lower(), *self.short_names)
 
 
 @dataclass(frozen=True)
 class Discovery:
+    """The result of `discover`."""
+
     resources: tuple[ApiResource, ...]
     stale: tuple[str, ...] = ()
-    """`GROUP/VERSION` of what could not be asked of now: what is known of it is old, or nothing."""
+    """Each `GROUP/VERSION` whose server is unreachable. Its resources may be outdated or missing."""
 
 
 class Documents(Protocol):
-    """A `Client` is one."""
+    """A source of discovery documents, such as a `Client`."""
 
     async def get_raw(self, path: str) -> JsonObject: ...
 
@@ -71,7 +77,7 @@ class Handles(Documents, Protocol):
 
 
 async def discover(client: Documents) -> Discovery:
-    """Raises ApiError."""
+    """Return every resource that the cluster serves, each once and in its group's preferred version."""
     found: list[ApiResource] = []
     stale: list[str] = []
     for path in PATHS:
@@ -108,7 +114,7 @@ def _group(item: JsonObject, found: list[ApiResource], stale: list[str]) -> None
 
 
 def _split(name: str) -> tuple[str, str | None]:
-    """(name, group): `deployments.apps`; None where no group is asked for."""
+    """Split `deployments.apps` into name and group. The group is None if the name has none."""
     first, dot, group = name.partition(".")
     return first, group if dot else None
 
@@ -122,7 +128,7 @@ def _handle(client: Handles, group: str, version: str, plural: str) -> Resource:
 
 
 def builtin(client: Handles, name: str) -> Resource:
-    """Raises ApiError 404."""
+    """Return the handle for a built-in resource without a request. Raises ApiError 404 for other names."""
     from argosy.kinds import ALL
 
     short, group = _split(name)
@@ -137,13 +143,13 @@ def _is_called(kind: Kind, name: str) -> bool:
 
 
 async def find(client: Handles, name: str) -> Resource:
-    """As `lookup`."""
+    """Return the handle for the resource that `lookup` finds."""
     found = await lookup(client, name)
     return _handle(client, found.group, found.version, found.plural)
 
 
 async def lookup(client: Handles, name: str) -> ApiResource:
-    """The first group that serves it wins, as the cluster orders them. Raises ApiError."""
+    """Find a resource by any of its names. The first group in discovery order wins. Raises ApiError 404 if none."""
     short, group = _split(name)
     for each in (await discover(client)).resources:
         if each.is_called(short) and group in (None, each.group):
@@ -152,7 +158,7 @@ async def lookup(client: Handles, name: str) -> ApiResource:
 
 
 async def resource_of(client: Handles, obj: JsonObject) -> Resource:
-    """Raises ApiError."""
+    """Return the handle for an object's apiVersion and kind. Raises ApiError 404 if the cluster does not serve it."""
     from argosy.kinds import KINDS
 
     first, slash, rest = str(obj.get("apiVersion", "")).partition("/")

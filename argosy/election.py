@@ -1,10 +1,10 @@
-"""Leader election by a Lease: of several replicas of a process, one acts.
+"""Leader election with a Lease, so that only one replica of a process is active.
 
     await LeaderElector(client, host, LeaseConfig("kube-scheduler", identity)).run(lead)
 
-The scheduler, the controller manager and the autoscalers run under it. Times and rules are client-go's
-`tools/leaderelection`: a candidate takes over when the record has not changed for `lease_s` by its own clock, so
-clocks need not agree; the leader stops when it could not renew for `renew_s`, before anybody may take over.
+The scheduler, the controller manager and the autoscalers use it. It follows client-go `tools/leaderelection`. A
+candidate takes over when the Lease has not changed for `lease_s` by its own clock, so clocks need not agree. The
+leader stops after failing to renew for `renew_s`, which is before another candidate can take over.
 """
 
 from __future__ import annotations
@@ -31,14 +31,18 @@ MISSED_RENEWALS: Final = 3
 
 @dataclass(frozen=True)
 class LeaseConfig:
+    """The Lease and timings of a leader election. Raises ValueError unless 1.2 * retry_s < renew_s < lease_s."""
+
     name: str
     identity: str
-    """Unique among the candidates, e.g. host name and a random id."""
+    """A name that is unique among the candidates, such as the host name plus a random ID."""
     namespace: str = "kube-system"
     lease_s: float = 15.0
+    """How long other candidates wait after the last renewal before they take over."""
     renew_s: float = 10.0
-    """The leader gives up after this long without a renewal; less than `lease_s`."""
+    """How long the leader may fail to renew before it stops leading. It must be less than `lease_s`."""
     retry_s: float = 2.0
+    """The interval between attempts to acquire or renew the Lease."""
 
     def __post_init__(self) -> None:
         if not self.retry_s * JITTER < self.renew_s < self.lease_s:
@@ -46,13 +50,16 @@ class LeaseConfig:
 
 
 class LeaderElector:
-    """One candidate. `is_leader` and `leader` may be read at any time."""
+    """One candidate in a leader election. Its `is_leader` attribute says whether it currently leads."""
 
     def __init__(
         self, client: Client, host: Host, config: LeaseConfig, is_gone: Callable[[str], bool] | None = None
     ) -> None:
-        """A holder that `is_gone`, by its identity, is replaced once it has missed a few renewals. That is only for
-        work which two may do for a moment: it may not know yet."""
+        """Create a candidate.
+
+        If `is_gone` returns true for the leader's identity, the leader is replaced after only three missed renewals.
+        It may not have stopped yet, so use this only for work that tolerates two leaders for a moment.
+        """
         self._is_gone = is_gone
         self._leases = client.leases
         self._host = host
@@ -64,19 +71,19 @@ class LeaderElector:
 
     @property
     def leader(self) -> str:
-        """The holder in the record last seen; empty when there is none."""
+        """The identity of the last observed leader, or an empty string if there is none."""
         return "" if self._seen is None else str(meta.spec(self._seen).get("holderIdentity") or "")
 
     @property
     def leads_for_s(self) -> float:
-        """How long a leader still is one if it cannot renew the lease."""
+        """The seconds for which this candidate would remain leader without another renewal."""
         return max(0.0, self._lead_until_s - self._host.clock.monotonic())
 
     async def run(self, lead: Callable[[], Awaitable[None]]) -> None:
-        """Be a candidate until cancelled, and run `lead()` while leader.
+        """Take part in the election until cancelled, and run `lead()` while this candidate is the leader.
 
-        `lead` is cancelled, and awaited, when the lease may be lost; it is called anew at the next election. When it
-        ends or raises by itself the lease is given back, and run ends or raises likewise.
+        If the Lease may be lost, `lead` is cancelled and awaited, and it is called again after the next win. If
+        `lead` returns or raises, the Lease is released and `run` does the same.
         """
         while True:
             await self._acquire()
@@ -120,7 +127,7 @@ class LeaderElector:
                 return
 
     async def _attempt(self) -> bool:
-        """Take or renew the lease once; False when somebody else holds it or the API does not answer."""
+        """Try once to acquire or renew the Lease. Return False if another candidate holds it or the request fails."""
         begun_s = self._host.clock.monotonic()
         try:
             written = await self._renew_unread() or await self._take_over()
@@ -134,9 +141,9 @@ class LeaderElector:
         return True
 
     async def _renew_unread(self) -> JsonObject | None:
-        """The lease, renewed as its holder knows it, without asking first (client-go's leaderelection does so, too).
+        """Renew the Lease without reading it first, as client-go does.
 
-        None for who does not hold it, or when it was written since.
+        Return None if this candidate is not the holder or the Lease has changed.
         """
         if not self.is_leader or self._seen is None or self.leader != self._config.identity:
             return None
@@ -148,7 +155,7 @@ class LeaderElector:
             raise
 
     async def _take_over(self) -> JsonObject | None:
-        """The lease as it is taken now; None when somebody else holds it."""
+        """Read the Lease and acquire it. Return None if another candidate holds it and it has not expired."""
         config = self._config
         found = await self._read()
         if found is None:
@@ -174,7 +181,7 @@ class LeaderElector:
         self._seen = lease
 
     def _expiry_s(self, lease: JsonObject) -> float:
-        """What the holder promised, never less than a second."""
+        """Return how long the Lease stays valid without a renewal."""
         if self._is_gone is not None and self._is_gone(self.leader):
             return MISSED_RENEWALS * self._config.retry_s
         return max(1.0, float(meta.spec(lease).get("leaseDurationSeconds") or self._config.lease_s))
@@ -198,7 +205,7 @@ class LeaderElector:
         return {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata, "spec": spec}
 
     async def _release(self) -> None:
-        """Nobody has to wait for the lease to expire; nothing acts any more when this is called."""
+        """Release the Lease so that others need not wait for it to expire. The leader's work must have stopped."""
         if self._seen is None or self.leader != self._config.identity:
             return
         now = rfc3339_micro(self._host.clock.now())
@@ -211,7 +218,7 @@ class LeaderElector:
 
 
 async def _first(*tasks: asyncio.Future[None]) -> None:
-    """Until one is done. Like asyncio.wait, but in no hash order."""
+    """Wait until one task is done. Unlike asyncio.wait, this does not depend on hash order."""
     ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
 
     def end(_task: asyncio.Future[None]) -> None:

@@ -1,14 +1,13 @@
-"""Events: what a component tells people about an object, as `kubectl describe` and `kubectl get events` show it.
+"""Records Kubernetes Events, which `kubectl describe` and `kubectl get events` show.
 
     events = EventRecorder(client, host, "replicaset-controller")
     events.event(replica_set, "Normal", "SuccessfulCreate", "Created pod: web-x7k2p")
 
-`event` only enqueues; `run()` writes, best effort: events are never worth waiting for. The rules that keep a noisy
-component bearable are client-go's `tools/record/events_cache.go`: equal events count up, many alike ones are
-combined, and each object has a budget.
+`event` only queues, and `run` writes on a best-effort basis. As in client-go `tools/record/events_cache.go`,
+identical Events are counted, similar ones are aggregated, and each object is rate limited.
 
-While the client has a rush of other writes, Normal events give way to them (`argosy/sdk/traffic.py`), and keep their
-times. A Warning goes at once, and takes along what is before it.
+During a burst of other writes, Normal Events are delayed but keep their timestamps (`argosy/sdk/traffic.py`). A
+Warning is sent at once, together with everything queued before it.
 """
 
 from __future__ import annotations
@@ -34,16 +33,16 @@ T = TypeVar("T")
 
 QUEUE_EVENTS: Final = 10_000
 GIVE_WAY_S: Final = 20.0
-"""No event gives way for longer, nor any once the queue is half full."""
+"""The longest that an Event is delayed for other writes. None is delayed once the queue is half full."""
 AT_ONCE: Final = 16
-"""Few, unless they are urgent: other clients may have a rush that this one does not see."""
+"""The number of non-urgent Events written concurrently. It is low because other clients may be busy too."""
 CACHE_ENTRIES: Final = 4096
 SIMILAR_EVENTS: Final = 10
-"""More different messages than this, otherwise alike, are combined into one event."""
+"""The number of distinct messages at which otherwise identical Events are aggregated into one."""
 SIMILAR_WITHIN_S: Final = 600.0
 BURST: Final = 25
 REFILL_PER_S: Final = 1 / 300
-"""An object's budget: 25 events at once, then one in five minutes."""
+"""The rate limit per object: a burst of 25 Events, then one every five minutes."""
 MAX_MESSAGE_CHARS: Final = 1024
 ATTEMPTS: Final = 3
 RETRY_S: Final = 1.0
@@ -62,18 +61,18 @@ class _Budget:
 
 
 class EventCorrelator:
-    """Decides what becomes of an event: dropped, combined with its like, counted up, or written as it is."""
+    """Decides whether an Event is dropped, aggregated with similar ones, counted as a repeat, or written as it is."""
 
     def __init__(self) -> None:
         self._similar: OrderedDict[str, _Similar] = OrderedDict()
         self._budgets: OrderedDict[str, _Budget] = OrderedDict()
         self._written: OrderedDict[str, tuple[str, int, str]] = OrderedDict()
-        """Name, count and firstTimestamp."""
+        """The name, count and firstTimestamp of each recently written Event."""
 
     def correlate(self, event: JsonObject, now_s: float) -> tuple[JsonObject, str] | None:
-        """(the event to write, its key for `remember`); None when its object's budget is spent.
+        """Return the Event to write and its key for `remember`, or None if its object is rate limited.
 
-        An event that was written before comes back with its old name and a higher count.
+        A repeated Event gets its earlier name and a higher count.
         """
         source = _text(event["source"]) + _text(event["involvedObject"])
         if not self._allowed(source, now_s):
@@ -120,7 +119,11 @@ class EventCorrelator:
 
 
 class EventRecorder:
-    """Events of one component. `run()` must run for them to be written; what does not fit the queue is dropped."""
+    """Queues and writes the Events of one component. Nothing is written unless `run` is running.
+
+    Repeated Events are counted and rate limited, and Events are dropped if the queue is full. While the client is
+    busy with other writes, Normal Events can be up to 20 seconds late.
+    """
 
     def __init__(self, client: Client, host: Host, component: str, *, node: str = "") -> None:
         self._events = client.events
@@ -130,16 +133,16 @@ class EventRecorder:
         self._correlator = EventCorrelator()
         self._traffic = client.traffic
         self._queue: deque[tuple[float, JsonObject]] = deque()
-        """Each with the moment until which it gives way, on the monotonic clock."""
+        """Queued Events, each with the monotonic time until which it may be delayed."""
         self._urgent = 0
-        """So many at the queue's head give way to nothing."""
+        """The number of Events at the front of the queue that must not be delayed."""
         self._go = asyncio.Event()
         self._wake = asyncio.Event()
         self._idle = asyncio.Event()
         self._idle.set()
         self._last_ns = 0
         self.dropped = 0
-        """Events that were lost: queue full, or the API did not take them."""
+        """The number of Events lost to a full queue, the rate limit or a failed write."""
 
     def event(
         self,
@@ -151,7 +154,10 @@ class EventRecorder:
         field_path: str = "",
         annotations: dict[str, str] | None = None,
     ) -> None:
-        """Tell of `obj` (which carries apiVersion and kind, or is an ObjectReference); `type` Normal or Warning."""
+        """Queue an Event about `obj` and return at once.
+
+        `obj` is an object with apiVersion and kind, or an ObjectReference. `type` is `Normal` or `Warning`.
+        """
         if len(self._queue) >= QUEUE_EVENTS:
             self.dropped += 1
             return
@@ -193,12 +199,12 @@ class EventRecorder:
         self._go.set()
 
     def _name(self, involved: str) -> str:
-        """The object's name and the time; an id of its own where that makes no name (roles have colons in theirs)."""
+        """Name an Event after its object and the time, or with a UUID if that name would be invalid."""
         name = f"{involved}.{self._last_ns:016x}"
         return name if not check_subdomain(name) else self._host.rng.uuid()
 
     async def run(self) -> None:
-        """Write events until cancelled."""
+        """Write queued Events until cancelled."""
         while True:
             await self._wake.wait()
             self._wake.clear()
@@ -210,7 +216,7 @@ class EventRecorder:
             self._idle.set()
 
     def _take(self) -> list[JsonObject]:
-        """The next ones that can be written at once: those of one object keep their order, and may count up."""
+        """Dequeue Events to write concurrently, at most one per object so that order and counts stay right."""
         taken: dict[tuple[str, str], JsonObject] = {}
         while self._queue and len(taken) < (SPARE_WRITES if self._urgent else AT_ONCE):
             event = self._queue[0][1]
@@ -222,7 +228,7 @@ class EventRecorder:
         return list(taken.values())
 
     async def flush(self, timeout_s: float) -> None:
-        """Wait until what was told so far is written, at most `timeout_s`. For a process that ends."""
+        """Wait up to `timeout_s` for the queued Events to be written. Call this before the process exits."""
         self._hurry()
         try:
             async with asyncio.timeout(timeout_s):
@@ -264,7 +270,7 @@ class EventRecorder:
 
 
 def reference(obj: JsonObject, field_path: str = "") -> JsonObject:
-    """The ObjectReference of an object; one that has no metadata is taken for a reference already."""
+    """Return an ObjectReference to `obj`. A value without metadata is treated as a reference already."""
     if "metadata" not in obj:
         return {**obj, "fieldPath": field_path} if field_path else dict(obj)
     result: JsonObject = {"kind": obj.get("kind", ""), "namespace": meta.namespace(obj), "name": meta.name(obj)}
@@ -274,7 +280,7 @@ def reference(obj: JsonObject, field_path: str = "") -> JsonObject:
 
 
 def _text(value: object) -> str:
-    """A key of nested JSON: what matters of an involved object is who it is, not its version."""
+    """Turn a JSON value into a cache key. resourceVersion is left out: it does not identify an object."""
     if isinstance(value, dict):
         return "{" + ",".join(f"{key}={value[key]}" for key in sorted(value) if key != "resourceVersion") + "}"
     return str(value)
@@ -288,7 +294,7 @@ def _touch(cache: OrderedDict[str, T], key: str) -> T | None:
 
 
 def _put(cache: OrderedDict[str, T], key: str, value: T) -> T:
-    """The least recently used entry makes room."""
+    """Add a cache entry, and evict the least recently used one if the cache is full."""
     cache[key] = value
     cache.move_to_end(key)
     if len(cache) > CACHE_ENTRIES:

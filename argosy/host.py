@@ -1,8 +1,8 @@
-"""The seams to the machine: clock, randomness and disk, and the real ones.
+"""Interfaces to the clock, randomness and disk, with their real implementations.
 
-Everything that needs the time, a random number or a durable file takes a `Host`; the seeded simulator
-(tests/sim) and the crash tests hand in others. No other module imports time, random or uuid (ruff checks it).
-Waiting is `asyncio.sleep`: the simulator's event loop runs on virtual time.
+Code that needs the time, a random number or a durable file takes a `Host`, so that the simulator (tests/sim) and the
+crash tests can substitute their own. Ruff ensures that no other module imports time, random or uuid. To wait, use
+`asyncio.sleep`: the simulator's event loop runs on virtual time.
 """
 
 from __future__ import annotations
@@ -21,27 +21,29 @@ _ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm"}
 
 
 class Clock(Protocol):
+    """A source of time, which tests can replace. The real one is `real_host().clock`."""
+
     def now(self) -> float:
-        """Wall clock, Unix seconds."""
+        """Return the wall-clock time in Unix seconds."""
 
     def monotonic(self) -> float:
-        """Seconds that never go back; only differences mean anything."""
+        """Return a time in seconds that never decreases. Only differences between values are meaningful."""
 
 
 class Rng(Protocol):
     def random(self) -> float:
-        """Uniform in [0, 1)."""
+        """Return a uniformly distributed number in [0, 1)."""
 
     def randrange(self, stop: int) -> int:
-        """Uniform integer in [0, stop)."""
+        """Return a uniformly distributed integer in [0, stop)."""
 
     def choice(self, items: Sequence[T]) -> T: ...
 
     def token(self, size_bytes: int) -> bytes:
-        """Random bytes; unpredictable on the real host."""
+        """Return random bytes, which are cryptographically secure on the real host."""
 
     def uuid(self) -> str:
-        """A random (version 4) UUID in its 36-character form."""
+        """Return a random (version 4) UUID in its 36-character form."""
 
 
 class File(Protocol):
@@ -51,32 +53,32 @@ class File(Protocol):
         """Write all of `data` at `offset`. Raises OSError (ENOSPC, EIO)."""
 
     def pread(self, size_bytes: int, offset: int) -> bytes:
-        """Read up to `size_bytes`; shorter only at the end of the file."""
+        """Read `size_bytes` at `offset`. The result is shorter only at the end of the file."""
 
     def size(self) -> int: ...
 
     def truncate(self, size_bytes: int) -> None: ...
 
     def datasync(self) -> None:
-        """fdatasync: what was written, and the size, survive a power cut. Thread-safe."""
+        """Make the written data and the size survive a power failure (fdatasync). This is thread-safe."""
 
     def close(self) -> None: ...
 
 
 class Disk(Protocol):
-    """A directory tree. Creation, rename and unlink are durable once `sync_dir` of their directory returned."""
+    """A directory tree. A create, rename or unlink is durable only after `sync_dir` on its directory."""
 
     def makedirs(self, path: str) -> None: ...
 
     def open(self, path: str, *, create: bool = False) -> File:
-        """Open for reading and writing, mode 0600. Raises FileNotFoundError unless `create`."""
+        """Open a file for reading and writing, with mode 0600. It must exist unless `create` is set."""
 
     def rename(self, source: str, target: str) -> None: ...
 
     def unlink(self, path: str) -> None: ...
 
     def listdir(self, path: str) -> list[str]:
-        """Sorted names."""
+        """Return the names in a directory, sorted."""
 
     def exists(self, path: str) -> bool: ...
 
@@ -91,12 +93,12 @@ class RealClock:
 
 
 _VARIANTS = "89ab"
-"""The first digits of a UUID's fourth group (RFC 9562)."""
+"""The possible first digits of a UUID's fourth group (RFC 9562)."""
 
 
 _DRAWN_BYTES = 512
 _drawn: list[int] = []
-"""Numbers of 64 bits, each used once. A system call for each letter of a name was a twentieth of a create."""
+"""Buffered 64-bit random numbers, each used once. This avoids a system call per letter of a generated name."""
 os.register_at_fork(after_in_child=_drawn.clear)
 
 
@@ -110,7 +112,7 @@ def _draw() -> int:
 
 
 class RealRng:
-    """The operating system's randomness."""
+    """Random numbers from the operating system."""
 
     def __init__(self) -> None:
         self._random = random.SystemRandom()
@@ -119,7 +121,7 @@ class RealRng:
         return self._random.random()
 
     def randrange(self, stop: int) -> int:
-        # Below 2**16 no remainder of 64 bits is likelier than another by more than 2**-48.
+        # For a stop below 2**16, the modulo bias is at most 2**-48.
         return _draw() % stop if 0 < stop < 1 << 16 else self._random.randrange(stop)
 
     def choice(self, items: Sequence[T]) -> T:
@@ -135,7 +137,7 @@ class RealRng:
 
 
 class SeededRng:
-    """The same sequence for the same seed; for tests and the simulator, never for secrets."""
+    """Reproducible random numbers for tests and the simulator. Never use it for secrets."""
 
     def __init__(self, seed: int | str) -> None:
         self._random = random.Random(seed)
@@ -224,7 +226,7 @@ class RealDisk:
 
 @dataclass(frozen=True)
 class Host:
-    """The seams of one process, handed down from its entry point."""
+    """The clock, random number generator and disk that a process uses. Get one from `real_host`."""
 
     clock: Clock
     rng: Rng
@@ -232,7 +234,7 @@ class Host:
 
 
 def architecture() -> str:
-    """This machine's, by the name that images and Nodes have for it."""
+    """Return this machine's CPU architecture as images and Nodes name it, such as `amd64`."""
     machine = os.uname().machine
     return _ARCHITECTURES.get(machine, machine)
 
@@ -241,11 +243,11 @@ _real: Host | None = None
 
 
 def real_host() -> Host:
-    """This machine, or what this process was told to take in its place."""
+    """Return the `Host` for this machine. `Context`, informers and `LeaderElector` take it as an argument."""
     return _real or Host(RealClock(), RealRng(), RealDisk())
 
 
 def replace_real(host: Host) -> None:
-    """What `real_host` gives from now on; for `argosy.daemon.fault_controls`, before anything has asked."""
+    """Make `real_host` return `host`. `argosy.daemon.fault_controls` calls this at startup to inject faults."""
     global _real  # noqa: PLW0603  # one machine per process
     _real = host

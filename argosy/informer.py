@@ -1,14 +1,12 @@
-"""A local copy of one resource, kept by list and watch, with indexes and change handlers.
+"""Informers: local caches of a resource, kept current by list and watch, with indexes and event handlers.
 
     pods = factory.informer("", "v1", "pods", fields="spec.nodeName=node-1")
     pods.add_handler(added=..., updated=..., deleted=...)
     await pods.wait_synced()
     pods.get("default/web-0"); pods.by_owner(uid); pods.by_index("node", "node-1")
 
-Everything that acts on state reads it here instead of asking the API server: controllers, the scheduler, the node
-agent, the proxy and DNS. After a broken watch it resumes from the last resourceVersion it saw; when that is too old
-it lists again and reports what disappeared meanwhile as deleted. Objects are shared: whoever changes one copies it
-first.
+Controllers, the scheduler, the kubelet, the proxy and DNS read state here instead of from the API server. This
+corresponds to the Reflector and SharedIndexInformer of client-go `tools/cache`.
 """
 
 from __future__ import annotations
@@ -32,22 +30,22 @@ BACKOFF_MIN_S: Final = 0.1
 BACKOFF_MAX_S: Final = 10.0
 PAGE_ITEMS: Final = 1000
 YIELD_EVERY_ITEMS: Final = 500
-"""A long list gives the event loop a turn after so many."""
+"""While processing a long list, yield to the event loop after this many items."""
 NAMESPACE_INDEX: Final = "namespace"
 OWNER_INDEX: Final = "owner"
 
 Objects = list[JsonObject]
 Keys = list[str]
 _Listed = tuple[str, str, JsonObject]
-"""Key, resourceVersion and what is kept of an object."""
+"""An object's key, its resourceVersion and the transformed object."""
 _Index = dict[str, dict[str, None]]
-"""Keys by value."""
+"""The object keys for each indexed value."""
 IndexFunction = Callable[[JsonObject], Iterable[str]]
-"""The values under which an object is found; pure."""
+"""A pure function that returns the values under which an object is indexed."""
 
 
 class Source(Protocol):
-    """What an informer asks for: `argosy.client.Resource`, or a test's own."""
+    """The list and watch operations that an informer needs. `argosy.Resource` implements them."""
 
     @property
     def plural(self) -> str: ...
@@ -79,16 +77,17 @@ class Source(Protocol):
 
 @dataclass(frozen=True)
 class Handler:
-    """Called in the order of the changes, within the informer's task: handlers must be quick and never await.
+    """The callbacks registered by `Informer.add_handler`.
 
-    An object that was deleted and made again under its name is reported as deleted, then as added.
+    They run in order of the changes, in the informer's task, so they must be quick and cannot be async. An object
+    that is deleted and recreated with the same name is reported as deleted and then as added.
     """
 
     added: Callable[[JsonObject], None] | None = None
     updated: Callable[[JsonObject, JsonObject], None] | None = None
-    """(old, new)"""
+    """Called with the old and the new object."""
     deleted: Callable[[JsonObject], None] | None = None
-    """Gets the last state known."""
+    """Called with the last known state of the object."""
 
 
 def by_namespace(obj: JsonObject) -> Iterable[str]:
@@ -100,7 +99,7 @@ def by_owner_uid(obj: JsonObject) -> Iterable[str]:
 
 
 def by_label(label: str) -> IndexFunction:
-    """An index function over the values of one label."""
+    """Return an index function that indexes objects by the value of one label."""
 
     def values(obj: JsonObject) -> Iterable[str]:
         value = meta.labels(obj).get(label)
@@ -110,9 +109,9 @@ def by_label(label: str) -> IndexFunction:
 
 
 class Cache:
-    """Objects by `namespace/name`, with indexes. Every answer is in order of insertion.
+    """Objects keyed by `namespace/name`, with indexes. Results are in insertion order.
 
-    An index is made when it is first asked, and kept from then on: most are for what a cluster never has.
+    An index is built on first use and maintained afterwards, because most clusters never use most indexes.
     """
 
     def __init__(self) -> None:
@@ -129,7 +128,7 @@ class Cache:
         return iter(self._objects)
 
     def add_index(self, name: str, function: IndexFunction) -> None:
-        """Adding the same name again keeps the first function."""
+        """Register an index. If the name is already registered, keep the first function."""
         self._functions.setdefault(name, function)
 
     def get(self, key: str) -> JsonObject | None:
@@ -142,18 +141,18 @@ class Cache:
         return list(self._objects.values())
 
     def by_index(self, name: str, value: str) -> Objects:
-        """Raises KeyError for an index that was never added."""
+        """Return the objects indexed under `value`. Raises KeyError for an unknown index."""
         return [self._objects[key] for key in self._index(name).get(value, ())]
 
     def count(self, name: str, value: str) -> int:
-        """How many objects `by_index` gives."""
+        """Return the number of objects indexed under `value`."""
         return len(self._index(name).get(value, ()))
 
     def index_values(self, name: str) -> Keys:
         return list(self._index(name))
 
     def put(self, key: str, obj: JsonObject) -> JsonObject | None:
-        """The object that it replaces."""
+        """Store an object and return the one that it replaces, if any."""
         old = self._objects.get(key)
         self._objects[key] = obj
         for name, index in self._indexes.items():
@@ -196,7 +195,11 @@ def _take_out(index: _Index, key: str, values: Iterable[str]) -> None:
 
 
 class Informer:
-    """One resource, perhaps narrowed by namespace and selectors. `run()` keeps it until it is cancelled."""
+    """A local cache of one resource, kept current by list and watch while `run` is running.
+
+    A broken watch resumes from the last resourceVersion. If that has expired, the informer lists again and reports
+    missing objects as deleted. Cached objects are shared, so copy one with `meta.copy_object` before changing it.
+    """
 
     def __init__(
         self,
@@ -209,10 +212,10 @@ class Informer:
         indexes: Mapping[str, IndexFunction] | None = None,
         transform: Callable[[JsonObject], JsonObject] | None = None,
     ) -> None:
-        """`transform` gives what is kept of each object (it may drop what nobody reads); it must be pure."""
+        """Create an informer. `transform` is a pure function applied before caching, for example to drop fields."""
         self.source = source
         self.resource_version = ""
-        """Of the last change applied."""
+        """The resourceVersion of the last change applied to the cache."""
         self.has_synced = False
         self._host = host
         self._namespace, self._labels, self._fields = namespace, labels, fields
@@ -229,6 +232,7 @@ class Informer:
         return len(self._cache)
 
     def add_index(self, name: str, function: IndexFunction) -> None:
+        """Register an index. `function` returns the values under which `by_index` finds an object."""
         self._cache.add_index(name, function)
 
     def add_handler(
@@ -238,7 +242,7 @@ class Informer:
         updated: Callable[[JsonObject, JsonObject], None] | None = None,
         deleted: Callable[[JsonObject], None] | None = None,
     ) -> Handler:
-        """What is in the cache already is reported as added at once."""
+        """Register callbacks for changes. `added` is called at once for each object already in the cache."""
         handler = Handler(added, updated, deleted)
         self._handlers.append(handler)
         for obj in self._cache.list():
@@ -246,49 +250,53 @@ class Informer:
         return handler
 
     def remove_handler(self, handler: Handler) -> None:
+        """Unregister a handler that `add_handler` returned."""
         self._handlers.remove(handler)
 
     def get(self, key: str) -> JsonObject | None:
-        """By `namespace/name` (`name` for cluster scope)."""
+        """Return the cached object with key `namespace/name` (`name` if it is cluster-scoped), or None."""
         return self._cache.get(key)
 
     def list(self, namespace: str = "") -> Objects:
+        """Return the cached objects of a namespace, or of all namespaces by default."""
         return self._cache.by_index(NAMESPACE_INDEX, namespace) if namespace else self._cache.list()
 
     def count(self, namespace: str) -> int:
-        """How many objects a namespace has."""
+        """Return the number of cached objects in a namespace."""
         return self._cache.count(NAMESPACE_INDEX, namespace)
 
     def keys(self) -> Keys:
+        """Return the keys of all cached objects."""
         return self._cache.keys()
 
     def by_index(self, name: str, value: str) -> Objects:
+        """Return the objects indexed under `value`. Raises KeyError for an unknown index."""
         return self._cache.by_index(name, value)
 
     def is_indexed(self, name: str, value: str) -> bool:
-        """Whether `by_index` gives anything, without the cost of listing it."""
+        """Return whether any object is indexed under `value`, without building the list."""
         return self._cache.count(name, value) > 0
 
     def index_values(self, name: str) -> Keys:
-        """The values under which at least one object is found."""
+        """Return the values under which an index has at least one object."""
         return self._cache.index_values(name)
 
     def by_owner(self, uid: str) -> Objects:
-        """Objects with an owner reference (controlling or not) to that uid."""
+        """Return the objects that have an owner reference to `uid`, whether or not it is their controller."""
         return self._cache.by_index(OWNER_INDEX, uid)
 
     async def wait_synced(self) -> None:
-        """Until the first list is in the cache and its handlers were told."""
+        """Wait until the first list is cached and the handlers have been called for it."""
         await self._synced.wait()
 
     async def wait_forbidden(self) -> None:
-        """Until a list or watch was answered with 403. It goes on trying."""
+        """Wait until a list or watch is rejected with 403. The informer keeps retrying regardless."""
         await self._forbidden.wait()
 
     async def run(self) -> None:
-        """Keep the cache until cancelled. Whatever fails is tried again, with growing pauses."""
+        """Keep the cache current until cancelled. Failures are retried with exponential backoff."""
         relist = True
-        # Whether the next list is to come from the store: a server's cache may lack what was seen already.
+        # Whether the next list must be a consistent read: a server's cache may be older than this informer's.
         consistent = False
         while True:
             try:
@@ -301,12 +309,12 @@ class Informer:
                     self._forbidden.set()
                 expired = error.code == 410 or error.reason in ("Expired", "Gone")
                 consistent = consistent or expired or "ResourceVersionTooLarge" in str(error.status)
-                # Who is away for a moment still knows the changes since: the watch goes on where it was.
+                # A server that was briefly unavailable still has the changes, so resume the watch.
                 away = error.code == 503 and not relist
                 relist = not away
                 log.debug("watch ended", resource=self.source.plural, code=error.code, error=error.message)
                 if expired and self._backoff_s == BACKOFF_MIN_S:
-                    # A new list mends it, and needs no pause; but when that expires too, something is wrong.
+                    # A new list fixes this and needs no backoff, unless that list expires too.
                     self._backoff_s *= 2
                     continue
             except asyncio.CancelledError:
@@ -317,7 +325,7 @@ class Informer:
             await self._pause()
 
     async def _pause(self) -> None:
-        """Jittered, doubling; `_progress` resets it. A server that is back for others is asked at once."""
+        """Sleep with jittered exponential backoff, or until an unreachable server responds to another request."""
         await self.source.pause(self._backoff_s * (0.5 + self._host.rng.random()))
         self._backoff_s = min(BACKOFF_MAX_S, self._backoff_s * 2)
 
@@ -325,9 +333,9 @@ class Informer:
         self._backoff_s = BACKOFF_MIN_S
 
     async def _list(self, consistent: bool) -> None:
-        """First from any server's cache; then never older than what was seen; after 410 the newest there is."""
+        """List from a server's cache, never older than what was already seen, or from etcd if `consistent`."""
         version = "" if consistent else self.resource_version or "0"
-        # At "0" servers give all they have whatever the limit, in several answers only where one cannot hold it.
+        # At version "0", servers ignore the limit and paginate only if the response would be too large.
         limit = PAGE_ITEMS if version in ("", "0") else 0
         listed: list[_Listed] = []
         continue_ = ""
@@ -402,7 +410,7 @@ class Informer:
                     log.exception("update handler failed", resource=self.source.plural, key=key)
 
     def _remove(self, key: str, last: JsonObject | None) -> None:
-        """`last` is the state at deletion, where the server told it."""
+        """Remove an object and call the handlers. `last` is its final state, if the server reported it."""
         old = self._cache.pop(key)
         if old is None:
             return
@@ -423,10 +431,10 @@ class Informer:
 
 
 class InformerFactory:
-    """The informers of one process: whoever asks for the same resource and selectors gets the same one."""
+    """Creates and runs shared informers. Callers that request the same resource and selectors get the same one."""
 
     def __init__(self, client: Client, host: Host, *, lean: bool = False) -> None:
-        """`lean`: their objects have no managedFields."""
+        """Create the factory. With `lean`, cached objects have no managedFields, which saves memory."""
         self._lean = lean
         self._client = client
         self._host = host
@@ -444,7 +452,7 @@ class InformerFactory:
         labels: str = "",
         fields: str = "",
     ) -> Informer:
-        """Runs at once when the factory was started before."""
+        """Return the shared informer for a resource and selectors. It starts at once if the factory is running."""
         key = (group, version, plural, namespace, labels, fields)
         found = self._informers.get(key)
         if found is None:
@@ -461,13 +469,13 @@ class InformerFactory:
         return found
 
     def of(self, resource: Resource, *, fields: str = "") -> Informer:
-        """As `informer`, by a client's handle."""
+        """Return the shared informer for a resource handle, such as `client.pods`."""
         return self.informer(resource.group, resource.version, resource.plural, fields=fields)
 
     def metadata_informer(self, group: str, version: str, plural: str) -> Informer:
-        """For who reads names, labels and owners only: a whole informer if there is one, else one that keeps no more.
+        """Return an informer for callers that need only metadata such as names, labels and owners.
 
-        Ask for it after the whole ones, or the resource is watched twice.
+        An existing full informer is reused. Request full informers first, or the resource is watched twice.
         """
         whole = self._informers.get((group, version, plural, "", "", ""))
         if whole is not None:
@@ -482,7 +490,7 @@ class InformerFactory:
         return found
 
     async def run(self) -> None:
-        """Run all informers, those still to come too, until cancelled."""
+        """Run all informers, including those created later, until cancelled."""
         self.start()
         try:
             await asyncio.get_running_loop().create_future()
@@ -490,12 +498,14 @@ class InformerFactory:
             await self.stop()
 
     def start(self) -> None:
+        """Start all informers in the background, including those created later."""
         self._started = True
         for key in self._informers:
             if key not in self._tasks:
                 self._start(key)
 
     async def stop(self) -> None:
+        """Stop all informers and wait for their tasks to end."""
         self._started = False
         tasks = list(self._tasks.values())
         self._tasks.clear()
@@ -504,7 +514,7 @@ class InformerFactory:
         await asyncio.gather(*tasks, return_exceptions=True)
 
     async def forget(self, informer: Informer) -> None:
-        """Stop one for good (its resource is no longer served)."""
+        """Stop and remove an informer, for example because its resource is no longer served."""
         for key, held in list(self._informers.items()):
             if held is informer:
                 del self._informers[key]
@@ -514,6 +524,7 @@ class InformerFactory:
                     await asyncio.gather(task, return_exceptions=True)
 
     async def wait_synced(self) -> None:
+        """Wait until every existing informer has cached its first list."""
         for informer in list(self._informers.values()):
             await informer.wait_synced()
 

@@ -1,13 +1,11 @@
-"""A work queue of keys: no key twice, no key by two workers at once, failures with growing pauses.
+"""A rate-limited work queue of keys, following client-go `util/workqueue`.
 
     queue = WorkQueue(); queue.add("default/web")
     await run_workers(queue, reconcile, count=5, name="replicaset")
 
-Informer handlers add keys, workers reconcile them. A key that is added while it is being worked on is done once more
-afterwards, so that no change is lost (the rules of client-go `util/workqueue`).
-
-A key waits for a worker (`_ready`) as long as it was added (`_dirty`), no worker has it (`_working`), and it does not
-rest (`_resting`). `add`, `done` and the end of a rest each put it there when the last of these becomes true.
+Informer handlers add keys and workers reconcile them. A key is in `_ready` exactly when it was added (`_dirty`), no
+worker holds it (`_working`), and it is not rate limited (`_resting`). `add`, `done` and `_rested` each put it there
+when the last of these conditions becomes true.
 """
 
 from __future__ import annotations
@@ -29,15 +27,20 @@ BACKOFF_BASE_S: Final = 0.005
 BACKOFF_MAX_S: Final = 1000.0
 BURST: Final = 20
 SECONDS: Final = tuple(10.0**exponent for exponent in range(-8, 2))
-"""Upstream's buckets (component-base `metrics/prometheus/workqueue`)."""
+"""Upstream's histogram buckets (component-base `metrics/prometheus/workqueue`)."""
 
 Reconcile = Callable[[str], Awaitable[float | None]]
-"""Brings the thing of that key to its wanted state. Gives seconds after which to come again, or None; raises to be
-tried again after a pause."""
+"""A function that brings a key's object to its desired state. It returns None or the seconds after which to requeue,
+and raises to be retried with backoff.
+"""
 
 
 class WorkQueue:
-    """Bounded by the number of distinct keys. Not thread-safe: one event loop."""
+    """A rate-limited queue of keys, for use in one event loop.
+
+    A key is queued at most once and held by at most one worker. A key that is added while it is being processed is
+    processed again afterwards, so no change is lost. The number of distinct keys bounds the queue's size.
+    """
 
     def __init__(
         self,
@@ -47,44 +50,48 @@ class WorkQueue:
         pause_s: float = 0.0,
         clock: Clock | None = None,
     ) -> None:
-        """A key that was worked on `BURST` times in a row pauses for `pause_s` after each time, so that what changes
-        meanwhile is one piece of work; it may have a new burst after as long a pause. With a `clock`, `waited` and
-        `worked` are kept."""
+        """Create a queue. `base_s` and `max_s` bound the backoff after failures.
+
+        After a burst of 20 runs, a key runs at most once per `pause_s`, which batches its changes; idle time restores
+        the burst. With a `clock`, the queue records latency histograms.
+        """
         self._clock = clock
         self.added = self.retried = 0
         self.waited = Histogram(SECONDS)
         self.worked = Histogram(SECONDS)
         self._pause_s = pause_s
         self._free_s: dict[str, float] = {}
-        """When a key would have rested enough for all that was done; how far in the past that is, is its burst."""
+        """The time at which each key may run again. The further in the past it is, the more burst the key has left.
+        """
         self._longer_s: dict[str, float] = {}
-        """What keys that are being worked on have asked for in the place of `pause_s`."""
+        """The intervals that `slow_down` set in place of `pause_s` for keys being processed."""
         self._tidied_s = 0.0
-        """When keys that have rested were forgotten last."""
+        """The time at which idle keys were last removed from `_free_s`."""
         self._resting: dict[str, asyncio.TimerHandle] = {}
-        """Keys whose burst is spent."""
+        """The keys that are waiting out their rate limit."""
         self._base_s = base_s
         self._max_s = max_s
         self._ready: asyncio.Queue[str] = asyncio.Queue()
         self._dirty: dict[str, float] = {}
-        """Keys that were added since a worker took them, and when."""
+        """The keys added since a worker last took them, with the time of adding."""
         self._working: dict[str, float] = {}
-        """Keys that a worker has, and since when."""
+        """The keys that workers hold, with the start time."""
         self._failures: dict[str, int] = {}
-        """In a row."""
+        """The number of consecutive failures of each key."""
         self._timers: dict[str, asyncio.TimerHandle] = {}
-        """Keys that are to be added later."""
+        """The timers of keys that will be added later."""
 
     def __len__(self) -> int:
-        """Keys that wait for a worker."""
+        """Return the number of keys waiting for a worker."""
         return self._ready.qsize()
 
     @property
     def idle(self) -> bool:
-        """Nothing waits and nothing is being worked on (timers may still be set)."""
+        """True if no key is queued or being processed. Delayed keys do not count."""
         return not self._dirty and not self._working
 
     def add(self, key: str) -> None:
+        """Queue a key unless it is already queued."""
         if key in self._dirty:
             return
         self.added += 1
@@ -93,7 +100,7 @@ class WorkQueue:
             self._ready.put_nowait(key)
 
     def add_after(self, key: str, delay_s: float) -> None:
-        """Add in `delay_s` seconds; of several wishes for a key the earliest counts."""
+        """Add a key after `delay_s` seconds. If it is already scheduled, the earlier time wins."""
         if delay_s <= 0:
             self.add(key)
             return
@@ -107,7 +114,7 @@ class WorkQueue:
         self._timers[key] = loop.call_at(when, self._due, key)
 
     def add_failed(self, key: str) -> float:
-        """Add after the key's back-off: 5 ms, doubling with each failure, up to 1,000 s. Gives the pause."""
+        """Requeue a failed key with exponential backoff, by default from 5 ms to 1,000 s. Return the delay."""
         failures = self._failures.get(key, 0)
         self._failures[key] = failures + 1
         self.retried += 1
@@ -116,14 +123,15 @@ class WorkQueue:
         return pause_s
 
     def forget(self, key: str) -> None:
-        """The key succeeded: its next failure starts with the shortest pause."""
+        """Reset a key's backoff after a success."""
         self._failures.pop(key, None)
 
     def failures(self, key: str) -> int:
+        """Return the number of consecutive failures of a key."""
         return self._failures.get(key, 0)
 
     async def get(self) -> str:
-        """The next key; it is the caller's until `done`."""
+        """Wait for the next key. No other worker gets it until you call `done`."""
         key = await self._ready.get()
         since_s, now_s = self._dirty.pop(key, None), 0.0
         if self._clock is not None:
@@ -134,10 +142,11 @@ class WorkQueue:
         return key
 
     def slow_down(self, key: str, pause_s: float) -> None:
-        """For who has the key, in a queue with pauses: this work is large, and counts for a longer pause."""
+        """Count the current, expensive run of `key` as `pause_s` against its rate limit, if the queue has one."""
         self._longer_s[key] = min(max(pause_s, self._pause_s), BURST * self._pause_s)
 
     def done(self, key: str) -> None:
+        """Release a key that `get` returned. It is queued again if it was added in the meantime."""
         since_s = self._working.pop(key, None)
         if self._clock is not None and since_s is not None:
             self.worked.observe(self._clock.monotonic() - since_s)
@@ -148,7 +157,7 @@ class WorkQueue:
             self._ready.put_nowait(key)
 
     def _spend(self, key: str, now_s: float) -> float:
-        """Once more was done; gives the moment from which it may be done again (the generic cell rate algorithm)."""
+        """Charge one run to a key and return when it may run again (the generic cell rate algorithm)."""
         rested_s = now_s - BURST * self._pause_s
         if self._tidied_s < rested_s:
             self._tidied_s = now_s
@@ -158,7 +167,7 @@ class WorkQueue:
         return free_s
 
     def close(self) -> None:
-        """Drop all timers; keys that wait stay."""
+        """Cancel all timers. Keys that are already queued stay."""
         for timer in (*self._timers.values(), *self._resting.values()):
             timer.cancel()
         self._timers.clear()
@@ -175,7 +184,7 @@ class WorkQueue:
 
 
 def families(queues: Mapping[str, WorkQueue]) -> Iterator[Lines]:
-    """The metrics of queues by their names, as upstream calls them (component-base)."""
+    """Yield upstream's `workqueue_*` Prometheus metrics for the named queues."""
     for kind, name, about, values in (
         ("gauge", "depth", "Current depth of workqueue", {(key,): len(each) for key, each in queues.items()}),
         ("counter", "adds_total", "Total number of adds", {(key,): each.added for key, each in queues.items()}),
@@ -199,8 +208,10 @@ def families(queues: Mapping[str, WorkQueue]) -> Iterator[Lines]:
 
 
 async def run_workers(queue: WorkQueue, reconcile: Reconcile, *, count: int, name: str) -> None:
-    """Work the queue with `count` workers until cancelled. A failing key is tried again, unless its namespace is
-    terminating; no failure ends a worker."""
+    """Process the queue with `count` workers until cancelled.
+
+    A failed key is retried with backoff unless its namespace is terminating. A failure never stops a worker.
+    """
     tasks = [background.spawn(_work(queue, reconcile, name), f"{name} worker {number}") for number in range(count)]
     try:
         await asyncio.gather(*tasks)
@@ -218,7 +229,7 @@ async def _work(queue: WorkQueue, reconcile: Reconcile, name: str) -> None:
             again_s = await reconcile(key)
         except ApiError as error:
             if error.namespace_terminating:
-                # It would go on failing until the namespace is gone, and its objects with it.
+                # Retries would fail until the namespace and its objects are gone.
                 log.debug("given up", queue=name, key=key, error=error.message)
                 queue.forget(key)
                 continue

@@ -1,7 +1,6 @@
-"""The base of errors whose message is for whoever typed a command: it says what is wrong and what they can do.
+"""The base class for errors that are shown to users, and helpers for exceptions of any kind.
 
-The command line prints it in one line (`argosy.cli.app`). Any other error is a bug, and is shown with its traceback.
-The functions here apply to exceptions of any kind.
+The CLI (`argosy.cli.app`) prints a UserError as one line. Any other exception is a bug and gets a traceback.
 """
 
 from __future__ import annotations
@@ -10,7 +9,7 @@ import errno
 
 
 class UserError(Exception):
-    """The message names what was asked for: a flag, a file, a cluster."""
+    """An error whose message tells the user what failed and what to do. It names the flag, file or cluster."""
 
 
 def message_of(error: BaseException) -> str:

@@ -1,4 +1,4 @@
-"""The servers' dependencies, which `argosy[cluster]` brings and the SDK does without: who lacks them is told."""
+"""Checks that optional dependencies such as `argosy[cluster]` are installed, and explains how to install them."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ ARCHITECTURES: Final = ("x86_64", "aarch64")
 
 
 def advice() -> str:
-    """Which are not there, and the command that installs them; empty where all are."""
+    """Return a message with the missing cluster dependencies and their fix, or an empty string if none is missing."""
     lacking = [name for name in MODULES if importlib.util.find_spec(name) is None]
     if not lacking:
         return ""
@@ -57,20 +57,20 @@ def _why_no_wheel() -> str:
 
 
 def install_command(name: str) -> str:
-    """What installs this extra into the Python that runs."""
+    """Return the command that installs an extra into the running Python."""
     python = shlex.quote(sys.executable)
     install = f"{python} -m pip install" if importlib.util.find_spec("pip") else f"uv pip install --python {python}"
     return f"{install} 'argosy[{name}]'"
 
 
 def check() -> None:
-    """Raises ValueError with that advice."""
+    """Raise ValueError with installation advice if a cluster dependency is missing."""
     if said := advice():
         raise ValueError(said)
 
 
 def check_cloud(name: str) -> None:
-    """Raises ValueError with the command that installs that extra, where it is not there. Loads no library."""
+    """Raise ValueError with the install command if a cloud's extra is missing. The library itself is not imported."""
     for module in CLOUDS[name]:
         try:
             is_there = importlib.util.find_spec(module) is not None

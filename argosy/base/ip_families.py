@@ -1,6 +1,6 @@
-"""IPv4 and IPv6 side by side: which one an address belongs to, and how each is written next to a port. Pure.
+"""Pure helpers for dual-stack addresses: finding their IP family, and formatting them with a port.
 
-These take addresses and ranges that were checked before, and tell the families apart by the colon.
+They expect addresses and CIDRs that are already validated, and recognise IPv6 by its colon.
 """
 
 from __future__ import annotations
@@ -16,32 +16,32 @@ IPV6: Final = "IPv6"
 
 
 def family_of(address: str) -> Family:
-    """Of an address or a range."""
+    """Return the IP family of an address or CIDR."""
     return IPV6 if ":" in address else IPV4
 
 
 def of_family(addresses: Iterable[str], family: str) -> str:
-    """The first address or range of that family; empty when there is none."""
+    """Return the first address or CIDR of a family, or an empty string if there is none."""
     return next((item for item in addresses if item and family_of(item) == family), "")
 
 
 def in_order(addresses: Sequence[str], families: Iterable[str]) -> tuple[str, ...]:
-    """One address for each of the families that has one."""
+    """Return the first address of each family, in the order of `families`, skipping families that have none."""
     return tuple(filter(None, (of_family(addresses, family) for family in families)))
 
 
 def url_host(host: str) -> str:
-    """As a URL has it: IPv6 in brackets."""
+    """Format a host for a URL, with brackets around an IPv6 address."""
     return f"[{host}]" if ":" in host else host
 
 
 def host_port(host: str, port: int | str) -> str:
-    """`10.0.0.1:80`, `[fd00::1]:80`."""
+    """Join a host and a port, as in `10.0.0.1:80` or `[fd00::1]:80`."""
     return f"{url_host(host)}:{port}"
 
 
 def canonical(host: str) -> str:
-    """An IPv6 address in its one short spelling (RFC 5952); anything else as it is."""
+    """Return an IPv6 address in its canonical form (RFC 5952), and any other host unchanged."""
     if ":" in host:
         with contextlib.suppress(ValueError):
             return str(ipaddress.IPv6Address(host))

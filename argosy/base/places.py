@@ -1,7 +1,7 @@
-"""Where a cluster of this machine keeps its files, and what it is called in a kubeconfig; what its nodes have alike.
+"""Well-known paths and names: cluster directories, kubeconfig contexts, and constants that all nodes share.
 
-`argosy.deploy.spec.layout` makes everything there; the SDK and the command line look there for sockets and
-certificates. A node's PID 1 loads this too, so pathlib waits for who needs it.
+`argosy.deploy.spec.layout` creates the directories, and the SDK and CLI find sockets and certificates in them. A
+node's PID 1 imports this module too, so pathlib is imported only where it is needed.
 """
 
 from __future__ import annotations
@@ -14,20 +14,23 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 PACKAGES: Final = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-"""The folder that this package is in: with it on its path, a Python without site-packages finds Argosy."""
+"""The directory that contains the `argosy` package, for the path of a Python without site-packages."""
 SAFE: Final = {"PYTHONSAFEPATH": "1"}
-"""Variables for `python -m argosy.…`: modules in the folder that it is started in are a user's, not ours."""
+"""The environment for `python -m argosy.…`, which keeps modules in the working directory from shadowing ours."""
 DEFAULT_NAME: Final = "argosy"
 NAME_VARIABLE: Final = "ARGOSY_CLUSTER"
 KUBECONFIG_VARIABLE: Final = "ARGOSY_KUBECONFIG"
-"""The one file that gets a cluster's context. Unlike that of KUBECONFIG, under sudo it is written as who typed it."""
+"""The variable that names the one file for a cluster's context. Unlike KUBECONFIG, under sudo that file is written as
+the invoking user.
+"""
 RELEASE: Final = (1, 36)
-"""The Kubernetes whose API this is: /version and nodes say so, and the schemas are its, whatever newer ones are
-installed."""
+"""The Kubernetes version that is served. It sets /version, the nodes' version and the schemas, even if newer schemas
+are installed.
+"""
 
 
 def _own_root(kind: str) -> str:
-    """Of who is not root, whose clusters are APIs only."""
+    """Return a state directory for a non-root user, whose clusters are API-only."""
     state = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
     return os.path.join(state, "argosy", kind)
 
@@ -37,63 +40,63 @@ STATE_ROOT: Final = "/var/lib/argosy" if _IS_ROOT else _own_root("clusters")
 RUN_ROOT: Final = "/run/argosy" if _IS_ROOT else _own_root("run")
 LOGS_ROOT: Final = "/var/log/argosy" if _IS_ROOT else _own_root("logs")
 POD_BRIDGE: Final = "cni0"
-"""The link of a node that its pods are plugged into."""
+"""The bridge on a node that its pods are attached to."""
 TUNNEL: Final = "argosy.vxlan"
-"""The link that leads to pods of other segments. It has the machine's addresses a second time."""
+"""The VXLAN device that reaches pods on other subnets. It carries a copy of the machine's addresses."""
 NODE_STATUS_FILE: Final = "/run/argosy/init.json"
-"""Inside a node: what its PID 1 keeps running."""
+"""The file inside a node where its PID 1 reports the processes that it supervises."""
 HOLLOW_LABEL: Final = "argosy.dev/hollow=true"
 REAL_NODES: Final = HOLLOW_LABEL.replace("=", "!=")
-"""Selects those that need routes: nobody answers at the addresses of the others' pods."""
+"""The selector for nodes that need routes. Pods on hollow nodes are unreachable anyway."""
 
 OLDER_AGENTS: Final = "argosy:older-agents"
-"""ClusterRole of node agents that read every Node, and its binding in a cluster that still has such agents."""
+"""The name of the ClusterRole and binding that let kubelets of an old release read every Node."""
 
 
 def context_name(cluster: str) -> str:
-    """`argosy`, and `argosy-NAME` for a cluster of another name."""
+    """Return a cluster's kubeconfig context: `argosy` for the default cluster, otherwise `argosy-NAME`."""
     return DEFAULT_NAME if cluster == DEFAULT_NAME else f"{DEFAULT_NAME}-{cluster}"
 
 
 def which(cluster: str) -> str:
-    """What is added to commands for a cluster that has not the default name, or where the variable names another."""
+    """Return ` --name CLUSTER` for a suggested command, or an empty string if the command would default to it."""
     is_meant = cluster == DEFAULT_NAME == (os.environ.get(NAME_VARIABLE) or DEFAULT_NAME)
     return "" if is_meant else f" --name {cluster}"
 
 
 def anew(cluster: str) -> str:
-    """What to do where a cluster that is there cannot become what was asked for."""
+    """Return the advice to show when an existing cluster cannot be changed as requested."""
     return f"another --name makes a new one, and `argosy down{which(cluster)}` deletes this one with all its data"
 
 
 def kubeconfigs(environment: Mapping[str, str]) -> list[str]:
-    """The files that kubectl reads, in its order."""
+    """Return the kubeconfig files that kubectl reads, in order."""
     named = [os.path.abspath(part) for part in environment.get("KUBECONFIG", "").split(os.pathsep) if part]
     return named or [os.path.join(environment.get("HOME") or os.path.expanduser("~"), ".kube", "config")]
 
 
 def kubeconfig(environment: Mapping[str, str]) -> str:
-    """The one that kubectl puts a new context into: the first that is there, else the last."""
+    """Return the file that kubectl adds a new context to: the first that exists, or else the last."""
     files = kubeconfigs(environment)
     return next((file for file in files if os.path.exists(file)), files[-1])
 
 
 def cluster_name(context: str) -> str:
-    """The cluster whose context has that name; empty for one that `context_name` never gives."""
+    """Return the cluster name for a kubeconfig context, or an empty string if it is not one of Argosy's."""
     if context == DEFAULT_NAME:
         return DEFAULT_NAME
     return context.removeprefix(f"{DEFAULT_NAME}-") if context.startswith(f"{DEFAULT_NAME}-") else ""
 
 
 def state(cluster: str) -> Path:
-    """Certificates, store members, nodes."""
+    """Return a cluster's state directory, which holds its certificates, etcd data and nodes."""
     from pathlib import Path
 
     return Path(STATE_ROOT, cluster)
 
 
 def api_sockets(cluster: str) -> list[Path]:
-    """gRPC of each API server that was started on this machine. Raises PermissionError for who may not look."""
+    """Return the gRPC sockets of a cluster's API servers on this machine. Raises PermissionError without access."""
     from pathlib import Path
 
     folder = Path(RUN_ROOT, cluster)

@@ -1,4 +1,4 @@
-"""Linux's calls that Python lacks, asked of the C library. Pythons built for old systems, as conda's, lack more."""
+"""Linux system calls, made through libc, that Python lacks or that builds for old systems (as conda's) omit."""
 
 from __future__ import annotations
 
@@ -9,34 +9,34 @@ from typing import Final
 TCP_NOTSENT_LOWAT: Final = 25
 _MFD_CLOEXEC: Final = 1
 _CLONE_NEWNET: Final = 0x40000000
-# The same on every architecture.
+# These system call numbers are the same on every architecture.
 _PIDFD_SEND_SIGNAL, _PIDFD_OPEN, _PIDFD_GETFD = 424, 434, 438
 
 libc: Final = ctypes.CDLL(None, use_errno=True)
 
 
 def memfd_create(name: str) -> int:
-    """A file in memory, closed on exec. Raises OSError."""
+    """Create an in-memory file that is closed on exec, and return its descriptor. Raises OSError on failure."""
     return checked(libc.memfd_create(name.encode(), _MFD_CLOEXEC))
 
 
 def pidfd_open(pid: int) -> int:
-    """Raises OSError, ProcessLookupError among them."""
+    """Return a descriptor for a process. Raises ProcessLookupError if it is gone, or another OSError."""
     return _syscall(_PIDFD_OPEN, pid, 0)
 
 
 def pidfd_send_signal(pidfd: int, number: int) -> None:
-    """Raises OSError, ProcessLookupError among them."""
+    """Send a signal through a pidfd. Raises ProcessLookupError if the process is gone, or another OSError."""
     _syscall(_PIDFD_SEND_SIGNAL, pidfd, number, 0, 0)
 
 
 def pidfd_getfd(pidfd: int, descriptor: int) -> int:
-    """A copy of another process's descriptor. Raises OSError."""
+    """Duplicate another process's file descriptor. Raises OSError on failure."""
     return _syscall(_PIDFD_GETFD, pidfd, descriptor, 0)
 
 
 def enter_network(descriptor: int) -> None:
-    """Move the calling thread, for good, into the network namespace that the descriptor is of. Raises OSError."""
+    """Move the calling thread permanently into the descriptor's network namespace. Raises OSError on failure."""
     checked(libc.setns(descriptor, _CLONE_NEWNET), "setns")
 
 
@@ -45,7 +45,7 @@ def _syscall(*words: int) -> int:
 
 
 def checked(result: int, path: str | None = None) -> int:
-    """What a call of `libc` gave. Raises OSError, which names `path`."""
+    """Return the result of a libc call, or raise OSError for `path` if it is negative."""
     if result < 0:
         number = ctypes.get_errno()
         raise OSError(number, os.strerror(number), path)

@@ -1,7 +1,7 @@
-"""What a cloud's metadata service tells a machine: who it is, and whether it is about to be taken away.
+"""Reads a machine's identity and termination notices from its cloud's instance metadata service.
 
-`argosy join --cloud` asks the first, the node agent the second. Sources: EC2's IMDSv2, Compute Engine's metadata
-server, Azure's Instance Metadata Service with its Scheduled Events.
+`argosy join --cloud` reads the identity and the kubelet polls for notices. It supports EC2's IMDSv2, Compute Engine's
+metadata server, and Azure's Instance Metadata Service with Scheduled Events.
 """
 
 from __future__ import annotations
@@ -15,17 +15,17 @@ from argosy.base.errors import UserError
 from argosy.wire.http import HttpClient, HttpError, Request, parse_url
 
 URL: Final = "http://169.254.169.254"
-"""The same in all three clouds."""
+"""The metadata address, which is the same in all three clouds."""
 TIMEOUT_S: Final = 5.0
 
 
 class MetadataError(UserError):
-    """The service is away, or is not that cloud's."""
+    """The metadata service is unreachable or belongs to a different cloud."""
 
 
 @dataclass(frozen=True)
 class Placement:
-    """What kind of machine, and where."""
+    """A machine's instance type, region and zone."""
 
     instance_type: str
     region: str
@@ -42,18 +42,18 @@ class Placement:
 @dataclass(frozen=True)
 class Identity:
     name: str
-    """Of its Node, and what the autoscaler calls the instance."""
+    """The name of the machine's Node, which the autoscaler also uses for the instance."""
     provider_id: str
     placement: Placement
 
 
 class Metadata(Protocol):
-    """Both methods raise MetadataError."""
+    """A cloud's metadata service. Both methods raise MetadataError on failure."""
 
     async def identity(self) -> Identity: ...
 
     async def notice(self) -> str:
-        """Why the machine is about to be taken away; empty when it is not."""
+        """Return why the machine is about to be terminated, or an empty string if it is not."""
 
 
 def aws_provider_id(zone: str, instance_id: str) -> str:
@@ -69,7 +69,7 @@ def gce_placement(machine_type: str, zone: str) -> Placement:
 
 
 def azure_provider_id(resource_id: str) -> str:
-    """Azure spells a resource group's name in any letter case."""
+    """Return an Azure provider ID. The resource group is lowercased because Azure varies its case."""
     return "azure://" + re.sub(r"(?i)(?<=/resourceGroups/)[^/]+", lambda match: match[0].lower(), resource_id)
 
 
@@ -95,7 +95,7 @@ class _Service:
         return response.body.decode(errors="replace").strip()
 
     def _fields(self, text: str, *names: str) -> list[Any]:
-        """Of a JSON object; `a.b` is a field of a field."""
+        """Return the named fields of a JSON document. `a.b` names a nested field."""
         found = []
         for name in names:
             try:
@@ -152,7 +152,7 @@ class _Azure(_Service):
         for event in self._fields(text, "Events")[0]:
             if event.get("EventType") not in ("Preempt", "Terminate"):
                 continue
-            # Every machine of a scale set hears the events of all.
+            # Each machine in a scale set receives the events of all its machines.
             if self._fields(await self._compute(), "name")[0] in event.get("Resources", ()):
                 return f"scheduled event: {event['EventType']}"
         return ""
@@ -162,11 +162,11 @@ class _Azure(_Service):
 
 
 CLOUDS: Final[dict[str, type[_Aws | _Gce | _Azure]]] = {"aws": _Aws, "gce": _Gce, "azure": _Azure}
-"""By the names of the autoscaler's `--cloud-provider`."""
+"""The implementations, keyed by the values of the autoscaler's `--cloud-provider`."""
 
 
 def check(cloud: str, url: str) -> None:
-    """Raises ValueError."""
+    """Raise ValueError if the cloud is unknown or the metadata URL is invalid."""
     if cloud not in CLOUDS:
         raise ValueError(f"there is no cloud {cloud!r}; there are: {', '.join(CLOUDS)}")
     try:
@@ -176,6 +176,6 @@ def check(cloud: str, url: str) -> None:
 
 
 def service(cloud: str, http: HttpClient, url: str) -> Metadata:
-    """Raises ValueError."""
+    """Return the client for a cloud's metadata service. Raises ValueError for an invalid cloud or URL."""
     check(cloud, url)
     return CLOUDS[cloud](http, url)

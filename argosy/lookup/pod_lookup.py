@@ -1,4 +1,4 @@
-"""The pods that a selector takes, found by a label's index where the selector allows."""
+"""Finds the cached pods that match a selector, using the label index where possible."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from argosy.objects.types import JsonObject
 
 
 def select_pods(pods: Informer, namespace: str, selector: Selector) -> list[JsonObject]:
-    """`pods` has the index LABEL_INDEX."""
+    """Return the pods in a namespace that match a selector. The informer must have LABEL_INDEX."""
     candidates: Iterable[JsonObject]
     if selector.exact:
         name, value = selector.exact[0]

@@ -1,7 +1,6 @@
 """The built-in resources that controllers watch and write, by name.
 
-`argosy.kinds` knows them as well, but takes long to load: what only names a resource does without it. A test compares
-the two.
+`argosy.kinds` has the same information but is slow to import. A test checks that the two agree.
 """
 
 from __future__ import annotations

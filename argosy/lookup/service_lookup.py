@@ -1,8 +1,8 @@
-"""From a Service's name to one of its endpoints, for processes that have no way to Services' addresses.
+"""Resolves a Service's DNS name to its endpoints, for processes that cannot reach cluster IPs.
 
-The control plane's namespaces have routes to pods but no proxy, and so dial endpoints. Names are the cluster's:
-NAME.NAMESPACE.svc, with or without the cluster's domain, or NAME.NAMESPACE of a Service that has endpoints; each
-with a pod's host name before it, too. Every other host is taken as it is.
+The control plane's network namespaces have routes to pods but no kube-proxy. The names resolved are
+NAME.NAMESPACE.svc, with or without the cluster domain, and NAME.NAMESPACE if that Service has EndpointSlices. Either
+can be prefixed with a pod's hostname. Other hosts are returned unchanged.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ _INDEX: Final = "service"
 
 
 class NoEndpoint(Exception):
-    """The Service has no ready endpoint, or is not there."""
+    """The Service does not exist or has no ready endpoint."""
 
 
 class ServiceLookup:
-    """Over an informer of EndpointSlices, which is the caller's to start."""
+    """Resolves Service names from an EndpointSlice informer, which the caller must start."""
 
     def __init__(self, slices: Informer) -> None:
         self._slices = slices
@@ -37,18 +37,18 @@ class ServiceLookup:
         await self._slices.wait_synced()
 
     def resolve(self, host: str, port: int) -> tuple[str, int]:
-        """Where to connect. Raises NoEndpoint.
+        """Return the address and port to connect to. Raises NoEndpoint if the Service has no ready endpoint.
 
-        `port` is the Service's; where the endpoints have another one, the only or first of theirs is meant.
+        `port` is the Service's port. If the endpoints do not have that port, their first one is used.
         """
         return next(self._ready(host, port))
 
     def endpoints(self, host: str, port: int) -> list[tuple[str, int]]:
-        """All that `resolve` could give. Raises NoEndpoint."""
+        """Return every ready address and port for a host. Raises NoEndpoint if there is none."""
         return list(dict.fromkeys(self._ready(host, port)))
 
     def _ready(self, host: str, port: int) -> Iterator[tuple[str, int]]:
-        """At least one."""
+        """Yield the ready addresses and ports for a host, or raise NoEndpoint if there is none."""
         words = host.split(".")
         pod = words.pop(0) if self._names_pod(words) else ""
         is_ours = words[2:3] == ["svc"]
@@ -61,7 +61,7 @@ class ServiceLookup:
             for endpoint in item.get("endpoints") or ():
                 if is_ready(endpoint) and pod in ("", endpoint.get("hostname")):
                     found = True
-                    # A pod's name leads to its address, and to no port of the Service.
+                    # A pod's hostname resolves directly to the pod, so the Service's port mapping does not apply.
                     yield str(endpoint["addresses"][0]), port if pod else _port(item, port)
         if not found:
             raise NoEndpoint(f"the Service {words[1]}/{words[0]} has no ready endpoint {pod}".rstrip())

@@ -171,14 +171,17 @@ class ApiError(UserError):
 
     @property
     def code(self) -> int:
+        """The HTTP status code, such as 404 or 409."""
         return int(self.status.get("code", 500))
 
     @property
     def reason(self) -> str:
+        """The machine-readable reason, such as `NotFound` or `Conflict`."""
         return str(self.status.get("reason", ""))
 
     @property
     def message(self) -> str:
+        """The human-readable description of the failure."""
         return str(self.status.get("message", ""))
 
     @property

@@ -51,38 +51,47 @@ def metadata(obj: JsonObject) -> JsonObject:
 
 
 def name(obj: JsonObject) -> str:
+    """Return the object's name."""
     return str(metadata(obj).get("name", ""))
 
 
 def namespace(obj: JsonObject) -> str:
+    """Return the object's namespace, or an empty string if it is cluster-scoped."""
     return str(metadata(obj).get("namespace", ""))
 
 
 def uid(obj: JsonObject) -> str:
+    """Return the object's UID."""
     return str(metadata(obj).get("uid", ""))
 
 
 def resource_version(obj: JsonObject) -> str:
+    """Return the object's resourceVersion."""
     return str(metadata(obj).get("resourceVersion", ""))
 
 
 def generation(obj: JsonObject) -> int:
+    """Return the object's generation, or 0 if it has none."""
     return int(metadata(obj).get("generation", 0))
 
 
 def labels(obj: JsonObject) -> dict[str, str]:
+    """Return the object's labels, or an empty dict."""
     return metadata(obj).get("labels") or {}
 
 
 def annotations(obj: JsonObject) -> dict[str, str]:
+    """Return the object's annotations, or an empty dict."""
     return metadata(obj).get("annotations") or {}
 
 
 def finalizers(obj: JsonObject) -> list[str]:
+    """Return the object's finalizers, or an empty list."""
     return metadata(obj).get("finalizers") or []
 
 
 def owner_references(obj: JsonObject) -> list[JsonObject]:
+    """Return the object's owner references, or an empty list."""
     return metadata(obj).get("ownerReferences") or []
 
 
@@ -105,10 +114,12 @@ def is_controlled_by(obj: JsonObject, owner: JsonObject) -> bool:
 
 
 def is_deleting(obj: JsonObject) -> bool:
+    """Return whether the object has a deletionTimestamp."""
     return bool(metadata(obj).get("deletionTimestamp"))
 
 
 def is_mirror(pod: JsonObject) -> bool:
+    """Return whether the pod is the mirror of a static pod."""
     return MIRROR in annotations(pod)
 
 
@@ -122,10 +133,12 @@ def is_static(pod: JsonObject) -> bool:
 
 
 def spec(obj: JsonObject) -> JsonObject:
+    """Return the object's `spec`, or an empty dict."""
     return obj.get("spec") or {}
 
 
 def status(obj: JsonObject) -> JsonObject:
+    """Return the object's `status`, or an empty dict."""
     return obj.get("status") or {}
 
 

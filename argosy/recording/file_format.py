@@ -28,7 +28,7 @@ def encode(line: Line) -> bytes:
 
 
 def check_first(name: str, line: Line | None) -> None:
-    """Raises RecordingError."""
+    """Raise RecordingError unless the first line marks a recording of the supported version."""
     if line is None or line.get("type") != "recording":
         raise RecordingError(f"{name} is not a recording; `argosy record save FILE` writes one")
     if line.get("version") != VERSION:

@@ -1,6 +1,6 @@
-"""ResourceQuota's arithmetic: what an object uses, which quotas count it, and what is too much. Pure.
+"""Pure ResourceQuota rules: what an object uses, which quotas cover it, and whether they are exceeded.
 
-The API server charges new objects by it, the controller manager counts what is there. Rules: k8s.io/kubernetes
+The API server's admission and the quota controller share them. They follow k8s.io/kubernetes
 `pkg/quota/v1/evaluator/core` and k8s.io/apiserver `pkg/quota/v1`.
 """
 
@@ -19,14 +19,14 @@ from argosy.scheduling.devices import quota_usage
 from argosy.scheduling.resources import is_infeasible
 
 Usage = dict[str, Quantity]
-"""By the names that quotas have for it: `pods`, `requests.cpu`, `count/deployments.apps`…"""
+"""Amounts keyed by quota resource name, such as `pods`, `requests.cpu` or `count/deployments.apps`."""
 
 ZERO: Final = Quantity(0)
 ONE: Final = Quantity(NANO)
 COUNTED_BY_NAME: Final = ("configmaps", "replicationcontrollers", "resourcequotas", "secrets")
-"""Core resources that have a name of their own besides `count/…`; the others are more than counted."""
+"""The core resources that are only counted, under their plain name as well as `count/…`."""
 MUST_BE_SAID: Final = ("cpu", "limits.cpu", "limits.memory", "memory", "requests.cpu", "requests.memory")
-"""Where a quota names these, every container must say how much."""
+"""If a quota limits one of these, every container must specify it."""
 STORAGE_CLASS: Final = ".storageclass.storage.k8s.io/"
 CLASS_ANNOTATION: Final = "volume.beta.kubernetes.io/storage-class"
 DEVICE_CLAIMS: Final = ("resource.k8s.io", "resourceclaims")
@@ -35,14 +35,14 @@ _HUGE_PAGES: Final = "hugepages-"
 
 
 def count_name(group: str, plural: str) -> str:
-    """`count/RESOURCE.GROUP`."""
+    """Return the name of a resource's object count quota, `count/RESOURCE.GROUP`."""
     return f"count/{plural}.{group}" if group else f"count/{plural}"
 
 
 def usage_of(
     group: str, plural: str, obj: JsonObject, now_s: float, lookups: quota_usage.Lookups = quota_usage.NOTHING_KNOWN
 ) -> Usage:
-    """All that one object counts for, whatever quotas there are."""
+    """Return an object's full quota usage, regardless of which quotas exist."""
     usage: Usage = {count_name(group, plural): ONE}
     if (group, plural) == DEVICE_CLAIMS:
         return usage | {name: Quantity(count * NANO) for name, count in quota_usage.usage_of(obj, lookups).items()}
@@ -60,7 +60,7 @@ def usage_of(
 
 
 def counts(pod: JsonObject, now_s: float) -> bool:
-    """Not a pod that has finished, nor one whose time to go has passed (its node may be gone)."""
+    """Return whether a pod uses quota: it has not finished and is not past its deletion grace period."""
     if meta.status(pod).get("phase") in ("Succeeded", "Failed"):
         return False
     metadata = meta.metadata(pod)
@@ -74,7 +74,7 @@ def counts(pod: JsonObject, now_s: float) -> bool:
 
 
 def is_tracked(name: str, group: str, plural: str) -> bool:
-    """Whether a name in a quota is about a resource."""
+    """Return whether objects of a resource contribute to the quota entry `name`."""
     if name == count_name(group, plural):
         return True
     if group:
@@ -102,7 +102,7 @@ def _is_request(name: str) -> bool:
 
 
 def pod_total(pod: JsonObject, side: str) -> Usage:
-    """The `requests` or `limits` of a pod at its peak."""
+    """Return a pod's peak `requests` or `limits`."""
     return pod_peak(pod, side, _amounts)
 
 
@@ -123,7 +123,7 @@ def _pod(pod: JsonObject) -> Usage:
 
 
 def _with_granted(pod: JsonObject) -> JsonObject:
-    """While a pod is resized it counts for the most of what it asks for, was granted and has (KEP-1287)."""
+    """Return the pod with the maximum of its desired, allocated and actual resources, for resizes (KEP-1287)."""
     spec, status, infeasible = meta.spec(pod), meta.status(pod), is_infeasible(pod)
     changed: JsonObject = {}
     for group, field in (("containers", "containerStatuses"), ("initContainers", "initContainerStatuses")):
@@ -150,7 +150,7 @@ def _most(container: JsonObject, status: JsonObject | None, infeasible: bool) ->
 
 
 def _quota_names(requests: Usage, limits: Usage) -> Usage:
-    """Amounts under the names that quotas have for them."""
+    """Convert requests and limits into usage keyed by quota resource names."""
     usage: Usage = {}
     for name, value in requests.items():
         if name in _PLAIN or name.startswith(_HUGE_PAGES):
@@ -162,7 +162,10 @@ def _quota_names(requests: Usage, limits: Usage) -> Usage:
 
 
 def unsaid(pod: JsonObject, names: Iterable[str]) -> str:
-    """`must specify …` when containers leave open what a quota counts; else empty, as when the pod speaks for all."""
+    """Return a `must specify …` message if containers omit resources that a quota limits, or an empty string.
+
+    A pod with pod-level resources is exempt.
+    """
     if says_for_itself(pod, "requests", "limits"):
         return ""
     wanted = sorted(set(names) & set(MUST_BE_SAID))
@@ -181,7 +184,7 @@ def unsaid(pod: JsonObject, names: Iterable[str]) -> str:
     )
 
 
-# Services and claims
+# Services and PVCs
 
 
 def _service(service: JsonObject) -> Usage:
@@ -212,7 +215,7 @@ def _claim(claim: JsonObject) -> Usage:
 
 
 def _allocated(claim: JsonObject) -> Quantity:
-    """What a volume was to grow to, which may be more than its claim asks for by now."""
+    """Return the size allocated for a PVC's expansion, which can exceed its current request."""
     return _parse(storage.allocated_size(claim) or "0")
 
 
@@ -220,7 +223,7 @@ def _allocated(claim: JsonObject) -> Quantity:
 
 
 def moves(kind: str, old: JsonObject, new: JsonObject) -> bool:
-    """Whether other quotas count a core object after a change, or the same ones more of it, by its status."""
+    """Return whether an update changes the quota scopes of a pod or PVC, or a PVC's allocated size."""
     if kind == "Pod":
         return _has_deadline(old) != _has_deadline(new)
     if kind == "PersistentVolumeClaim":
@@ -231,7 +234,7 @@ def moves(kind: str, old: JsonObject, new: JsonObject) -> bool:
 
 
 def covers(quota: JsonObject, group: str, plural: str, obj: JsonObject) -> bool:
-    """Whether an object is within a quota's scopes; only pods and claims can be in any."""
+    """Return whether an object matches a quota's scopes. Only pods and PVCs can match a scope."""
     spec = meta.spec(quota)
     wanted = [{"scopeName": scope, "operator": "Exists"} for scope in spec.get("scopes") or ()]
     wanted += (spec.get("scopeSelector") or {}).get("matchExpressions") or ()
@@ -271,7 +274,7 @@ def _in_scope(wanted: JsonObject, pod: JsonObject) -> bool:
 
 
 def _selects(wanted: JsonObject, name: str) -> bool:
-    """Whether a selector takes what is of the class of a name; empty is none."""
+    """Return whether a scope selector matches a class name. An empty name means no class."""
     operator, values = wanted.get("operator"), wanted.get("values") or ()
     if operator == "Exists":
         return bool(name)
@@ -295,7 +298,7 @@ def _reaches_other_namespaces(spec: JsonObject) -> bool:
 
 
 def hard_of(quota: JsonObject) -> Usage:
-    """What the quota's status allows: a new quota holds nobody back until it was counted."""
+    """Return the limits in a quota's status. A new quota has none until the controller has synced it."""
     return _amounts(meta.status(quota).get("hard") or {})
 
 
@@ -304,13 +307,13 @@ def used_of(quota: JsonObject) -> Usage:
 
 
 def lowers(quota: JsonObject, used: Mapping[str, str]) -> bool:
-    """Whether a new count is less than what the quota's status says."""
+    """Return whether any amount in `used` is lower than in the quota's status."""
     before = used_of(quota)
     return any(name in before and _parse(text) < before[name] for name, text in used.items())
 
 
 def charge(quota: JsonObject, delta: Usage) -> tuple[Usage, dict[str, tuple[Quantity, Quantity, Quantity]]]:
-    """(what is used then, what is too much: name to requested, used, allowed)."""
+    """Add `delta` to a quota's usage. Return the new usage, and (requested, used, limit) for each exceeded name."""
     hard, used = hard_of(quota), used_of(quota)
     exceeded: dict[str, tuple[Quantity, Quantity, Quantity]] = {}
     new = dict(used)
@@ -325,12 +328,12 @@ def charge(quota: JsonObject, delta: Usage) -> tuple[Usage, dict[str, tuple[Quan
 
 
 def format_amounts(amounts: Mapping[str, Quantity]) -> str:
-    """`cpu=1,memory=2Gi`, as messages have it."""
+    """Format amounts for a message, as in `cpu=1,memory=2Gi`."""
     return ",".join(f"{name}={amounts[name]}" for name in sorted(amounts))
 
 
 def total(usages: Iterable[Usage], names: Iterable[str]) -> dict[str, str]:
-    """`status.used` for the named resources from what each object uses."""
+    """Sum the objects' usage into `status.used` for the given resource names."""
     result = dict.fromkeys(names, ZERO)
     for usage in usages:
         for name in result:

@@ -1,7 +1,7 @@
-"""A handle for each built-in resource, by its plural name: `client.deployments`, `client.services`, …
+"""The client's attributes for built-in resources, such as `client.deployments` and `client.services`.
 
-Custom resources are found by `Client.find`, built-in ones by any of their names by `Client.kind`. `argosy.client` is
-the caller; pods have a class of their own (`argosy.sdk.pods`).
+`Client.kind` accepts other names for them, and `Client.find` finds custom resources. Pods have their own class in
+`argosy.sdk.pods`.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 class Builtin:
-    """One attribute: a resource of the API group and version, under the attribute's own name."""
+    """A descriptor that returns the handle for the resource whose plural name is the attribute's name."""
 
     def __init__(self, group: str = "", version: str = "v1") -> None:
         self.group, self.version, self.plural = group, version, ""

@@ -1,4 +1,4 @@
-"""Writing an object that others write, too. `argosy.client` offers it."""
+"""Retries for read-modify-write updates, like client-go's `retry.RetryOnConflict`."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from argosy.objects.types import JsonObject
 
 
 async def retry_conflicts(attempt: Any, *, times: int = 5) -> JsonObject:
-    """Run `await attempt()` again when it ends in 409 Conflict, up to `times`, with a short pause.
+    """Await `attempt()` and return its result, retrying on 409 Conflict for up to `times` attempts in total.
 
-    `attempt` reads the object afresh, changes it and writes it.
+    `attempt` is an async function that must read the object again each time, change it and write it.
     """
     for number in range(times):
         try:

@@ -1,7 +1,4 @@
-"""How the SDK reaches a cluster and as whom: from its name on this machine, or from a kubeconfig.
-
-`Client.from_cluster`, `Client.from_kubeconfig` and `argosy why` are the callers.
-"""
+"""Finds the addresses and credentials for a cluster, from its name on this machine or from a kubeconfig."""
 
 from __future__ import annotations
 
@@ -28,19 +25,19 @@ class ClusterAccess:
 
 @dataclass(frozen=True)
 class Login:
-    """What a context of the kubeconfig at `path` says."""
+    """The server and credentials of one context in the kubeconfig at `path`."""
 
     path: str
     cluster: str
     user: str
     server: str
-    """An https URL."""
+    """The API server's HTTPS URL."""
     tls: Tls
     token: str
 
 
 def of_cluster(name: str) -> ClusterAccess:
-    """As the administrator. Raises ApiError 503 when no such cluster runs here, PermissionError."""
+    """Return admin access to a local cluster. Raises ApiError 503 if it is not running, or PermissionError."""
     sockets = places.api_sockets(name)
     if not sockets:
         raise errors.unavailable(
@@ -52,7 +49,7 @@ def of_cluster(name: str) -> ClusterAccess:
 
 
 def of_kubeconfig(path: str, context: str) -> ClusterAccess:
-    """Raises ValueError."""
+    """Return gRPC access for a kubeconfig context. Raises ValueError if invalid or without a certificate."""
     found = login(path, context)
     addresses, server_name = _addresses(found)
     if not found.tls.certificate or not found.tls.key:
@@ -61,7 +58,7 @@ def of_kubeconfig(path: str, context: str) -> ClusterAccess:
 
 
 def login(path: str, context: str) -> Login:
-    """Raises ValueError."""
+    """Read a context's server and credentials from a kubeconfig. Raises ValueError if they cannot be used."""
     path = path or places.kubeconfig(os.environ)
     config = _read(path)
     chosen = context or str(config.get("current-context") or "")
@@ -85,7 +82,7 @@ def login(path: str, context: str) -> Login:
 
 
 def contexts(path: str) -> tuple[str, dict[str, str]]:
-    """A kubeconfig's current context, and the namespace of each by its name, or "". Raises ValueError."""
+    """Return a kubeconfig's current context and each context's namespace. Raises ValueError if it is invalid."""
     config = _read(path)
     items = config.get("contexts")
     names = [str(item.get("name")) for item in items if isinstance(item, dict)] if isinstance(items, list) else []
@@ -106,7 +103,7 @@ def _server(name: str, cluster: dict[str, Any], path: str) -> str:
 
 
 def _addresses(found: Login) -> tuple[list[str], str]:
-    """(addresses, the name in the server's certificate if that is not the host's)."""
+    """Return the gRPC addresses, and the TLS server name if it differs from the host name."""
     url = urlsplit(found.server)
     host, port = url.hostname or "", url.port or 443
     if host in ("127.0.0.1", "::1", "localhost"):
@@ -139,7 +136,7 @@ def _entry(config: dict[str, Any], listed: str, field: str, name: str, path: str
 
 
 def _bytes(entry: dict[str, Any], field: str, folder: str, path: str) -> bytes:
-    """PEM of `FIELD-data`, else of the file that `FIELD` names, beside the kubeconfig."""
+    """Return the decoded `FIELD-data`, or else the file that `FIELD` names relative to the kubeconfig."""
     if data := entry.get(f"{field}-data"):
         try:
             return base64.b64decode(str(data), validate=True)

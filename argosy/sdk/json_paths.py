@@ -1,7 +1,7 @@
-"""Simple paths (`.spec.replicas`) and the JSONPath of printer columns and of `wait`, as functions of an object.
+"""Evaluates simple paths (`.spec.replicas`) and the JSONPath of printer columns and `kubectl wait`.
 
-What these use of kubectl's JSONPath: fields (`.a`, `['a']`, `.a\\.b`), list elements by index or slice,
-`[*]`, `..name` and filters such as `[?(@.type=="Ready")]`. Upstream: client-go `util/jsonpath`.
+This is a subset of client-go `util/jsonpath`: fields (`.a`, `['a']`, and names with escaped dots), indexes, slices,
+`[*]`, `..name` and filters such as `[?(@.type=="Ready")]`.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from typing import Any, Final
 import orjson
 
 Getter = Callable[[Any], list[Any]]
-"""All values at a path."""
+"""A compiled path: a function that returns all matching values in an object."""
 _STEP: Final = re.compile(
     r"\.\.(?P<deep>(?:\\.|[^.\[\\])+)"
     r"|\.(?P<name>(?:\\.|[^.\[\\])+)"
@@ -27,11 +27,11 @@ _FILTER: Final = re.compile(r"\s*@(?P<path>[^=!<>\s]*)\s*(?:(?P<operator>==|!=|<
 
 
 class PathError(ValueError):
-    """The path cannot be understood."""
+    """A path is malformed or uses unsupported syntax."""
 
 
 def simple(path: str) -> tuple[str, ...]:
-    """`.spec.replicas` → its names."""
+    """Split a simple path such as `.spec.replicas` into field names."""
     return tuple(path.removeprefix(".").split("."))
 
 
@@ -44,7 +44,7 @@ def value_at(obj: Any, names: tuple[str, ...]) -> Any:
 
 
 def compile_path(path: str) -> Getter:
-    """Raises PathError."""
+    """Compile a JSONPath into a function that returns its matches. Raises PathError if the path is invalid."""
     steps: list[Callable[[Any], Iterator[Any]]] = []
     at = 0
     if path == ".":
@@ -171,7 +171,7 @@ def _literal(text: str) -> Any:
 
 
 def format_value(value: Any) -> str:
-    """A value as a string column shows it."""
+    """Format a value as a printer column of type string shows it."""
     if isinstance(value, str):
         return value
     if value is None:

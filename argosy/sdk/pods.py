@@ -1,11 +1,10 @@
-"""Pods, with their logs and with commands run in their containers.
+"""The client's handle for pods, which adds logs and exec to the usual operations.
 
     async for line in client.pods.logs("web-0", namespace="default", follow=True): ...
     done = await client.pods.exec("web-0", ["cat", "/etc/hostname"], namespace="default")
     async with client.pods.open_exec("web-0", ["sh"], namespace="default", stdin=True, tty=True) as process: ...
 
-`Client.pods` gives the handle. Channels and exit codes are those of Kubernetes' remotecommand
-(argosy.streaming.remotecommand).
+Channels and exit codes follow Kubernetes' remotecommand protocol (`argosy.streaming.remotecommand`).
 """
 
 from __future__ import annotations
@@ -29,22 +28,24 @@ from argosy.streaming.remotecommand import CLOSE, ERROR, RESIZE, STDERR, STDIN, 
 from argosy.tasks import background
 
 MAX_LINE_BYTES: Final = 1 << 20
-"""A longer line of a log comes in pieces."""
+"""Log lines longer than this are split."""
 MAX_OUTPUT_BYTES: Final = 16 << 20
-"""Of a command whose output is collected."""
+"""The most output that `Pods.exec` collects."""
 MAX_QUEUED_FRAMES: Final = 16
 FRAME_BYTES: Final = 64 << 10
 
 
 @dataclass(frozen=True)
 class ExecResult:
+    """The output and exit code of a command that `Pods.exec` ran."""
+
     stdout: bytes
     stderr: bytes
     exit_code: int
 
 
 class Pods(Resource):
-    """`client.pods`."""
+    """The type of `client.pods`: a `Resource` that can also read logs and run commands in containers."""
 
     async def log_chunks(
         self,
@@ -59,9 +60,9 @@ class Pods(Resource):
         tail_lines: int | None = None,
         limit_bytes: int = 0,
     ) -> AsyncIterator[bytes]:
-        """A container's log as it comes; with `follow` until the container ends. Raises ApiError.
+        """Yield a container's log as raw bytes. With `follow`, continue until the container exits.
 
-        `container` may be left out where the pod has one only. `previous`: of the container's last run.
+        `container` is optional if the pod has only one. `previous` selects the container's previous run.
         """
         options: dict[str, Any] = {"follow": follow, "previous": previous, "timestamps": timestamps}
         options |= {"container": container} if container else {}
@@ -88,7 +89,10 @@ class Pods(Resource):
         tail_lines: int | None = None,
         limit_bytes: int = 0,
     ) -> AsyncIterator[str]:
-        """As `log_chunks`, line by line, without line ends; what is no UTF-8 is replaced."""
+        """Yield a container's log line by line, without line endings. The arguments are those of `log_chunks`.
+
+        Invalid UTF-8 is replaced, and lines over 1 MiB are split.
+        """
         rest = b""
         chunks = self.log_chunks(
             name,
@@ -122,10 +126,10 @@ class Pods(Resource):
         stdin: bytes | None = None,
         timeout_s: float = 60.0,
     ) -> ExecResult:
-        """Run a command to its end; an exit code other than 0 is no error.
+        """Run a command in a container and return its output and exit code. A non-zero exit code does not raise.
 
-        Raises ApiError: 404, 403, 400 before it ran, 500 when it could not run, 504 when it did not end in time (it
-        may run on), 413 when it wrote more than 16 MiB.
+        Raises ApiError: 400, 403 or 404 if the request is rejected, 500 if the command cannot start, 504 after
+        `timeout_s` (the command may keep running), and 413 if its output exceeds 16 MiB.
         """
         output: dict[int, list[bytes]] = {STDOUT: [], STDERR: []}
         size_bytes = 0
@@ -160,7 +164,7 @@ class Pods(Resource):
         stdin: bool = False,
         tty: bool = False,
     ) -> Process:
-        """Run a command and talk with it, inside `async with`. With `tty` all output comes on standard output."""
+        """Return an interactive command, to be used with `async with`. With `tty`, all output arrives on stdout."""
         if isinstance(command, str):
             raise TypeError("a command is a list of words; use ['sh', '-c', COMMAND] for a line of shell")
         options = {
@@ -176,7 +180,11 @@ class Pods(Resource):
 
 
 class Process:
-    """A command in a container. Iterate it for `(channel, bytes)`, channel being 1 (stdout) or 2 (stderr)."""
+    """A command running in a container, as returned by `Pods.open_exec`.
+
+    Iterate over it with `async for` to get `(channel, data)` pairs, where channel is 1 for stdout and 2 for stderr.
+    Iteration raises ApiError if the command cannot start or the connection is lost.
+    """
 
     def __init__(self, client: Caller, start: pb.ExecFrame) -> None:
         self._client = client
@@ -193,13 +201,13 @@ class Process:
     async def __aexit__(
         self, _kind: type[BaseException] | None, _error: BaseException | None, _trace: TracebackType | None
     ) -> None:
-        """A command that runs still loses its standard input and its readers; most end by that."""
+        """Close the streams. The command is not killed, but most commands exit when their streams close."""
         self._end()
         if self._messages is not None:
             await self._messages.aclose()
 
     def _end(self) -> None:
-        """No more is sent."""
+        """Stop sending and discard any queued input."""
         self._ended.set()
         while not self._queue.empty():
             self._queue.get_nowait()
@@ -214,7 +222,7 @@ class Process:
             yield frame.SerializeToString()
 
     async def __aiter__(self) -> AsyncGenerator[tuple[int, bytes], None]:
-        """Raises ApiError when the command could not be run, or the connection was lost."""
+        """Yield output as (channel, data). Raises ApiError if the command cannot start or the connection is lost."""
         assert self._messages is not None, "use it inside `async with`"
         try:
             async for message in self._messages:
@@ -232,27 +240,27 @@ class Process:
 
     @property
     def exit_code(self) -> int:
-        """Known once the output was read to its end. Raises RuntimeError before."""
+        """The command's exit code. Raises RuntimeError until the output has been read to the end."""
         code = remotecommand.exit_code(self._status) if self._status is not None else None
         if code is None:
             raise RuntimeError("the command has not ended: read its output to the end")
         return code
 
     async def write(self, data: bytes) -> None:
-        """To standard input; waits while the command does not read. Dropped when it has ended."""
+        """Write to stdin, waiting if the command is not reading. Data is discarded once the command has exited."""
         for begin in range(0, len(data), FRAME_BYTES):
             await self._send(pb.ExecFrame(channel=STDIN, data=data[begin : begin + FRAME_BYTES]))
 
     async def close_stdin(self) -> None:
-        """The command reads the end of its standard input."""
+        """Close stdin, so that the command reads end-of-file."""
         await self._send(pb.ExecFrame(channel=CLOSE, data=bytes((STDIN,))))
 
     async def resize(self, columns: int, rows: int) -> None:
-        """Of the terminal."""
+        """Set the size of the terminal."""
         await self._send(pb.ExecFrame(channel=RESIZE, data=orjson.dumps({"Width": columns, "Height": rows})))
 
     async def _send(self, frame: pb.ExecFrame) -> None:
-        """One that waits for room is let go when the command ends."""
+        """Queue a frame, waiting for room only until the command exits."""
         if self._ended.is_set():
             return
         putting = asyncio.ensure_future(self._queue.put(frame))
@@ -272,7 +280,7 @@ async def _feed(process: Process, data: bytes) -> None:
 async def _generator(
     client: Caller, method: str, request: bytes | AsyncIterator[bytes], *, retry: bool = False
 ) -> AsyncGenerator[bytes, None]:
-    """The client's stream, as one whose end can be asked for."""
+    """Wrap a streaming call in an async generator, whose type has `aclose`."""
     stream = client.stream(method, request, retry=retry)
     async with contextlib.aclosing(stream):  # type: ignore[type-var]
         async for message in stream:

@@ -1,4 +1,4 @@
-"""One resource of the API as the client has it: its objects, their events, and what can be done with them."""
+"""The client's handle for one API resource, with the operations on its objects and their result types."""
 
 from __future__ import annotations
 
@@ -19,13 +19,16 @@ if TYPE_CHECKING:
     from argosy.sdk.watch import Check
 
 LIST_BYTES: Final = 8 << 20
-"""What a server is to give of a list at a time. A message has a limit, and what a connection may have under way, too:
-an informer's first list must not keep the others, or the renewal of a lease, from being answered."""
+"""The maximum size of one list response. Messages and connections have size limits, and an informer's first list must
+not block other requests such as a Lease renewal.
+"""
 DECODE_ITEMS: Final = 200
-"""Between so many objects of a list the event loop has a turn: a lease may have to be renewed."""
+"""While decoding a list, yield to the event loop after this many objects, so that Leases can be renewed."""
 
 
 class PatchType(Enum):
+    """The format of a patch: JSON Patch, JSON merge patch, strategic merge patch or server-side apply."""
+
     JSON = pb.PatchRequest.JSON
     MERGE = pb.PatchRequest.MERGE
     STRATEGIC = pb.PatchRequest.STRATEGIC
@@ -33,6 +36,8 @@ class PatchType(Enum):
 
 
 class EventType(Enum):
+    """The type of a watch event."""
+
     ADDED = pb.WatchEvent.ADDED
     MODIFIED = pb.WatchEvent.MODIFIED
     DELETED = pb.WatchEvent.DELETED
@@ -40,17 +45,21 @@ class EventType(Enum):
 
 
 _EVENT_TYPES: Final = {int(one.value): one for one in EventType}
-"""To ask the Enum costs more than the rest of an event."""
+"""A lookup table, because calling the Enum costs more than the rest of decoding an event."""
 
 
 @dataclass(frozen=True)
 class Event:
+    """A watch event: the type of change and the object. This is not a core/v1 Event."""
+
     type: EventType
     object: JsonObject
 
 
 @dataclass(frozen=True)
 class ObjectList:
+    """The result of `Resource.list`. `continue_` is the token for the next page, or empty on the last."""
+
     items: list[JsonObject]
     resource_version: str
     continue_: str = ""
@@ -58,7 +67,11 @@ class ObjectList:
 
 
 class Resource:
-    """One resource of one API group and version, e.g. `client.resource("apps", "v1", "deployments")`."""
+    """A handle for one API resource, such as `client.deployments`. Its methods raise `ApiError` on failure.
+
+    Objects are plain dictionaries. Leave `namespace` empty for cluster-scoped resources, or to list or watch all
+    namespaces. `labels` and `fields` are selectors in kubectl's syntax, such as `app=web`.
+    """
 
     def __init__(
         self,
@@ -78,13 +91,17 @@ class Resource:
         self._lean = lean
 
     def outlines(self) -> Resource:
-        """The same, but lists and watches give of each object only apiVersion, kind and metadata, and of that neither
-        annotations nor managedFields; an aggregated API may give all."""
+        """Return a handle whose lists and watches contain only apiVersion, kind and metadata.
+
+        Annotations and managedFields are omitted too. An aggregated API may still return whole objects.
+        """
         return Resource(self._client, self.group, self.version, self.plural, metadata_only=True)
 
     def lean(self) -> Resource:
-        """The same, but lists and watches give objects without managedFields, which is often half of them; an
-        aggregated API may give it. An update of such an object leaves its managedFields as they are."""
+        """Return a handle whose lists and watches omit managedFields, which are often half of an object.
+
+        Updating such an object leaves its managedFields intact. An aggregated API may still return them.
+        """
         if self._metadata_only:
             return self
         return Resource(self._client, self.group, self.version, self.plural, lean=True)
@@ -94,7 +111,7 @@ class Resource:
         return self._client
 
     async def pause(self, seconds: float) -> None:
-        """As `Client.pause`."""
+        """Sleep before a retry; see `Client.pause`."""
         await self._client.pause(seconds)
 
     def target(self, name: str = "", namespace: str = "", subresource: str = "") -> pb.Target:
@@ -108,6 +125,7 @@ class Resource:
         )
 
     async def get(self, name: str, *, namespace: str = "", subresource: str = "") -> JsonObject:
+        """Return an object, or one of its subresources. Raises ApiError 404 if it does not exist."""
         request = pb.GetRequest(target=self.target(name, namespace, subresource))
         return object_of(await self._client.call("Get", request.SerializeToString(), read=True))
 
@@ -121,10 +139,10 @@ class Resource:
         limit: int = 0,
         continue_: str = "",
     ) -> ObjectList:
-        """`labels` and `fields` are selectors in their text form.
+        """List the objects that match the selectors.
 
-        Without `limit` the list is whole, in however many messages it comes. With one it may be shorter than that, if
-        its objects are large; `continue_` asks for what follows.
+        Without `limit`, all pages are fetched. With `limit`, one page is returned, which can have fewer items if they
+        are large; pass its `continue_` to get the next.
         """
         found = await self._part(namespace, labels, fields, resource_version, limit, continue_)
         if limit or not found.continue_:
@@ -136,7 +154,7 @@ class Resource:
             except errors.ApiError as error:
                 if error.code != 410 or began_anew:
                     raise
-                # The state that was being read is forgotten by now.
+                # The continue token has expired, so start over once.
                 found, items, began_anew = await self._part(namespace, labels, fields, "", 0, ""), [], True
             items.extend(found.items)
         return ObjectList(items, found.resource_version)
@@ -178,9 +196,10 @@ class Resource:
         bookmarks: bool = False,
         initial_events: bool = False,
     ) -> AsyncIterator[Event]:
-        """Events strictly after `resource_version`; empty: the current state first.
+        """Yield the events after `resource_version`, or the current state and then changes if it is empty.
 
-        Ends when the server closes the watch. Raises ApiError, 410 Expired when the version is too old.
+        This is a single watch, which ends when the server closes it; `follow` reconnects. Raises ApiError 410 if the
+        version is too old.
         """
         async for batch in self.watch_batches(
             namespace=namespace,
@@ -203,7 +222,7 @@ class Resource:
         bookmarks: bool = False,
         initial_events: bool = False,
     ) -> AsyncIterator[Sequence[Event]]:
-        """As `watch`, with the events that arrived together together."""
+        """Watch as `watch` does, but yield events that arrive together as one batch."""
         request = pb.WatchRequest(
             target=self.target(namespace=namespace),
             label_selector=labels,
@@ -228,13 +247,14 @@ class Resource:
     def follow(
         self, *, namespace: str = "", labels: str = "", fields: str = "", bookmarks: bool = False
     ) -> AsyncIterator[Event]:
-        """The present state as ADDED, then every change, until the caller stops or the client is closed.
+        """Yield the current objects as ADDED events and then every change, reconnecting as needed.
 
-        A watch that breaks is resumed where it ended, on another API server if need be; what was missed because that
-        is too long ago (410 Expired) is told from a new list: ADDED, MODIFIED, and DELETED with the last state known.
-        With `bookmarks`, a BOOKMARK with the annotation `k8s.io/initial-events-end` says after each list that the
-        state is complete. Raises ApiError: at once what another try would not mend (403, 404, …), else when no
-        server answered for the client's `patience_s`.
+        A broken watch resumes where it stopped, on another API server if necessary. If that point has expired, a new
+        list is compared with the known state and the differences are yielded as events. With `bookmarks`, each list
+        is followed by a BOOKMARK with the annotation `k8s.io/initial-events-end`.
+
+        Raises ApiError at once for permanent errors such as 403 and 404 or when the client is closed, and otherwise
+        after failing for the client's `patience_s`.
         """
         from argosy.sdk import watch as following
 
@@ -250,11 +270,16 @@ class Resource:
         deleted: bool = False,
         timeout_s: float = 60.0,
     ) -> JsonObject:
-        """Wait for one of: `condition` (`Ready`, or `Ready=False`; its status must be of the object's present
-        generation), `until(object)` to be true, or the object to be `deleted`, or replaced by another of its name.
+        """Wait for an object to reach a state and return it. The object need not exist yet.
 
-        Gives the object (its last known state, or an empty one, when deleted). One that does not exist yet is waited
-        for, too. Raises ApiError, 504 when it is not so after `timeout_s`, and ValueError unless one is asked for.
+        Pass exactly one of these, or ValueError is raised:
+
+        - `condition`, such as `Ready` or `Ready=False`. A condition from an older generation does not count.
+        - `until`, a function that takes the object and returns true when it is as wanted.
+        - `deleted=True`, which also accepts a replacement with the same name. The result is the last known state, or
+          `{}`.
+
+        Raises ApiError 504 after `timeout_s`, with the last state seen.
         """
         from argosy.sdk import watch as following
 
@@ -262,7 +287,7 @@ class Resource:
         return await following.wait(self, name, namespace, checks, timeout_s)
 
     async def scale(self, name: str, replicas: int, *, namespace: str = "") -> JsonObject:
-        """Set `spec.replicas` by the scale subresource; gives the Scale."""
+        """Set the number of replicas through the scale subresource, and return the Scale object."""
         return await self.patch(name, {"spec": {"replicas": replicas}}, namespace=namespace, subresource="scale")
 
     async def create(
@@ -276,8 +301,11 @@ class Resource:
         field_manager: str = "",
         field_validation: str = "",
     ) -> JsonObject:
-        """`name` only with a subresource (binding, eviction, token). Raises ApiError, for unknown fields only with
-        `field_validation="Strict"`."""
+        """Create an object and return it as stored. `namespace` defaults to the object's own.
+
+        Pass `name` only with a `subresource` such as `binding`, `eviction` or `token`. Unknown fields are an error
+        only with `field_validation="Strict"`.
+        """
         request = pb.CreateRequest(
             target=self.target(name, namespace or meta.namespace(obj), subresource),
             json=orjson.dumps(obj),
@@ -288,6 +316,7 @@ class Resource:
     async def update(
         self, obj: JsonObject, *, subresource: str = "", dry_run: bool = False, field_manager: str = ""
     ) -> JsonObject:
+        """Replace an object and return the result. Raises ApiError 409 if its resourceVersion is outdated."""
         request = pb.UpdateRequest(
             target=self.target(obj["metadata"]["name"], meta.namespace(obj), subresource),
             json=orjson.dumps(obj),
@@ -296,6 +325,7 @@ class Resource:
         return object_of(await self._client.call("Update", request.SerializeToString(), read=False))
 
     async def update_status(self, obj: JsonObject) -> JsonObject:
+        """Replace an object's status and return the result. Conflicts raise ApiError 409, as in `update`."""
         return await self.update(obj, subresource="status")
 
     async def patch(
@@ -310,6 +340,7 @@ class Resource:
         force: bool = False,
         dry_run: bool = False,
     ) -> JsonObject:
+        """Patch an object and return the result. The default `type` is a JSON merge patch."""
         request = pb.PatchRequest(
             target=self.target(name, namespace, subresource),
             type=type.value,
@@ -322,9 +353,10 @@ class Resource:
     async def apply(
         self, obj: JsonObject, *, field_manager: str = "", force: bool = False, dry_run: bool = False
     ) -> JsonObject:
-        """Server-side apply: what `obj` says is so, what it said before and says no more is taken back.
+        """Create or update an object with server-side apply, and return the result.
 
-        Raises ApiError, 409 Conflict when another manager owns a field with another value, unless `force`.
+        Fields that this field manager set earlier and now omits are removed. Raises ApiError 409 if another manager
+        owns a field with a different value, unless `force` is set.
         """
         return await self.patch(
             obj["metadata"]["name"],
@@ -346,7 +378,10 @@ class Resource:
         uid: str = "",
         resource_version: str = "",
     ) -> JsonObject:
-        """The object (still there, being deleted) or a Status. `uid` and `resource_version` are preconditions."""
+        """Delete an object without waiting for it to go. Return the object or a Status.
+
+        `propagation` is `Background`, `Foreground` or `Orphan`. `uid` and `resource_version` are preconditions.
+        """
         options = _delete_options(grace_period_s, propagation, uid, resource_version)
         request = pb.DeleteRequest(target=self.target(name, namespace), options_json=orjson.dumps(options))
         return object_of(await self._client.call("Delete", request.SerializeToString(), read=False))
@@ -362,10 +397,10 @@ class Resource:
         limit: int = 0,
         continue_: str = "",
     ) -> JsonObject:
-        """Delete all that match; the list of them. Cluster-wide without a namespace.
+        """Delete all matching objects, in all namespaces if none is given, and return them as a list object.
 
-        A call has 30 seconds, in which some thousand objects can go: more go by `limit` at a time, with the list's
-        `metadata.continue` as `continue_` of the next call.
+        A request has 30 seconds, enough for a few thousand objects. For more, set `limit` and pass the result's
+        `metadata.continue` as `continue_` to the next call.
         """
         options = _delete_options(grace_period_s, propagation, "", "")
         request = pb.DeleteRequest(

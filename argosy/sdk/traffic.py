@@ -1,8 +1,8 @@
-"""How many writes a client has under way, so that what can wait gives way to what cannot.
+"""Counts a client's writes in flight, so that low-priority writes can wait during a burst.
 
-When a thousand pods start, their events and passing statuses are most of the writes, and nobody waits for them: sent
-at once, they only stand in line before the bindings and the statuses that say Ready. `Client.call` counts; the event
-recorder and the node agent's reporter give way.
+When a thousand pods start, most writes are Events and intermediate statuses. Sent at once, they would delay the
+bindings and the Ready statuses. `Client.call` counts writes, and the event recorder and the kubelet's status reporter
+wait.
 """
 
 from __future__ import annotations
@@ -13,20 +13,20 @@ from collections.abc import AsyncIterator
 from typing import Final
 
 RUSH_WRITES: Final = 8
-"""So many under way at once are a rush."""
+"""The number of concurrent writes that counts as a burst."""
 CALM_S: Final = 0.25
-"""A rush is over when there were fewer for so long: it comes in waves."""
+"""A burst ends only after this long below the threshold, because writes come in waves."""
 SPARE_WRITES: Final = 64
-"""Of those that can wait, at once."""
+"""The maximum number of concurrent low-priority writes."""
 
 
 class Traffic:
     def __init__(self) -> None:
         self._writes = 0
-        """Under way, but for those that can wait."""
+        """The number of writes in flight, excluding low-priority ones."""
         self.is_rush = False
         self._had_wave = False
-        """Since the last look."""
+        """Whether the threshold was reached since the last check."""
         self._waiting: dict[asyncio.Event, None] = {}
         self._spare_places = asyncio.Semaphore(SPARE_WRITES)
 
@@ -49,7 +49,7 @@ class Traffic:
             go.set()
 
     async def give_way(self, most_s: float, go: asyncio.Event) -> None:
-        """Wait until the rush is over, if there is one, or the caller sets `go`; `most_s` at most."""
+        """Wait until the current burst ends, the caller sets `go`, or `most_s` seconds pass."""
         if not self.is_rush or most_s <= 0:
             return
         go.clear()
@@ -63,7 +63,7 @@ class Traffic:
 
     @contextlib.asynccontextmanager
     async def spare(self) -> AsyncIterator[None]:
-        """Around one write that can wait: it is not counted, and only some run at once."""
+        """Mark the one write in this block as low priority: it is not counted, and its concurrency is limited."""
         async with self._spare_places:
             self._writes -= 1
             try:

@@ -1,7 +1,6 @@
-"""Following a resource through broken watches, and waiting for what is to become true of one object.
+"""Implements `Resource.follow` and `Resource.wait` with watches that survive disconnections.
 
-`Resource.follow` and `Resource.wait` are the callers. An informer does the same for who wants a cache with indexes
-and handlers; this is for who wants to read changes one after the other, as fast as it can use them.
+Unlike an informer, this has no indexes or handlers: the caller consumes changes one by one at its own pace.
 """
 
 from __future__ import annotations
@@ -24,14 +23,14 @@ PAGE_ITEMS: Final = 500
 PAUSE_MIN_S: Final = 0.1
 PAUSE_MAX_S: Final = 2.0
 PASSING: Final = frozenset((410, 429, 500, 502, 503, 504))
-"""Codes that another try may mend."""
+"""The HTTP status codes that are worth retrying."""
 INITIAL_EVENTS_END: Final = "k8s.io/initial-events-end"
 
 Check = Callable[[JsonObject], object]
 
 
 class _Pauses:
-    """How long to wait before the next try, doubling, until patience is over; `progress` begins anew."""
+    """Exponential backoff with a deadline. `progress` resets both."""
 
     def __init__(self, client: Caller, patience_s: float) -> None:
         self._client = client
@@ -48,13 +47,13 @@ class _Pauses:
         self._watching_s = self._loop.time()
 
     def watched(self) -> None:
-        """A watch that held for a while was one that worked, though nothing happened."""
+        """Count a watch that stayed open for a while as progress, even if it delivered no events."""
         if self._watching_s is not None and self._loop.time() - self._watching_s > PAUSE_MAX_S:
             self.progress()
         self._watching_s = None
 
     async def after(self, error: errors.ApiError) -> None:
-        """Raises the error when it is none to try again, or has been one for too long."""
+        """Sleep before a retry, or raise the error if it is permanent or the deadline would pass."""
         now_s = self._loop.time()
         self._since_s = now_s if self._since_s is None else self._since_s
         pause_s = max(self._next_s, errors.retry_after_s(error))
@@ -65,13 +64,13 @@ class _Pauses:
 
 
 class _State:
-    """What the caller has been told of: objects by `namespace/name`, in their last state."""
+    """The last state of each object that was reported to the caller, keyed by `namespace/name`."""
 
     def __init__(self) -> None:
         self._known: dict[str, JsonObject] = {}
 
     def listed(self, items: list[JsonObject]) -> Iterator[Event]:
-        """What a new list says beyond that."""
+        """Yield events for the differences between a new list and the known state."""
         present = {meta.key(obj) for obj in items}
         for key in [key for key in self._known if key not in present]:
             yield Event(EventType.DELETED, self._known.pop(key))
@@ -97,7 +96,7 @@ class _State:
 async def follow(
     resource: Resource, *, namespace: str, labels: str, fields: str, bookmarks: bool, patience_s: float | None = None
 ) -> AsyncGenerator[Event, None]:
-    """As `Resource.follow` says."""
+    """Yield the current state and then every change; see `Resource.follow`."""
     client = resource.client
     pauses = _Pauses(client, client.patience_s if patience_s is None else patience_s)
     state = _State()
@@ -129,7 +128,7 @@ async def follow(
                             news = state.seen(event.object)
                         for each in news:
                             yield each
-            # Servers close watches after a while; one that does so at once must not be asked in a loop.
+            # Avoid a busy loop if the server closes each watch at once.
             await asyncio.sleep(PAUSE_MIN_S)
         except errors.ApiError as error:
             if client.is_closed():
@@ -140,13 +139,13 @@ async def follow(
                 if watched:
                     continue
             if "ResourceVersionTooLarge" in str(error.status):
-                version = ""  # this server is behind, or the store was put back to an earlier state
+                version = ""  # This server is behind, or etcd was restored to an earlier state.
             await pauses.after(error)
     raise errors.unavailable("the client is closed")
 
 
 async def _list(resource: Resource, namespace: str, labels: str, fields: str) -> tuple[list[JsonObject], str]:
-    """The newest state, in pages."""
+    """Return the latest objects, fetched in pages, and the list's resourceVersion."""
     items: list[JsonObject] = []
     continue_ = ""
     while True:
@@ -166,14 +165,14 @@ def _bookmark(version: str) -> Event:
 
 @dataclass(frozen=True)
 class Goal:
-    """What is waited for: a check of the object, or none for its end; `what` says it in words."""
+    """The state to wait for. `check` is None for deletion, and `what` describes the state in messages."""
 
     what: str
     check: Check | None
 
 
 def goal(condition: str, until: Check | None, deleted: bool) -> Goal:
-    """Raises ValueError unless exactly one is asked for."""
+    """Build a Goal from the arguments of `Resource.wait`. Raises ValueError unless exactly one is given."""
     if bool(condition) + (until is not None) + deleted != 1:
         raise ValueError("wait needs one of condition, until and deleted")
     if deleted:
@@ -185,9 +184,9 @@ def goal(condition: str, until: Check | None, deleted: bool) -> Goal:
 
 
 def condition_met(obj: JsonObject, type_: str, wanted: str) -> bool:
-    """As `kubectl wait` judges: names in any case, and no condition of an older generation of the object.
+    """Return whether a condition has the wanted status, ignoring case and conditions of older generations.
 
-    Source: k8s.io/kubectl `pkg/cmd/wait/condition.go`.
+    This follows k8s.io/kubectl `pkg/cmd/wait/condition.go`.
     """
     status = meta.status(obj)
     for condition in status.get("conditions") or ():
@@ -201,7 +200,7 @@ def condition_met(obj: JsonObject, type_: str, wanted: str) -> bool:
 
 
 def shown(obj: JsonObject) -> str:
-    """What is known of an object that is not as it should be."""
+    """Summarise an object's phase and conditions for a timeout message."""
     status = meta.status(obj)
     parts = [f"phase {status['phase']}"] if status.get("phase") else []
     for condition in status.get("conditions") or ():
@@ -211,7 +210,7 @@ def shown(obj: JsonObject) -> str:
 
 
 async def wait(resource: Resource, name: str, namespace: str, goal: Goal, timeout_s: float) -> JsonObject:
-    """As `Resource.wait` says."""
+    """Wait until an object meets the goal; see `Resource.wait`."""
     last: JsonObject = {}
     events = follow(
         resource,

@@ -1,10 +1,8 @@
-"""The client for code that is not asynchronous, such as tests: an event loop in a thread of its own runs it.
+"""A blocking wrapper around the client for synchronous tests. It runs an event loop in its own thread.
 
-    kept = BlockingClient(lambda: Client.from_cluster("name"))
-    pod = kept.run(lambda client: client.pods.get("web-0", namespace="default"))
-    kept.close()
-
-It connects when it is first asked something, and keeps the connection. `argosy.testing` is the caller.
+kept = BlockingClient(lambda: Client.from_cluster("name"))
+pod = kept.run(lambda client: client.pods.get("web-0", namespace="default"))
+kept.close()
 """
 
 from __future__ import annotations
@@ -21,19 +19,19 @@ T = TypeVar("T")
 
 
 class BlockingClient:
-    """Any thread may use it."""
+    """A thread-safe blocking client that connects on first use and keeps its connection."""
 
     def __init__(self, connect: Callable[[], Client]) -> None:
-        """`connect` is called in the event loop."""
+        """Create the wrapper. `connect` is called later, inside the event loop."""
         self._connect = connect
         self._starting = threading.Lock()
         self._loop: asyncio.AbstractEventLoop | None = None
         self._thread: threading.Thread | None = None
         self._client: Client | None = None
-        """Used in the loop only."""
+        """Accessed only from the event loop's thread."""
 
     def run(self, work: Callable[[Client], Coroutine[Any, Any, T]]) -> T:
-        """What `work` gives, or raises; ApiError 503 when there is nobody to connect to."""
+        """Run `work` with the client and return its result. Raises ApiError 503 if the cluster is unreachable."""
         waiting = asyncio.run_coroutine_threadsafe(self._run(work), self._running())
         try:
             return waiting.result()
@@ -41,7 +39,7 @@ class BlockingClient:
             waiting.cancel()
 
     def close(self) -> None:
-        """Calls that are under way end with ApiError 503. Whoever asks again connects anew."""
+        """Close the client, failing requests in flight with ApiError 503. The next `run` reconnects."""
         with self._starting:
             loop, thread, self._loop, self._thread = self._loop, self._thread, None, None
         if loop is None or thread is None:

@@ -1,7 +1,7 @@
-"""A running cluster as a test sees it.
+"""The `Cluster` object that tests use to drive a running cluster.
 
-What a test reads or waits for it asks by one connection that is kept, not by a new kubectl each time: on a machine
-that runs a whole cluster, starting processes is what tests would otherwise spend most on.
+Reads and waits go through one persistent connection instead of kubectl, because starting processes would otherwise
+take most of a test's time.
 """
 
 from __future__ import annotations
@@ -46,15 +46,15 @@ POLL_S = 0.1
 MAX_POLL_S = 1.0
 LEAST_PAUSE_S = 0.02
 CHECKING_SHARE = 0.2
-"""How much of the time checks may take when changes call for them; the rest is for what is waited for."""
+"""The largest fraction of time spent on checks that changes trigger. The rest is left for the cluster."""
 MAX_SEEN = 8
-"""Queries of a check whose changes are noticed at once."""
+"""The maximum number of a check's queries that are watched for changes."""
 _ANY: Any = object()
-"""Any value that is true."""
+"""The default for `equals`, which accepts any truthy value."""
 harmed: set[str] = set()
-"""Clusters whose faults were asked for since the last test ended."""
+"""The clusters whose `chaos` was used since the last test ended."""
 used: dict[str, Cluster] = {}
-"""Clusters that were asked anything since the last test ended."""
+"""The clusters that were used since the last test ended."""
 __tracebackhide__ = is_verdict
 
 
@@ -68,29 +68,33 @@ class Process:
 
 
 class Cluster:
-    """A running cluster. Every method raises AssertionError with what was seen when it does not succeed in time."""
+    """A running cluster, as the `cluster` fixture provides it.
+
+    Failures raise subclasses of AssertionError, so pytest reports them at the test's own line. The attributes `name`
+    and `kubeconfig`, a path, let other clients connect.
+    """
 
     skips: ClassVar[bool] = False
-    """Whether tests that need containers are skipped where there are none."""
+    """Whether tests that need containers are skipped, rather than failed, on an API-only cluster."""
     records: ClassVar[bool] = False
-    """Whether `start` and `use` begin a recording."""
+    """Whether `start` and `use` start a recording."""
 
     def __init__(self, name: str, kubeconfig: Path, kubectl_binary: str) -> None:
         self.name = name
         self.kubeconfig = kubeconfig
         self.kubectl_binary = kubectl_binary
         self.api_only = False
-        """Whether its nodes only pretend to run containers."""
+        """Whether the nodes only simulate containers."""
         self.spawned: list[Spawned] = []
-        """What `spawn` started and runs, or has ended since the test began."""
+        """The programs from `spawn` that are running or that stopped during this test."""
         self.recording_problem = ""
-        """Why its recording did not begin."""
+        """The reason why the recording could not start, if any."""
         self._ends_recording = False
         self._clock = RealClock()
         self._held: dict[str, Process] = {}
         self._kept = BlockingClient(self.client)
         self._seen: dict[Query, Sequence[Origin]] = {}
-        """What the check that `eventually` calls has read."""
+        """The queries that the current check of `eventually` has made."""
 
     def __repr__(self) -> str:
         return f"<Cluster {self.name}>"
@@ -108,10 +112,11 @@ class Cluster:
         ip_family: str = "",
         segments: int = 1,
     ) -> Cluster:
-        """`argosy up`; returns once every node is Ready. With `api_only` nodes pretend, and nothing is on disk.
+        """Create a cluster with `argosy up`, and return once every node is Ready. Remove it with `stop`.
 
-        `ip_family` is `ipv4`, as without it, `ipv6` or `dual`.
-        With several `segments` nodes are put into them in turn, and pods' packets between them are tunnelled.
+        `stores` is the number of etcd members, and `flags` are further flags for `argosy up`. With `api_only`, nodes
+        only simulate containers and state stays in memory. `ip_family` is `ipv4` (the default), `ipv6` or `dual`.
+        With several `segments`, nodes are spread over that many subnets and pod traffic between them is tunnelled.
         """
         cluster = cls._called(name or leftovers.new_name(), kubectl, api_only=api_only)
         kind = ["--nodes", str(nodes), "--stores", str(stores), "--no-uplink"]
@@ -131,7 +136,7 @@ class Cluster:
 
     @classmethod
     def use(cls, name: str, *, kubectl: str = "kubectl") -> Cluster:
-        """A cluster of this machine that is there; one that was stopped is started. Raises CommandFailed."""
+        """Attach to an existing cluster on this machine, starting it if it is stopped. Detach with `leave`."""
         from argosy.deploy.lifecycle import launch
         from argosy.deploy.spec import cluster as stored
         from argosy.deploy.spec.layout import Layout
@@ -151,13 +156,13 @@ class Cluster:
 
     @classmethod
     def _called(cls, name: str, kubectl: str, *, api_only: bool) -> Cluster:
-        """With a folder of its own for its kubeconfig."""
+        """Create a Cluster object with a temporary directory for its kubeconfig."""
         cluster = cls(name, Path(tempfile.mkdtemp(prefix=f"argosy-{name}-"), "kubeconfig"), kubectl)
         cluster.api_only = api_only
         return cluster
 
     def _record(self) -> None:
-        """Tests run without it, too."""
+        """Start a recording if one is wanted. A failure is only noted, because tests can run without one."""
         from argosy.deploy.lifecycle import recording
         from argosy.deploy.spec.layout import Layout
 
@@ -167,7 +172,7 @@ class Cluster:
             self.recording_problem = str(error)
 
     def stop(self) -> None:
-        """`argosy down`: nothing is left but logs."""
+        """Stop the spawned programs and delete the cluster with `argosy down`. Only its logs remain."""
         self._ends_recording = False
         try:
             self._end_spawned()
@@ -176,15 +181,15 @@ class Cluster:
             self.leave()
 
     def leave(self) -> None:
-        """It runs on; what `start`, `use` and `spawn` made beside it goes."""
+        """Leave the cluster running, but stop the spawned programs and remove the temporary kubeconfig."""
         self._end_spawned()
         self._kept.close()
-        # Other workers of pytest-xdist may still have tests on it.
+        # Other pytest-xdist workers may still be using the recording.
         if self._ends_recording and "PYTEST_XDIST_WORKER" not in os.environ:
             from argosy.deploy.lifecycle import recording
             from argosy.deploy.spec.layout import Layout
 
-            with contextlib.suppress(UserError, OSError):  # a test has removed it
+            with contextlib.suppress(UserError, OSError):  # A test may have removed the cluster.
                 recording.stop(Layout(self.name))
         shutil.rmtree(self.kubeconfig.parent, ignore_errors=True)
 
@@ -196,10 +201,13 @@ class Cluster:
 
     @step("argosy")
     def argosy(self, command: str, *arguments: Word, timeout_s: float = COMMAND_TIMEOUT_S, check: bool = True) -> str:
-        """Run `argosy COMMAND --name THIS …`; gives its output."""
+        """Run an `argosy` command on this cluster and return its stdout. Raises CommandFailed if it fails.
+
+        With `check=False`, a non-zero exit code does not raise, and stderr is appended to the result.
+        """
         used[self.name] = self
         if command in ("up", "down"):
-            self._kept.close()  # it may be another cluster afterwards, with other certificates
+            self._kept.close()  # The cluster may be a new one afterwards, with new certificates.
         words = [*command.split(), "--name", self.name, *_texts(arguments)]
         line = [sys.executable, "-m", "argosy.cli", *words]
         environment = {**places.SAFE, "KUBECONFIG": str(self.kubeconfig)}
@@ -213,7 +221,7 @@ class Cluster:
         timeout_s: float = COMMAND_TIMEOUT_S,
         binary: str = "",
     ) -> str:
-        """Run kubectl; gives its standard output. Raises CommandFailed."""
+        """Run kubectl on this cluster and return its stdout. Raises CommandFailed if it fails or times out."""
         return self.kubectl_result(*arguments, stdin=stdin, timeout_s=timeout_s, binary=binary, check=True).stdout
 
     @step("kubectl")
@@ -225,6 +233,7 @@ class Cluster:
         binary: str = "",
         check: bool = False,
     ) -> subprocess.CompletedProcess[str]:
+        """Run kubectl and return its exit code, stdout and stderr. A failure raises only with `check`."""
         used[self.name] = self
         words = _texts(arguments)
         line = [binary or self.kubectl_binary, "--kubeconfig", str(self.kubeconfig), *words]
@@ -232,14 +241,17 @@ class Cluster:
 
     @step("load image")
     def load_image(self, *images: Word) -> None:
-        """Into every node, as `argosy image load`: archives, or Docker's or Podman's names. Raises CommandFailed."""
+        """Load images into every node (`argosy image load`). Each is an archive or a Docker or Podman image."""
         self.need_containers()
         self.argosy("image load", *images, timeout_s=600.0)
 
     @step("spawn")
     def spawn(self, *command: Word, environment: dict[str, str] | None = None) -> Spawned:
-        """Start a program on this machine, such as an operator, with `KUBECONFIG` set; it ends with its `with` block,
-        or with the cluster. A test that fails shows its exit code and its last lines. Raises CommandFailed."""
+        """Start a program, such as an operator, on this machine with `KUBECONFIG` set to this cluster.
+
+        It is stopped at the end of its `with` block, or with the cluster. A failing test's report shows its exit code
+        and last lines of output. Raises CommandFailed if it cannot start.
+        """
         used[self.name] = self
         variables = {"KUBECONFIG": str(self.kubeconfig), **(environment or {})}
         self.spawned.append(Spawned(_texts(command), variables))
@@ -247,9 +259,9 @@ class Cluster:
 
     @step("apply")
     def apply(self, *objects: dict[str, Any]) -> None:
-        """As `kubectl apply`, which is started only where there is something to merge or to complain of.
+        """Apply objects given as dictionaries, as `kubectl apply` does. Raises CommandFailed if one is rejected.
 
-        Raises CommandFailed.
+        New objects of built-in kinds are created without starting kubectl.
         """
         from argosy.testing import kubectl_apply
 
@@ -257,16 +269,15 @@ class Cluster:
             objects = tuple(self.ask(lambda client: kubectl_apply.create(client, objects)))
         if not objects:
             return
-        # One document: kubectl tells JSON from YAML once, and then knows no "---" between JSON objects.
+        # Send one document, because kubectl does not accept "---" between JSON objects.
         listed = {"apiVersion": "v1", "kind": "List", "items": list(objects)}
         self.kubectl("apply", "-f", "-", stdin=json.dumps(objects[0] if len(objects) == 1 else listed))
 
     @step("get")
     def get(self, *arguments: str) -> dict[str, Any]:
-        """What `kubectl get … -o json` gives, without starting it. Raises CommandFailed.
+        """Return the parsed output of `kubectl get … -o json`. Raises CommandFailed if the request fails.
 
-        Types and names as kubectl takes them, `-n`, `-A`, `-l` and `--field-selector`; with anything else it is
-        kubectl that answers.
+        Types, names, `-n`, `-A`, `-l` and `--field-selector` are handled without starting kubectl.
         """
         from argosy.testing import kubectl_get
 
@@ -281,11 +292,11 @@ class Cluster:
 
     @step("delete")
     def delete(self, *arguments: str) -> None:
-        """As `kubectl delete`, without starting it; returns when what was deleted is gone. Raises CommandFailed.
+        """Delete objects as `kubectl delete` does, and wait until they are gone. Raises CommandFailed if it is
+        rejected.
 
-        Types and names as kubectl takes them, `-n`, `-l`, `--field-selector`, `--all`, `--now`, `--grace-period`,
-        `--cascade`, `--ignore-not-found`, `--timeout` and `--wait=false`; with anything else it is kubectl that
-        deletes.
+        Types, names, `-n`, `-l`, `--field-selector`, `--all`, `--now`, `--grace-period`, `--cascade`,
+        `--ignore-not-found`, `--timeout` and `--wait=false` are handled without starting kubectl.
         """
         from argosy.testing import kubectl_delete
 
@@ -307,7 +318,7 @@ class Cluster:
             )
 
     def _is_there(self, deleted: Deleted) -> bool:
-        """It, and not another of its name. Raises ApiError."""
+        """Return whether the deleted object still exists. A new object with the same name does not count."""
         from argosy.testing import kubectl_get
 
         try:
@@ -316,7 +327,7 @@ class Cluster:
             return False
 
     def _read(self, query: Query) -> JsonObject:
-        """Raises ApiError, NotThere."""
+        """Run a query and record it so that `eventually` can watch for changes. Raises NotThere or ApiError."""
         from argosy.testing import kubectl_get
 
         try:
@@ -333,11 +344,13 @@ class Cluster:
 
     @step("wait")
     def wait(self, target: str, condition: str = "", *flags: str, timeout_s: float = WAIT_S) -> None:
-        """As `kubectl wait`, by its words, or as `wait(TARGET, CONDITION)` without `--for`. Conditions are
-        `condition=TYPE[=STATUS]`, `jsonpath={PATH}[=VALUE]`, `create` and `delete`; flags those of `get`, `--all` and
-        `--timeout`. What does not exist yet is waited for. With any other flag it is kubectl that waits.
+        """Wait for a condition as `kubectl wait` does, even if the object does not exist yet.
 
-        Raises AssertionError, which says why it is not so, and ValueError for what is no condition or duration.
+        Pass kubectl's arguments, or use the short form `wait("deployment/web", "condition=Available")`. Conditions
+        are `condition=TYPE[=STATUS]`, `jsonpath={PATH}[=VALUE]`, `create` and `delete`. Flags other than those of
+        `get`, `--all` and `--timeout` make kubectl do the waiting.
+
+        Raises `NotSo` with a diagnosis on timeout, and ValueError for an invalid condition or duration.
         """
         from argosy.testing import kubectl_wait
 
@@ -349,25 +362,25 @@ class Cluster:
         self.eventually(check, timeout_s=wait.timeout_s, what=wait.what)
 
     def client(self) -> Client:
-        """A gRPC client with the administrator's certificate; use it within one event loop and close it."""
+        """Return a new asyncio `Client` with administrator rights. Use it in one event loop and close it."""
         from argosy.client import Client
 
         return Client.from_cluster(self.name)
 
     def ask(self, work: Callable[[Client], Coroutine[Any, Any, T]]) -> T:
-        """What the client gives, in tests that are not asynchronous: `cluster.ask(lambda c: c.pods.get("web-0", …))`.
+        """Make a client call from a synchronous test, as in `cluster.ask(lambda client: client.nodes.list())`.
 
-        Raises ApiError. The client is kept: this takes a millisecond where kubectl takes a hundred.
+        The connection is reused, so this is much faster than kubectl. Raises ApiError if the request fails.
         """
         used[self.name] = self
         return self._kept.run(work)
 
     @step("exec")
     def exec(self, pod: str, *command: str, namespace: str = "default", container: str = "") -> str:
-        """What a command prints in a pod, as `kubectl exec`: by its words, or as `exec(POD, *COMMAND)`. kubectl is
-        started only to choose among the pods of a `TYPE/NAME`, and for flags other than `-n` and `-c`.
+        """Run a command in a pod and return its stdout. Pass the arguments of `kubectl exec`; `--` is optional.
 
-        Raises CommandFailed when it cannot run, ends with another exit code than 0, or takes too long.
+        kubectl is started only for a target such as `deployment/web` and for flags other than `-n` and `-c`. Raises
+        CommandFailed if the command cannot start, exits with a non-zero code or times out.
         """
         from argosy.testing import kubectl_exec
 
@@ -388,7 +401,7 @@ class Cluster:
     # ---- processes and nodes
 
     def need_containers(self) -> None:
-        """Raises NoContainers where they only pretend to run, or skips the test where that was chosen."""
+        """Raise NoContainers on an API-only cluster, or skip the test with `--argosy-containers=skip`."""
         if self.api_only:
             reason = "this cluster is an API only: no container runs in it, and no process can be harmed"
             if self.skips:
@@ -397,11 +410,11 @@ class Cluster:
 
     @property
     def state(self) -> Path:
-        """The cluster's folder on disk: certificates, store members, nodes."""
+        """The cluster's state directory, which holds its certificates, etcd data and nodes."""
         return places.state(self.name)
 
     def processes(self) -> dict[str, Process]:
-        """By name: `etcd-1`, `apiserver-1`, `scheduler-1`, `node-1`, `node-1/agent`, … Raises CommandFailed."""
+        """Return the cluster's processes by name, such as `etcd-1`, `apiserver-1`, `node-1` and `node-1/agent`."""
         from argosy.deploy.lifecycle import launch
         from argosy.deploy.lifecycle.control_socket import ControlError
         from argosy.deploy.spec.layout import Layout
@@ -417,7 +430,7 @@ class Cluster:
 
     @step("kill")
     def kill(self, *names: str) -> int:
-        """kill -9 processes by their names, all at once; gives the former pid of the first."""
+        """Send SIGKILL to the named processes, and return the PID that the first one had."""
         import signal
 
         self.need_containers()
@@ -430,9 +443,10 @@ class Cluster:
 
     @contextlib.contextmanager
     def unsupervised(self) -> Iterator[dict[str, Process]]:
-        """What dies inside the block stays dead until its end: the supervisor is stopped, then goes on.
+        """Pause the supervisor for a `with` block, so that killed processes are not restarted until it ends.
 
-        Gives the processes as they were. `argosy` commands wait for the supervisor, so they are for after the block.
+        Yields the processes as they were on entry. Do not run `argosy` commands in the block: they wait for the
+        supervisor.
         """
         import signal
 
@@ -451,9 +465,9 @@ class Cluster:
 
     @property
     def chaos(self) -> Chaos:
-        """Faults, as in `with cluster.chaos.partition("node-1"): …`. See docs/guides/testing/faults.md.
+        """The fault injector, as in `with cluster.chaos.partition("node-1"): …`.
 
-        Whatever a test leaves in force is healed when it ends.
+        Faults that are still active when the test ends are healed.
         """
         from argosy.deploy.chaos.api import Chaos
 
@@ -473,14 +487,14 @@ class Cluster:
         poll_s: float | None = None,
         what: str = "",
     ) -> T:
-        """Call `check` until it neither fails (AssertionError, ApiError) nor gives a false value; gives its value.
+        """Call `check` until it returns a truthy value, or the value `equals`, and return that value.
 
-        Between two calls are `poll_s` seconds, or else a tenth of the time waited so far, at most one: whoever waits
-        long shall not keep the processors from what is waited for. Then again, `check` is called as soon as anything
-        changes that it has read by `get`.
+        AssertionError, ApiError, KeyError and IndexError count as a failed attempt. Attempts are `poll_s` apart. By
+        default the interval grows from 0.1 to 1 second, and `check` is also called as soon as an object that it read
+        with `get` changes.
 
-        With `equals` it is to give that value, and a failure says what it gave instead. A failure also says why
-        what `check` has read is not well, as `argosy why` does.
+        After `timeout_s`, raises `NotSo` with the description `what`, the last result, and a diagnosis like that of
+        `argosy why`.
         """
         began = self._clock.monotonic()
         while True:
@@ -509,11 +523,11 @@ class Cluster:
         queries = list(self._seen)
         try:
             return self.ask(lambda client: explanations.of_read(client, self.name, queries)) if queries else []
-        except (ApiError, TimeoutError):  # there is no cluster now, as the failure says itself
+        except (ApiError, TimeoutError):  # The cluster is unreachable, which the failure already reports.
             return []
 
     def _await_news(self, pause_s: float, checked_s: float) -> None:
-        """Until something changes of what was read, and `pause_s` at most. A check that took long is not hurried."""
+        """Wait up to `pause_s` for a change to what the check read. A slow check is not repeated early."""
         from argosy.testing import kubectl_get
 
         seen = [each for part in self._seen.values() for each in part]
@@ -525,7 +539,7 @@ class Cluster:
         until = self._clock.monotonic() + pause_s - least_s
         try:
             self.ask(lambda _: kubectl_get.outdated(seen, pause_s - least_s))
-        except ApiError:  # there is no cluster now
+        except ApiError:  # The cluster is unreachable.
             _sleep(max(0.0, until - self._clock.monotonic()))
 
 
@@ -540,5 +554,5 @@ def _sleep(pause_s: float) -> None:
 
 
 def _as_kubectl(error: ApiError) -> str:
-    """In kubectl's words."""
+    """Format an error as kubectl prints it."""
     return f"Error from server ({error.reason}): {error.message}"

@@ -1,4 +1,4 @@
-"""Programs that a test runs: to their end, or beside it."""
+"""Runs programs for a test, either to completion or in the background."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from argosy.testing.failures import CommandFailed, is_verdict
 
 COMMAND_TIMEOUT_S: Final = 120.0
 BRIEF: Final = {"GOGC": "400"}
-"""Of commands in Go that end in a moment: collecting garbage is a seventh of what kubectl does."""
+"""Environment variables that speed up short-lived Go programs such as kubectl by reducing garbage collection."""
 GRACE_S: Final = 10.0
 LAST_LINES: Final = 15
 LAST_BYTES: Final = 8 << 10
@@ -39,8 +39,11 @@ def run(
     check: bool = True,
     typed: Sequence[str] = (),
 ) -> subprocess.CompletedProcess[str]:
-    """Run a command to its end. Raises CommandFailed when it fails (with `check`) or takes too long, which calls it
-    `typed` where a person would have typed less."""
+    """Run a command to completion and capture its output. `environment` adds to the current environment.
+
+    Raises CommandFailed on a timeout or, with `check`, a non-zero exit code. If `typed` is given, the message shows
+    it instead of `arguments`.
+    """
     shown = " ".join(typed or arguments)
     try:
         done = subprocess.run(
@@ -62,11 +65,13 @@ def run(
 
 
 class Spawned:
-    """A program that runs beside a test, with all that it starts. Its output goes to a file: a pipe that nobody
-    reads would stop it."""
+    """A background program started by `Cluster.spawn`. As a context manager, it stops the program on exit.
+
+    `process` is its `subprocess.Popen`. Output goes to a temporary file, because an unread pipe would block it.
+    """
 
     def __init__(self, command: Sequence[str], environment: dict[str, str]) -> None:
-        """Raises CommandFailed."""
+        """Start the program in its own process group. Raises CommandFailed if it cannot start."""
         self.command = shlex.join(os.path.basename(word) if os.path.isabs(word) else word for word in command)
         self._output = tempfile.TemporaryFile("a+b")  # noqa: SIM115 - until `discard`
         self.is_stopped = self._had_ended = False
@@ -83,7 +88,7 @@ class Spawned:
             self._output.close()
             raise CommandFailed(f"{command[0]}: {error.strerror}") from None
         self._sizes = deque([(RealClock.now(), 0)], maxlen=TIMED_PIECES)
-        """When its output was seen to have grown, and to what."""
+        """Samples of (time, output size), from which each line's time is estimated."""
         self._has_ended = threading.Event()
         self._timing = threading.Thread(target=self._time, daemon=True)
         self._timing.start()
@@ -96,7 +101,7 @@ class Spawned:
                 self._sizes.append((RealClock.now(), size))
 
     def timed_lines(self) -> list[tuple[float, str]]:
-        """The end of what it has printed, each line with about when, in Unix seconds."""
+        """Return the lines in the last MiB of output, each with its approximate time in Unix seconds."""
         sizes = [*self._sizes, (RealClock.now(), os.fstat(self._output.fileno()).st_size)]
         at, found = max(0, sizes[-1][1] - TIMED_BYTES), []
         for line in os.pread(self._output.fileno(), sizes[-1][1] - at, at).splitlines(keepends=True):
@@ -112,7 +117,7 @@ class Spawned:
         self.stop()
 
     def output(self) -> str:
-        """What it has printed so far."""
+        """Return everything that the program has written to stdout and stderr so far."""
         return self._last(os.fstat(self._output.fileno()).st_size)
 
     def _last(self, most_bytes: int) -> str:
@@ -128,7 +133,7 @@ class Spawned:
             log_files.copy_redacted(source, target)
 
     def stop(self) -> None:
-        """SIGTERM, and SIGKILL to what is left after ten seconds."""
+        """Send SIGTERM to the program's process group, then SIGKILL once it has exited or ten seconds have passed."""
         if self.is_stopped:
             return
         self._had_ended, self.is_stopped = self.process.poll() is not None, True
@@ -141,12 +146,12 @@ class Spawned:
         self._timing.join()
 
     def discard(self) -> None:
-        """Stop it, and drop its output."""
+        """Stop the program and delete its output."""
         self.stop()
         self._output.close()
 
     def summary(self) -> str:
-        """Whether it ended by itself, and its last lines."""
+        """Describe the program's state and its last lines of output, for a failure report."""
         from argosy.why.explanation import plain
 
         code = self.process.poll()

@@ -1,4 +1,4 @@
-"""Which of `argosy why`'s answers a failing test shows: a few, so that the first cause is not lost among them."""
+"""Chooses which `argosy why` diagnoses a failing test shows. It shows few, so that the root cause stands out."""
 
 from __future__ import annotations
 
@@ -17,15 +17,17 @@ from argosy.why import Explanation, live
 
 MOST_SHOWN: Final = 5
 MOST_ASKED: Final = 20
-"""Objects that are looked into one by one; of more, their namespaces are."""
+"""The most objects that are diagnosed individually. With more, their namespace is diagnosed instead."""
 READ_S: Final = 5.0
 SETTLE_S: Final = 2.0
 _PODS: Final = kubectl_get.Query((kubectl_get.Target("pods"),), namespace="")
 
 
 async def of_read(client: Client, cluster: str, queries: Sequence[kubectl_get.Query]) -> list[str]:
-    """Why what a check has read is not well. Where it is well or is not there, the cause is mostly beside it: then
-    what is not well in its namespace. Raises ApiError, TimeoutError."""
+    """Diagnose the objects that a check read. Raises ApiError or TimeoutError if they cannot be read.
+
+    If they are healthy or missing, the cause is usually nearby, so diagnose their namespace instead.
+    """
     context, found = places.context_name(cluster), []
     async with asyncio.timeout(READ_S):
         objects = [obj for query in queries for obj in await _objects(client, query)]
@@ -49,10 +51,10 @@ async def _objects(client: Client, query: kubectl_get.Query) -> list[JsonObject]
 
 
 async def of_cluster(client: Client, cluster: str, said: str) -> list[str]:
-    """What is not well anywhere, but for what the failure has `said` already. Raises ApiError.
+    """Diagnose the whole cluster, omitting what the failure message `said` already covers.
 
-    A test often notices a container's end before its pod's status tells of it: so where all seems well, pods that
-    change within a moment are a reason to look again.
+    A test often notices a container's exit before the pod's status shows it. So if everything looks healthy, wait
+    briefly for a pod to change and check again.
     """
     ask = partial(live.unwell, client, None, cluster=cluster, context=places.context_name(cluster))
     found = await ask()
@@ -67,7 +69,7 @@ async def of_cluster(client: Client, cluster: str, said: str) -> list[str]:
 
 
 def _is_told(explanation: Explanation, said: str) -> bool:
-    """It, or each of its causes."""
+    """Return whether `said` already contains this diagnosis or all of its causes."""
     causes = [f"Cause: {finding.subject}" for finding in explanation.findings]
     return str(explanation).partition("\n")[0].partition(": ")[0] in said or (
         bool(causes) and all(cause in said for cause in causes)

@@ -1,4 +1,4 @@
-"""How a test fails by what a cluster does; pytest shows these at the test's own line."""
+"""The assertion errors that cluster operations raise. pytest reports them at the test's own line."""
 
 from __future__ import annotations
 
@@ -8,17 +8,17 @@ from argosy.objects.errors import ApiError
 
 
 class CommandFailed(AssertionError):
-    """A command of a test ended with an error; the message holds what it printed."""
+    """A command failed or timed out. The message includes its output."""
 
 
 class NoContainers(AssertionError):
-    """A test asks for what only a cluster with real nodes has."""
+    """A test needs real containers or processes, but the cluster is API-only."""
 
 
 class NotSo(AssertionError):
-    """What a test waited for did not come about; the message says why."""
+    """A wait timed out. The message includes the last state seen and a diagnosis."""
 
 
 def is_verdict(failure: pytest.ExceptionInfo[BaseException] | None) -> bool:
-    """A module's `__tracebackhide__`: its frames are shown only for what may be a bug of its own."""
+    """Return whether to hide the plugin's frames (`__tracebackhide__`). They are shown for possible bugs."""
     return failure is None or failure.errisinstance((AssertionError, ApiError, ValueError))

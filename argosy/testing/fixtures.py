@@ -1,4 +1,4 @@
-"""The fixture `cluster`: which cluster it is, and what becomes of it at the end."""
+"""The `cluster` fixture, which starts or reuses a cluster and cleans up afterwards, and its related fixtures."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ from argosy.testing.options import OPTIONS, Options
 from argosy.testing.reports import tell
 
 KEPT_NAME: Final = "pytest"
-"""Of `--keep-cluster` without a name."""
+"""The cluster name that `--keep-cluster` uses by default."""
 __tracebackhide__ = is_verdict
 
 
 @pytest.fixture(autouse=True)
 def heal_faults() -> Iterator[None]:
-    """Heals, at the end of each test, also of one that fails, what `cluster.chaos` injected and nobody healed."""
+    """Heal the faults that a test left active through `cluster.chaos`. This fixture applies to every test."""
     yield
     while clusters.harmed:
         from argosy.deploy.chaos.api import Chaos
@@ -37,14 +37,14 @@ def heal_faults() -> Iterator[None]:
 
 @pytest.fixture(autouse=True)
 def _containers(request: pytest.FixtureRequest) -> None:
-    """Holds back a test with the marker `containers` where there are none."""
+    """Fail or skip a test marked `containers` if its cluster is API-only."""
     if request.node.get_closest_marker("containers") and "cluster" in request.fixturenames:
         request.getfixturevalue("cluster").need_containers()
 
 
 @pytest.fixture(scope="session")
 def cluster_kubectl() -> str:
-    """The kubectl of the `cluster` fixture; override it in a conftest.py to test with another."""
+    """Return the path of the kubectl that `cluster` runs. Override this fixture in conftest.py to use another."""
     from argosy.deploy.machine import kubectl
 
     found = kubectl.which()
@@ -55,13 +55,13 @@ def cluster_kubectl() -> str:
 
 @pytest.fixture(scope="session")
 def cluster_flags() -> Sequence[str]:
-    """Further flags of `argosy up` for the `cluster` fixture; override it in a conftest.py."""
+    """Return further `argosy up` flags for `cluster`. Override this fixture in conftest.py to set them."""
     return ()
 
 
 @pytest.fixture(scope="session")
 def cluster(cluster_kubectl: str, cluster_flags: Sequence[str], pytestconfig: pytest.Config) -> Iterator[Cluster]:
-    """A cluster of 3 nodes and 3 store members, shared by the tests of a session; without root, an API only."""
+    """Provide a cluster with three nodes and three etcd members for the session. Without root it is API-only."""
     if lacking := extra.advice():
         pytest.fail(lacking, pytrace=False)
     options, worker = pytestconfig.stash[OPTIONS], getattr(pytestconfig, "workerinput", {}).get("workerid", "")
@@ -80,7 +80,7 @@ def cluster(cluster_kubectl: str, cluster_flags: Sequence[str], pytestconfig: py
         if is_there:
             running = Cluster.use(name, kubectl=cluster_kubectl)
         else:
-            # IPv4 goes unsaid, so that a file among `cluster_flags` may say another.
+            # Omit the flag for IPv4, so that a config file in `cluster_flags` can choose another family.
             family = ("--ip-family", options.ip_family) if options.ip_family != "ipv4" else ()
             running = Cluster.start(name, kubectl=cluster_kubectl, flags=(*family, *cluster_flags), api_only=api_only)
         stack.callback(running.leave if is_there or options.keep_cluster else running.stop)
@@ -93,7 +93,7 @@ def cluster(cluster_kubectl: str, cluster_flags: Sequence[str], pytestconfig: py
 
 
 def _is_there(name: str, options: Options) -> bool:
-    """Fails for a name that cannot be, and for a cluster that is not of the sort that was asked for."""
+    """Return whether the cluster exists. Fail if the name is invalid or the cluster contradicts the options."""
     from argosy.deploy.spec import cluster as stored
     from argosy.deploy.spec.layout import Layout
 

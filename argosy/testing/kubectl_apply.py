@@ -1,7 +1,6 @@
-"""What `kubectl apply` does with objects that are not there yet, asked through the client: the same result, but no
-process.
+"""Creates new objects as `kubectl apply` does, but through the client, without starting a process.
 
-`argosy.testing` is the caller. Merging into an object that exists stays with kubectl, and so does every complaint.
+Merging into existing objects and reporting errors are left to kubectl.
 """
 
 from __future__ import annotations
@@ -18,13 +17,13 @@ if TYPE_CHECKING:
     from argosy.client import Client
 
 LAST_APPLIED: Final = "kubectl.kubernetes.io/last-applied-configuration"
-"""By it the next apply knows which fields were taken out."""
+"""The annotation from which the next apply learns which fields were removed."""
 FIELD_MANAGER: Final = "kubectl-client-side-apply"
 NAMESPACE: Final = "default"
 
 
 async def create(client: Client, objects: Sequence[JsonObject]) -> Sequence[JsonObject]:
-    """Create objects in their order; gives those from the first on that is of no built-in kind or was refused."""
+    """Create objects in order, stopping at the first that is not built in or is rejected. Return the rest."""
     for index, obj in enumerate(objects):
         try:
             if not await _create(client, obj):
@@ -35,7 +34,7 @@ async def create(client: Client, objects: Sequence[JsonObject]) -> Sequence[Json
 
 
 async def _create(client: Client, obj: JsonObject) -> bool:
-    """False for what is of no built-in kind, or has no name. Raises ApiError."""
+    """Create one object. Return False if it is not of a built-in kind or has no name."""
     from argosy.kinds import KINDS
 
     group, _, version = str(obj.get("apiVersion", "")).rpartition("/")

@@ -1,7 +1,4 @@
-"""What `kubectl delete` does, through the client: the same words, but no process.
-
-`argosy.testing` is the caller, which also waits until what was deleted is gone.
-"""
+"""Implements common forms of `kubectl delete` through the client. The caller waits for the objects to go."""
 
 from __future__ import annotations
 
@@ -29,13 +26,13 @@ class Deletion:
     missing_is_fine: bool = False
     waits: bool = True
     timeout_s: float = 0.0
-    """0: not said."""
+    """Zero if `--timeout` was not given."""
 
 
 @dataclass(frozen=True)
 class Deleted:
     query: Query
-    """Asks for what has its name now."""
+    """The query for whichever object now has the deleted object's name."""
     uid: str
 
     @property
@@ -44,11 +41,11 @@ class Deleted:
 
 
 def parse(arguments: Sequence[str]) -> Deletion | None:
-    """The words of `kubectl_get.parse`, with --all, --now, --grace-period=S, --cascade=…, --ignore-not-found,
-    --timeout=… and --wait=false.
+    """Parse the arguments of `kubectl delete`, or return None if kubectl must handle them.
 
-    None for anything else, which is for kubectl to judge: also for all of a type without `--all` or a selector.
-    Raises ValueError for what is no duration.
+    This accepts what `kubectl_get.parse` does, plus --all, --now, --grace-period, --cascade, --ignore-not-found,
+    --timeout and --wait=false. A type without a name needs --all or a selector. Raises ValueError for an invalid
+    duration.
     """
     words: list[str] = []
     deletion, every = Deletion(Query(())), False
@@ -77,7 +74,7 @@ def parse(arguments: Sequence[str]) -> Deletion | None:
 
 
 async def delete(client: Client, deletion: Deletion) -> list[Deleted]:
-    """Each object that it names or selects. Raises ApiError at the first that cannot be deleted."""
+    """Delete each named or selected object. Raises ApiError at the first failure."""
     deleted = []
     for target in deletion.query.targets:
         resource, namespaced = await kubectl_get.resource_of(client, target.type)
@@ -99,7 +96,7 @@ async def delete(client: Client, deletion: Deletion) -> list[Deleted]:
 
 
 async def _places(resource: Resource, query: Query, target: Target, namespaced: bool) -> list[tuple[str, str]]:
-    """Names and namespaces."""
+    """Return the name and namespace of each object that a target refers to."""
     namespace = query.namespace if namespaced else ""
     if target.name:
         return [(target.name, namespace)]

@@ -1,4 +1,4 @@
-"""What `kubectl exec` does, through the client: the same words, but no process. `argosy.testing` is the caller."""
+"""Implements common forms of `kubectl exec` through the client, without starting a process."""
 
 from __future__ import annotations
 
@@ -20,24 +20,24 @@ _PODS: Final = ("", "po", "pod", "pods")
 @dataclass(frozen=True)
 class Call:
     pod: str
-    """Empty: it is for kubectl to find, or there are words that only kubectl knows."""
+    """The pod's name, or empty if kubectl must choose the pod or handle other flags."""
     command: tuple[str, ...]
     namespace: str
     container: str
     others: tuple[str, ...]
-    """The words before the command that are neither namespace nor container."""
+    """The arguments before the command, other than the namespace and container."""
 
     @property
     def words(self) -> tuple[str, ...]:
-        """For kubectl."""
+        """The equivalent arguments for `kubectl exec`."""
         container = ("-c", self.container) if self.container else ()
         return ("-n", self.namespace, *container, *self.others, "--", *self.command)
 
 
 def parse(arguments: Sequence[str], namespace: str, container: str) -> Call:
-    """`TARGET [FLAG…] [--] COMMAND…`; flags go before `namespace` and `container`.
+    """Parse `TARGET [FLAG…] [--] COMMAND…`. Flags override `namespace` and `container`.
 
-    The command begins with the first word after the target that is no flag, so a `--` of its own stays in it.
+    The command starts at the first non-flag argument after the target, so it keeps any `--` of its own.
     """
     given = {"namespace": namespace, "container": container}
     others: list[str] = []
@@ -63,7 +63,7 @@ def _has_flags(words: Sequence[str]) -> bool:
 
 
 async def run(client: Client, call: Call, timeout_s: float) -> ExecResult:
-    """Without a container, in the one that the pod names as its default, else in its first. Raises ApiError."""
+    """Run the command in the given container, or else in the pod's default or first container."""
     container = call.container
     if not container:
         pod = await client.pods.get(call.pod, namespace=call.namespace)

@@ -1,10 +1,8 @@
-"""What `kubectl get … -o json` answers, asked through the client: the same words, but no process.
+"""Implements common forms of `kubectl get … -o json` through the client, without starting a process.
 
-    query = parse(["pods", "-n", "shop", "-l", "app=web"])
-    found = await answer(client, query)
-    await outdated(found.seen, 5.0)  # returns as soon as one of these pods has changed
-
-`argosy.testing` is the caller.
+query = parse(["pods", "-n", "shop", "-l", "app=web"])
+found = await answer(client, query)
+await outdated(found.seen, 5.0)  # returns as soon as one of these pods has changed
 """
 
 from __future__ import annotations
@@ -25,7 +23,7 @@ if TYPE_CHECKING:
     from argosy.client import Client, Resource
 
 MAX_WATCHED: Final = 8
-"""Parts of answers that are watched at once; others are as good as unchanged."""
+"""The maximum number of watches that `outdated` opens. Further origins are treated as unchanged."""
 NAMESPACE: Final = "default"
 WEEK_S: Final = 7 * 24 * 3600.0
 _FLAGS: Final = {
@@ -41,10 +39,10 @@ _OF_A_VERSION: Final = re.compile(r"([^.]+)\.(v[0-9]+(?:(?:alpha|beta)[0-9]+)?)\
 
 @dataclass(frozen=True)
 class Target:
-    """A type, and a name unless all of the type are meant."""
+    """A resource type and an object name. An empty name means all objects of the type."""
 
     type: str
-    """Any of its names, with `.GROUP` or `.VERSION.GROUP` after it where that is needed."""
+    """Any name of the resource, optionally followed by `.GROUP` or `.VERSION.GROUP`."""
     name: str = ""
 
 
@@ -52,39 +50,39 @@ class Target:
 class Query:
     targets: tuple[Target, ...]
     namespace: str = NAMESPACE
-    """Empty: all."""
+    """The namespace, or empty for all namespaces."""
     labels: str = ""
     fields: str = ""
 
     @property
     def is_for_one(self) -> bool:
-        """Whether the answer is an object and not a list."""
+        """True if the result is a single object rather than a list."""
         return len(self.targets) == 1 and bool(self.targets[0].name)
 
 
 @dataclass(frozen=True)
 class Origin:
-    """A part of an answer: where it came from, and how old it is."""
+    """The request and resourceVersion behind one part of a result, from which changes can be watched."""
 
     resource: Resource
     name: str
-    """Empty: a list."""
+    """The object's name, or empty for a list."""
     namespace: str
     labels: str
     fields: str
     version: str
-    """Of the list or the object; empty for an object that was not there."""
+    """The resourceVersion of the list or object, or empty if the object did not exist."""
 
 
 @dataclass(frozen=True)
 class GetResult:
     object: JsonObject
-    """An object, or a List of them."""
+    """A single object or a List."""
     seen: tuple[Origin, ...]
 
 
 class NotThere(errors.ApiError):
-    """An object does not exist; `seen` is how to notice that it does."""
+    """A requested object does not exist. Pass `seen` to `outdated` to wait for it."""
 
     def __init__(self, error: errors.ApiError, seen: tuple[Origin, ...]) -> None:
         super().__init__(error.status)
@@ -92,9 +90,9 @@ class NotThere(errors.ApiError):
 
 
 def parse(arguments: Sequence[str]) -> Query | None:
-    """The arguments of `kubectl get`: `TYPE[,TYPE…] [NAME…]` or `TYPE/NAME…`, with -n, -A, -l and --field-selector.
+    """Parse the arguments of `kubectl get`, or return None if kubectl must handle them.
 
-    None for anything else, which is for kubectl to judge.
+    This accepts `TYPE[,TYPE…] [NAME…]` and `TYPE/NAME…`, with -n, -A, -l and --field-selector.
     """
     words: list[str] = []
     given: dict[str, str] = {}
@@ -119,7 +117,7 @@ def parse(arguments: Sequence[str]) -> Query | None:
 
 
 def timeout_s(text: str) -> float:
-    """Of `--timeout`; a negative one is a week, as for kubectl. Raises ValueError."""
+    """Parse `--timeout` into seconds. A negative value means a week, as in kubectl. Raises ValueError if invalid."""
     try:
         seconds = durations.parse_go(text)
     except ValueError:
@@ -128,7 +126,7 @@ def timeout_s(text: str) -> float:
 
 
 def _targets(words: Sequence[str]) -> tuple[Target, ...]:
-    """None at all for what makes no sense."""
+    """Parse positional arguments into targets. Return an empty tuple if they are malformed."""
     if any("/" in word for word in words):
         pairs = [word.split("/") for word in words]
         return tuple(Target(*pair) for pair in pairs) if all(len(pair) == 2 and all(pair) for pair in pairs) else ()
@@ -137,7 +135,7 @@ def _targets(words: Sequence[str]) -> tuple[Target, ...]:
 
 
 async def answer(client: Client, query: Query) -> GetResult:
-    """As kubectl shows it: without managedFields. Raises ApiError, NotThere."""
+    """Run a query, omitting managedFields as kubectl does. Raises NotThere for a missing object, or ApiError."""
     found: list[JsonObject] = []
     seen: list[Origin] = []
     for target in query.targets:
@@ -163,7 +161,7 @@ async def answer(client: Client, query: Query) -> GetResult:
 
 
 async def resource_of(client: Client, type_: str) -> tuple[Resource, bool]:
-    """With whether it is namespaced. Only for what is not built in the cluster is asked. Raises ApiError."""
+    """Return a type's handle and whether it is namespaced. Only types that are not built in need discovery."""
     from argosy.kinds import KINDS
 
     version = ""
@@ -180,7 +178,7 @@ async def resource_of(client: Client, type_: str) -> tuple[Resource, bool]:
 
 
 async def outdated(seen: Iterable[Origin], timeout_s: float) -> bool:
-    """Wait until one of them is not the present state any more; False when time is over first, or nobody can tell."""
+    """Wait until something in `seen` changes and return True, or return False after `timeout_s`."""
     watches = [asyncio.create_task(_changed(each)) for each in list(seen)[:MAX_WATCHED]]
     try:
         async with asyncio.timeout(timeout_s):
@@ -200,8 +198,8 @@ async def outdated(seen: Iterable[Origin], timeout_s: float) -> bool:
 
 
 async def _changed(seen: Origin) -> bool:
-    """False when the watch ended first."""
-    # Of a single object the present state comes first: its own version may be too old for a watch to begin with.
+    """Wait for a change and return True, or return False if the watch ends first."""
+    # For a single object, start from the current state: its own resourceVersion may be too old to watch from.
     events = seen.resource.watch(
         namespace=seen.namespace,
         labels=seen.labels,

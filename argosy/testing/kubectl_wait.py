@@ -1,7 +1,4 @@
-"""The words of `kubectl wait`, and what it may be told to wait for, as checks of objects that somebody else reads.
-
-`argosy.testing.Cluster.wait` is the caller, which calls a check until it is true.
-"""
+"""Parses the arguments of `kubectl wait` and turns its conditions into checks, which `Cluster.wait` polls."""
 
 from __future__ import annotations
 
@@ -18,9 +15,9 @@ from argosy.sdk import watch as following
 from argosy.testing import kubectl_get
 
 Read = Callable[[kubectl_get.Query], JsonObject]
-"""An object or a List. Raises NotThere, ApiError."""
+"""A function that returns a query's object or List, or raises NotThere or ApiError."""
 Check = Callable[[], bool]
-"""Raises AssertionError that says what is not so."""
+"""A function that returns True if the condition is met, and otherwise raises AssertionError with the reason."""
 _PATH: Final = re.compile(
     r"""jsonpath=(['"]?)(?:\{(?P<braced>.+?)\}|(?P<bare>[^={}]+))\1(?:=(?P<value>.*))?""", re.DOTALL
 )
@@ -30,11 +27,11 @@ _CONDITIONS: Final = "condition=TYPE[=STATUS], jsonpath={PATH}[=VALUE], create a
 @dataclass(frozen=True)
 class Wait:
     query: kubectl_get.Query | None
-    """None: there are words that only kubectl knows."""
+    """The objects to wait for, or None if kubectl must handle the arguments."""
     conditions: tuple[str, ...]
     timeout_s: float
     targets: tuple[str, ...]
-    """The words that are neither conditions nor the timeout."""
+    """The arguments other than the conditions and the timeout."""
 
     @property
     def what(self) -> str:
@@ -42,14 +39,17 @@ class Wait:
 
     @property
     def words(self) -> tuple[str, ...]:
-        """For kubectl."""
+        """The equivalent arguments for `kubectl wait`."""
         conditions = (f"--for={condition}" for condition in self.conditions)
         return (*self.targets, *conditions, f"--timeout={self.timeout_s:f}s")
 
 
 def parse(arguments: Sequence[str], timeout_s: float) -> Wait:
-    """The arguments of `kubectl wait`; without `--for` the second is the condition. Without a name all objects
-    are meant, and `--all` may say so. `timeout_s` holds unless there is a `--timeout`. Raises ValueError."""
+    """Parse the arguments of `kubectl wait`. Raises ValueError if they have no condition or an invalid duration.
+
+    Without `--for`, the second argument is the condition. A type without a name means all its objects, with or
+    without `--all`. `--timeout` overrides `timeout_s`.
+    """
     targets: list[str] = []
     conditions: list[str] = []
     rest = iter(arguments)
@@ -69,7 +69,7 @@ def parse(arguments: Sequence[str], timeout_s: float) -> Wait:
 
 
 def check(query: kubectl_get.Query, conditions: Sequence[str], read: Read) -> Check:
-    """Of all conditions together. Raises ValueError for one that is not supported."""
+    """Return a check that all conditions are met. Raises ValueError for an unsupported condition."""
     checks = [_check(query, condition, read) for condition in conditions]
     return lambda: all(each() for each in checks)
 
@@ -88,11 +88,11 @@ def _check(query: kubectl_get.Query, condition: str, read: Read) -> Check:
 
 
 def _path_check(read: Read, query: kubectl_get.Query, path: str, wanted: str | None) -> Check:
-    """Without a value, that there is something at the path. Raises ValueError."""
+    """Return a check that a JSONPath has the wanted value, or exists if `wanted` is None."""
     get = json_paths.compile_path(path if path.startswith((".", "[")) else f".{path}")
 
     def value(obj: JsonObject) -> str:
-        """As kubectl prints it: empty for a field that is not there."""
+        """Format the value as kubectl does. A missing field gives an empty string."""
         return " ".join(json_paths.format_value(each) for each in get(obj) if each is not None)
 
     def is_met(obj: JsonObject) -> bool:
@@ -102,7 +102,7 @@ def _path_check(read: Read, query: kubectl_get.Query, path: str, wanted: str | N
 
 
 def _find(read: Read, query: kubectl_get.Query) -> list[JsonObject]:
-    """Raises AssertionError when there are none, or nobody to ask."""
+    """Return the objects of a query. Raises AssertionError if there are none or the request fails."""
     try:
         found = read(query)
     except ApiError as error:
@@ -126,7 +126,7 @@ def _all(
 
 
 def _deletion_check(read: Read, query: kubectl_get.Query) -> Check:
-    """Those that are there at first; others of their names may come."""
+    """Return a check that the objects seen at its first call are gone, even if new ones reuse their names."""
     first: set[str] | None = None
 
     def is_so() -> bool:

@@ -1,4 +1,4 @@
-"""What earlier runs of tests left on this machine: logs of their clusters, and clusters of runs that were killed."""
+"""Cleans up after earlier test runs: old cluster logs, and clusters of runs that were killed."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from argosy.host import RealClock, RealRng
 from argosy.testing.commands import run
 
 KEPT_S: Final = 24 * 3600.0
-"""So long logs stay after their cluster was removed."""
+"""How long logs are kept after their cluster is removed."""
 OWNER: Final = "pytest.lock"
-"""Beside a cluster's logs, locked by the run that is to remove the cluster: a lock ends with its process."""
+"""A file in a cluster's log directory that the owning run keeps locked. The lock ends if that process dies."""
 _NAME: Final = re.compile(r"test-[0-9a-f]{6}")
 
 
@@ -29,12 +29,12 @@ def new_name() -> str:
 
 @contextlib.contextmanager
 def owning(name: str) -> Iterator[None]:
-    """If this process is killed meanwhile, the next run removes the cluster."""
+    """Mark this process as a cluster's owner, so that the next run removes the cluster if this one is killed."""
     file = Path(places.LOGS_ROOT, name, OWNER)
     draft = file.with_suffix(".new")
     with draft.open("w") as held:
         fcntl.flock(held, fcntl.LOCK_EX)
-        draft.rename(file)  # nobody sees it before it is locked
+        draft.rename(file)  # Other runs never see the file unlocked.
         try:
             yield
         finally:
@@ -42,7 +42,7 @@ def owning(name: str) -> Iterator[None]:
 
 
 def clear() -> None:
-    """Only of names that `new_name` gives. What cannot be removed stays for the next run: tests go first."""
+    """Remove abandoned clusters and old logs with names from `new_name`. Failures are left for the next run."""
     from argosy.deploy.lifecycle.cleanup import REMOVED
 
     now_s = RealClock().now()
@@ -51,7 +51,7 @@ def clear() -> None:
             continue
         with contextlib.suppress(OSError, AssertionError), (logs / OWNER).open() as owner:
             fcntl.flock(owner, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            os.unlink(logs / OWNER)  # fails if its owner has ended in order meanwhile
+            os.unlink(logs / OWNER)  # This fails if the owner has just finished normally.
             _remove_cluster(logs.name)
         with contextlib.suppress(OSError):
             if now_s - (logs / REMOVED).stat().st_mtime > KEPT_S:
@@ -59,5 +59,5 @@ def clear() -> None:
 
 
 def _remove_cluster(name: str) -> None:
-    """Raises CommandFailed."""
+    """Run `argosy down` for a cluster. Raises CommandFailed if it fails."""
     run([sys.executable, "-m", "argosy.cli", "down", "--name", name], environment=places.SAFE)

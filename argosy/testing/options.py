@@ -1,4 +1,4 @@
-"""The plugin's options: of pytest's command line, else of its configuration file."""
+"""The plugin's options, read from pytest's command line or else its configuration file."""
 
 from __future__ import annotations
 
@@ -29,10 +29,10 @@ _CHOICES: Final = {
         "When to keep a test's recording. Default: failed, or never with --argosy-keep=never.",
     ),
 }
-"""The first choice is the default."""
+"""Each option's choices and help text. The first choice is the default."""
 RESULTS: Final = "argosy-results"
 SHORT: Final = ("--keep-cluster", "--cluster-name")
-"""As pytest-kind has them."""
+"""Short aliases that match pytest-kind's options."""
 
 
 @dataclass(frozen=True)
@@ -77,7 +77,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_load_initial_conftests(parser: pytest.Parser, args: list[str]) -> Generator[None, None, None]:
-    """The short names are ours unless the project or another plugin has them: to declare them would break those."""
+    """Expand the short aliases unless the project or another plugin defines them. Declaring them would conflict."""
     yield
     if not any(word.startswith(SHORT) for word in args):
         return
@@ -88,7 +88,7 @@ def pytest_load_initial_conftests(parser: pytest.Parser, args: list[str]) -> Gen
 
 
 def read(config: pytest.Config) -> Options:
-    """Raises UsageError."""
+    """Return the plugin's options. Raises pytest.UsageError for an unsupported value."""
     chosen = {name: _choice(config, name) for name in _CHOICES}
     if chosen["keep"] == "never" and not (config.getoption("argosy_recording") or config.getini("argosy_recording")):
         chosen["recording"] = "never"

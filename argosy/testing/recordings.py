@@ -1,7 +1,7 @@
-"""A test's recording, and its page (docs/guides/testing/recordings.md).
+"""Saves a test's recording and its HTML view (docs/guides/testing/recordings.md).
 
-A cluster is recorded from its start, and a test's part is cut out only when it is to be kept. Until then the test's
-own steps are in memory, so one that passes asks the cluster nothing for it.
+A cluster is recorded from its start, and a test's part is extracted only if it will be kept. The test's own steps
+stay in memory until then, so a passing test makes no extra requests.
 """
 
 from __future__ import annotations
@@ -18,15 +18,15 @@ from argosy.testing import results, steps
 from argosy.testing.clusters import Cluster
 
 TEST: Final = "test"
-"""The id of the step that is the whole test."""
+"""The ID of the step that represents the whole test."""
 MOST_LINES: Final = 5000
-"""Of each of a test's outputs: the last ones."""
+"""How many of the last lines of each output stream are kept."""
 MOST_CHARS: Final = 20_000
-"""Of what pytest says of a failure."""
+"""The maximum length of pytest's failure text in a recording."""
 
 
 class TestRecording:
-    """Made when a test begins."""
+    """The recording of one test, created when the test starts."""
 
     __test__ = False
 
@@ -39,7 +39,7 @@ class TestRecording:
     def keep(
         self, folder: Path, report: pytest.TestReport, call: pytest.CallInfo[None], clusters: Sequence[Cluster]
     ) -> Iterator[str]:
-        """Says where, or why not."""
+        """Save each cluster's recording, and yield a message with its location or the reason why it failed."""
         self.is_kept = True
         for cluster in clusters:
             name = "recording" if len(clusters) == 1 else f"recording-{cluster.name}"
@@ -47,7 +47,7 @@ class TestRecording:
                 self._write(
                     folder / name, cluster, [*self._steps(report, call), *self._output(report, call, cluster)]
                 )
-            except Exception as error:  # whatever goes wrong here, the test's own failure is to be reported
+            except Exception as error:  # An error here must not hide the test's own failure.
                 yield f"There is no recording of cluster {cluster.name!r}: {cluster.recording_problem or error}"
             else:
                 yield f"The recording opens in a browser: {folder / name}.html"
@@ -83,7 +83,7 @@ class TestRecording:
     def _output(
         self, report: pytest.TestReport, call: pytest.CallInfo[None], cluster: Cluster
     ) -> Iterator[JsonObject]:
-        """What the test logged and printed, and what its programs did. pytest keeps no times of what is printed."""
+        """Yield the logs and output of the test and its programs. Prints are dated at the test's end."""
         handler = getattr(self._item.config.pluginmanager.get_plugin("logging-plugin"), "report_handler", None)
         for record in getattr(handler, "records", [])[-MOST_LINES:]:
             assert handler is not None

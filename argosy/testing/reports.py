@@ -1,4 +1,4 @@
-"""What the plugin adds to pytest's report: below a failure, what is not well and where the logs are kept."""
+"""Adds a diagnosis of the cluster and the location of the saved logs to pytest's failure reports."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from argosy.testing.options import OPTIONS, Options
 from argosy.testing.recordings import TestRecording
 
 PROPERTY: Final = "argosy_results"
-"""Of a test's report: its folder. So it is in JUnit's file, and comes from the workers of pytest-xdist."""
+"""The report property for a test's results directory. Properties reach JUnit XML and pass through pytest-xdist."""
 _NOTES: Final = "argosy_notes"
 
 
@@ -29,7 +29,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def tell(config: pytest.Config, note: str) -> None:
-    """At the end of the run."""
+    """Add a note to the summary at the end of the test run."""
     reports: Reports | None = config.pluginmanager.get_plugin(_NOTES)
     assert reports is not None
     reports.notes.append(note)
@@ -40,11 +40,11 @@ class Reports:
     def __init__(self, chosen: Options) -> None:
         self._options = chosen
         self._kept: dict[str, str] = {}
-        """Folders by test."""
+        """The results directory of each test that has one."""
         self._has_results = chosen.results.is_dir()
-        """Most runs have none, and need not look for a test's folder."""
+        """Whether any results exist. Most runs have none and can skip looking for each test's directory."""
         self._recording: TestRecording | None = None
-        """Of the test that runs."""
+        """The recording of the current test."""
         self.notes: list[str] = []
 
     def pytest_sessionstart(self) -> None:
@@ -68,7 +68,7 @@ class Reports:
     def pytest_runtest_makereport(
         self, item: pytest.Item, call: pytest.CallInfo[None]
     ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-        """Before fixtures tidy up what tells the cause; after others have said whether a failure was expected."""
+        """Add diagnostics before fixtures remove the evidence, but after other plugins mark expected failures."""
         report = yield
         is_kept, is_recorded = (
             _is_wanted(choice, report) for choice in (self._options.keep, self._options.recording)
@@ -88,7 +88,7 @@ class Reports:
     def _record(
         self, item: pytest.Item, report: pytest.TestReport, call: pytest.CallInfo[None], found: list[Cluster]
     ) -> list[str]:
-        """Once for a test, and before all else that asks the cluster: it is to end where the test did."""
+        """Save the recording once per test. Call this before other requests, so that it ends where the test did."""
         if self._recording is None or self._recording.is_kept:
             return []
         folder = results.folder_of(self._options.results, item.nodeid)
@@ -104,7 +104,7 @@ class Reports:
                 properties.append((PROPERTY, str(folder)))
 
     def _keep(self, item: pytest.Item, report: pytest.TestReport, told: Sequence[str], found: list[Cluster]) -> str:
-        """Says where, or why not: a full disk shall not end the run."""
+        """Save the logs and return a message with their location, or the error: a full disk must not end the run."""
         folder = results.folder_of(self._options.results, item.nodeid)
         text = "\n\n".join(
             filter(None, (f"{item.nodeid}: {report.when} {report.outcome}", report.longreprtext, *told))
@@ -122,7 +122,7 @@ class Reports:
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_testnodedown(self, node: Any) -> None:
-        """A worker of pytest-xdist has ended."""
+        """Collect the notes of a pytest-xdist worker that has finished."""
         self.notes += getattr(node, "workeroutput", {}).get(_NOTES, ())
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
@@ -140,17 +140,17 @@ def _is_wanted(choice: str, report: pytest.TestReport) -> bool:
 
 
 def _clusters_of(item: pytest.Item) -> list[Cluster]:
-    """Those that a test got from fixtures, and those that it asked anything."""
+    """Return the clusters that a test received as fixtures or otherwise used."""
     given = (getattr(item, "funcargs", None) or {}).values()
     return list(({each.name: each for each in given if isinstance(each, Cluster)} | clusters.used).values())
 
 
 def _state(cluster: Cluster, said: str) -> list[str]:
-    """What a person would look up, unless the failure has said it."""
+    """Return the state of spawned programs and the cluster's diagnoses, omitting what `said` already covers."""
     from argosy.testing import explanations
 
     told = [spawned.summary() for spawned in cluster.spawned]
     try:
         return told + cluster.ask(lambda client: explanations.of_cluster(client, cluster.name, said))
-    except ApiError:  # it is gone, or was never there
+    except ApiError:  # The cluster is gone or never started.
         return told

@@ -1,6 +1,6 @@
-"""The folder in which a test's logs are kept: one for each test, with what its last run left.
+"""Manages the results directory, which has a subdirectory per test with the logs of its last run.
 
-It is a user's folder, perhaps with files of theirs: only folders that have our mark are ever removed.
+Users may keep their own files there, so only directories that contain the marker file are ever removed.
 """
 
 from __future__ import annotations
@@ -18,20 +18,20 @@ from argosy.testing.clusters import Cluster
 
 MARK: Final = ".argosy"
 KEPT_S: Final = 7 * 24 * 3600.0
-"""So long the folder of a test stays that is not run again."""
+"""How long a test's directory is kept if the test does not run again."""
 MOST_CHARS: Final = 100
 EXPORT_S: Final = 60.0
 
 
 def folder_of(results: Path, test: str) -> Path:
-    """`test` is pytest's id of it. The digest keeps apart what reads alike: other folders, other parameters."""
+    """Return the directory for a pytest node ID. A digest distinguishes tests whose readable names are equal."""
     readable = re.sub(r"[^A-Za-z0-9_]+", "-", test.partition("[")[0].rpartition("/")[2].replace(".py::", "-"))
     digest = hashlib.sha256(test.encode(errors="backslashreplace")).hexdigest()[:6]
     return results / f"{readable[:MOST_CHARS].strip('-')}-{digest}"
 
 
 def remove(folder: Path) -> None:
-    """If it is ours."""
+    """Remove a test's directory if it contains the marker file."""
     with contextlib.suppress(OSError):
         if (folder / MARK).exists():
             shutil.rmtree(folder)
@@ -46,7 +46,7 @@ def remove_old(results: Path, now_s: float) -> None:
 
 @contextlib.contextmanager
 def writing(folder: Path) -> Iterator[None]:
-    """It is there and marked as ours; afterwards it belongs to who typed `sudo`. Raises OSError."""
+    """Create and mark a test's directory, and on exit give it to the user who ran sudo. Raises OSError on failure."""
     from argosy.deploy.lifecycle import export
     from argosy.recording import private_files
 
@@ -61,7 +61,7 @@ def writing(folder: Path) -> Iterator[None]:
 
 
 def keep(folder: Path, report: str, clusters: Sequence[Cluster]) -> None:
-    """Adds to what another phase of the same test has left. Raises OSError, CommandFailed."""
+    """Save a report and logs, adding to those of earlier test phases. Raises OSError or CommandFailed on failure."""
     from argosy.recording import private_files
     from argosy.recording.text_redaction import redact_text
 

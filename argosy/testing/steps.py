@@ -1,4 +1,4 @@
-"""What a test does to its clusters, step by step, for its recording. A test that passes pays a tuple for each."""
+"""Tracks a test's cluster operations as steps for its recording. Each step costs only a tuple."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ P = ParamSpec("P")
 S = TypeVar("S")
 T = TypeVar("T")
 MOST_STEPS: Final = 2000
-"""Of one test: the last ones."""
+"""How many of a test's most recent steps are kept."""
 MOST_CHARS: Final = 300
-"""Of a step's name."""
+"""The maximum length of a step's name."""
 __tracebackhide__ = is_verdict
 
 
@@ -35,12 +35,12 @@ class Step(NamedTuple):
 
 
 taken: deque[Step] = deque(maxlen=MOST_STEPS)
-"""Since the test began."""
+"""The steps taken since the current test started."""
 _thread = threading.local()
 
 
 def step(verb: str) -> Callable[[Callable[Concatenate[S, P], T]], Callable[Concatenate[S, P], T]]:
-    """Calls of this method are steps, unless they are part of another, such as each look of one that waits."""
+    """Return a decorator that records each call as a step, unless it is nested in another step such as a wait."""
 
     def decorate(method: Callable[Concatenate[S, P], T]) -> Callable[Concatenate[S, P], T]:
         @functools.wraps(method)
@@ -63,7 +63,7 @@ def step(verb: str) -> Callable[[Callable[Concatenate[S, P], T]], Callable[Conca
 
 
 def lines(parent: str) -> Iterator[JsonObject]:
-    """Of a recording."""
+    """Yield the steps as lines of a recording."""
     for number, item in enumerate(list(taken), start=1):
         words = [str(item.what)] if item.what else map(_word, item.arguments)
         name = " ".join([item.verb, *words])[:MOST_CHARS]
@@ -74,7 +74,7 @@ def lines(parent: str) -> Iterator[JsonObject]:
 
 
 def _word(argument: Any) -> str:
-    """An object by its name only: it may be a Secret."""
+    """Format an argument for a step's name. Objects show only their kind and name, because they may be Secrets."""
     if isinstance(argument, Mapping):
         metadata = argument.get("metadata")
         name = metadata.get("name", "") if isinstance(metadata, Mapping) else ""

@@ -1,7 +1,7 @@
-"""Certificate authorities and the certificates they sign: who is who in a cluster.
+"""Creates CAs, certificates and keys for a cluster.
 
-EC P-256 throughout: a key takes well under a millisecond. Private keys are written with mode 0600. `deploy` lays a
-cluster's files out with it, the controller manager signs with it, tests make their own authorities.
+All keys are EC P-256, which take under a millisecond to generate, and private keys are written with mode 0600.
+`deploy`, the controller manager and the tests use this module.
 """
 
 from __future__ import annotations
@@ -23,36 +23,36 @@ from argosy.host import Host
 AUTHORITY_S = 3650 * 86400.0
 CERTIFICATE_S = 365 * 86400.0
 SKEW = timedelta(minutes=5)
-"""How far back a certificate starts, for machines whose clocks differ."""
+"""How far certificates are backdated, to tolerate clock skew between machines."""
 
 
 @dataclass(frozen=True)
 class KeyPair:
-    """A certificate and its private key, PEM."""
+    """A certificate and its private key, both in PEM."""
 
     certificate: bytes
     key: bytes
 
     def write(self, path: str) -> None:
-        """`PATH.crt` and `PATH.key`."""
+        """Write the certificate to `PATH.crt` and the key to `PATH.key`."""
         write_file(path + ".key", self.key, 0o600)
         write_file(path + ".crt", self.certificate, 0o644)
 
     @staticmethod
     def read(path: str) -> KeyPair:
-        """What `write` wrote. Raises OSError."""
+        """Read `PATH.crt` and `PATH.key`. Raises OSError if either is unreadable."""
         with open(path + ".crt", "rb") as certificate, open(path + ".key", "rb") as key:
             return KeyPair(certificate.read(), key.read())
 
 
 def write_file(path: str, data: bytes, mode: int) -> None:
-    """Write a file whole or not at all; nobody without the right to read it ever can."""
+    """Write a file atomically. Its permissions are never wider than `mode`, even temporarily."""
     os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
     atomic_file.write(path, data, mode)
 
 
 class Authority:
-    """A certificate authority that can sign."""
+    """A CA with its private key, which can issue certificates."""
 
     def __init__(self, identity: KeyPair, host: Host) -> None:
         self.identity = identity
@@ -62,7 +62,7 @@ class Authority:
 
     @classmethod
     def create(cls, common_name: str, host: Host) -> Authority:
-        """A new self-signed authority, good for ten years."""
+        """Create a self-signed CA that is valid for ten years."""
         key = ec.generate_private_key(ec.SECP256R1())
         name = _name(common_name, ())
         builder = _builder(name, name, key.public_key(), host, AUTHORITY_S)
@@ -87,8 +87,10 @@ class Authority:
         life_s: float = CERTIFICATE_S,
         key: bytes = b"",
     ) -> KeyPair:
-        """A certificate, for a new key if none is given. `hosts` are the names and IP addresses that a server answers
-        by. Raises ValueError for a key of another kind."""
+        """Issue a certificate for `key`, or for a new key if none is given.
+
+        `hosts` are a server's DNS names and IP addresses. Raises ValueError if `key` is not an elliptic-curve key.
+        """
         key = key or private_key()
         certificate = self._sign(
             _loaded(key).public_key(),
@@ -115,7 +117,7 @@ class Authority:
         builder = builder.add_extension(_usage(authority=False), critical=True)
         purposes = [ExtendedKeyUsageOID.SERVER_AUTH] if server else []
         purposes += [ExtendedKeyUsageOID.CLIENT_AUTH] if client else []
-        if purposes:  # a list without one is no valid certificate
+        if purposes:  # An empty list would make the certificate invalid.
             builder = builder.add_extension(x509.ExtendedKeyUsage(purposes), critical=False)
         builder = with_issuer(builder, self._certificate)
         if hosts:
@@ -126,7 +128,7 @@ class Authority:
 
 
 def with_issuer(builder: x509.CertificateBuilder, authority: x509.Certificate) -> x509.CertificateBuilder:
-    """Names the authority's key as its own certificate does; says nothing when that does not."""
+    """Add an Authority Key Identifier, if the CA's certificate has a Subject Key Identifier."""
     try:
         identifier = authority.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
     except x509.ExtensionNotFound:
@@ -136,14 +138,14 @@ def with_issuer(builder: x509.CertificateBuilder, authority: x509.Certificate) -
 
 
 def private_key() -> bytes:
-    """A new key, PEM, for `certificate_request`."""
+    """Generate a private key in PEM."""
     return _key_pem(ec.generate_private_key(ec.SECP256R1()))
 
 
 def certificate_request(
     key: bytes, common_name: str, *, organizations: Sequence[str] = (), hosts: Sequence[str] = ()
 ) -> bytes:
-    """A PKCS #10 request, PEM: who holds `key` asks to be called so. Raises ValueError for another kind of key."""
+    """Return a certificate signing request (PKCS #10) in PEM. Raises ValueError unless `key` is an EC key."""
     loaded = _loaded(key)
     builder = x509.CertificateSigningRequestBuilder().subject_name(_name(common_name, organizations))
     if hosts:
@@ -153,7 +155,7 @@ def certificate_request(
 
 
 def _loaded(key: bytes) -> ec.EllipticCurvePrivateKey:
-    """Raises ValueError."""
+    """Parse a PEM private key. Raises ValueError unless it is an elliptic-curve key."""
     loaded = serialization.load_pem_private_key(key, None)
     if not isinstance(loaded, ec.EllipticCurvePrivateKey):
         raise ValueError("not an elliptic-curve key")
@@ -161,7 +163,7 @@ def _loaded(key: bytes) -> ec.EllipticCurvePrivateKey:
 
 
 def key_pair() -> tuple[bytes, bytes]:
-    """A private key and its public half, PEM: what service-account tokens are signed and checked with."""
+    """Generate a private and a public key in PEM, for signing and verifying service account tokens."""
     key = ec.generate_private_key(ec.SECP256R1())
     public = key.public_key().public_bytes(
         serialization.Encoding.PEM, serialization.PublicFormat.SubjectPublicKeyInfo
@@ -170,7 +172,7 @@ def key_pair() -> tuple[bytes, bytes]:
 
 
 def fingerprint(certificate: bytes) -> str:
-    """`sha256:HEX` of a certificate's public key, as kubeadm's `--discovery-token-ca-cert-hash` has it."""
+    """Return `sha256:HEX` of a certificate's public key, as in kubeadm's `--discovery-token-ca-cert-hash`."""
     import hashlib
 
     public = x509.load_pem_x509_certificate(certificate).public_key()
@@ -179,18 +181,18 @@ def fingerprint(certificate: bytes) -> str:
 
 
 def expires(certificate: bytes) -> float:
-    """When a PEM certificate ends, Unix seconds."""
+    """Return when a PEM certificate expires, in Unix seconds."""
     return validity(certificate)[1]
 
 
 def validity(certificate: bytes) -> tuple[float, float]:
-    """From when until when a PEM certificate is good, Unix seconds. Raises ValueError when it is none."""
+    """Return a PEM certificate's start and end of validity in Unix seconds. Raises ValueError if it is malformed."""
     loaded = x509.load_pem_x509_certificate(certificate)
     return loaded.not_valid_before_utc.timestamp(), loaded.not_valid_after_utc.timestamp()
 
 
 def lacks(certificate: bytes, hosts: Sequence[str]) -> bool:
-    """Whether a PEM certificate is not for all of these names and addresses. Raises ValueError when it is none."""
+    """Return whether any of `hosts` is missing from a PEM certificate's SANs. Raises ValueError if malformed."""
     extensions = x509.load_pem_x509_certificate(certificate).extensions
     named = [
         name for item in extensions if isinstance(item.value, x509.SubjectAlternativeName) for name in item.value

@@ -24,6 +24,7 @@ class Access:
         self._reviews = AccessReviews(client, clock)
 
     async def check(self, user: User, verb: str, place: Place) -> None:
+        """Authorise a request for a resource with a SubjectAccessReview."""
         attributes = {
             "verb": verb,
             "group": place.group,

@@ -19,6 +19,8 @@ _BY_METHOD: Final = {"POST": "create", "PUT": "update", "PATCH": "patch"}
 
 @dataclass(frozen=True)
 class ApiResource:
+    """A resource that an aggregated server serves and lists in discovery."""
+
     name: str
     """The plural name, or `PLURAL/SUBRESOURCE`."""
     kind: str
@@ -32,6 +34,8 @@ class ApiResource:
 
 @dataclass(frozen=True)
 class GroupVersion:
+    """One version of an API group that an aggregated server serves."""
+
     group: str
     version: str
     resources: Sequence[ApiResource]
@@ -40,9 +44,11 @@ class GroupVersion:
 
     @property
     def api_version(self) -> str:
+        """The apiVersion of this group's objects, `GROUP/VERSION`."""
         return f"{self.group}/{self.version}"
 
     def resource(self, name: str) -> ApiResource | None:
+        """Return the resource with this name, or None."""
         return next((item for item in self.resources if item.name == name), None)
 
 

@@ -89,6 +89,7 @@ class AggregatedServer:
         return bound
 
     async def stop(self) -> None:
+        """Stop serving, allowing open requests up to two seconds to finish."""
         if self._runner is not None:
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(self._runner.cleanup(), SHUTDOWN_S)

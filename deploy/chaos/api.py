@@ -1,11 +1,4 @@
-"""Faults from Python: `cluster.chaos` in tests (argosy.testing), or `Chaos("name")` anywhere. Needs root.
-
-    with cluster.chaos.partition("node-1", from_=["apiserver-1"]):
-        ...
-
-Each call injects at once and gives what was injected: a context manager that heals at its end, with `heal()` for
-those who do not use it as one. With `for_s` it heals itself.
-"""
+"""The Python interface to fault injection, which `argosy.chaos` exports and `cluster.chaos` returns."""
 
 from __future__ import annotations
 
@@ -23,7 +16,7 @@ from argosy.deploy.spec.layout import Layout
 
 
 class Injected:
-    """A fault that was injected."""
+    """An injected fault. Use it as a context manager to heal it on exit, or call `heal`."""
 
     def __init__(self, chaos: Chaos, fault: Fault) -> None:
         self._chaos = chaos
@@ -31,11 +24,11 @@ class Injected:
 
     @property
     def id(self) -> str:
-        """As `argosy chaos status` shows it; empty when there is nothing to heal."""
+        """The ID that `argosy chaos status` shows, or an empty string if there is nothing to heal."""
         return self.fault.id
 
     def heal(self) -> None:
-        """Undo it; no harm when it is healed already."""
+        """Undo the fault. This does nothing if it is already healed."""
         if any(fault.id == self.fault.id for fault in self._chaos.active()):
             self._chaos.heal(self.fault.id)
 
@@ -52,21 +45,28 @@ class Injected:
 
 
 class Chaos:
-    """Faults of one cluster. Everything raises FaultError when it cannot be, CommandError, OSError."""
+    """Injects faults into the named cluster on this machine. It needs root.
+
+    Targets are named as in `argosy status`, such as `etcd-1`, `apiserver-1` or `node-1`. Each method injects its
+    fault at once and returns an `Injected`. With `for_s`, the fault heals itself after that many seconds. `one_way`
+    limits a network fault to what the targets send.
+
+    Methods raise `FaultError` if the fault is not possible, and CommandError or OSError if a system operation fails.
+    """
 
     def __init__(self, cluster: str) -> None:
         self._layout = Layout(cluster)
 
     def kill(self, *names: str, hold: bool = False, for_s: float = 0.0) -> Injected:
-        """kill -9; of a node: its power is cut. With `hold` or `for_s` it is not started again meanwhile."""
+        """Kill processes with SIGKILL, or cut a node's power. With `hold` or `for_s`, they stay down until healed."""
         return self._inject("kill", names, for_s, hold=hold)
 
     def pause(self, *names: str, for_s: float = 0.0) -> Injected:
-        """SIGSTOP until healed."""
+        """Freeze the targets until the fault is healed, as SIGSTOP does."""
         return self._inject("pause", names, for_s)
 
     def restart(self, *names: str) -> Injected:
-        """SIGTERM; whoever keeps it starts it again."""
+        """Stop the targets gracefully with SIGTERM. Their supervisor starts them again."""
         return self._inject("restart", names, 0.0)
 
     def partition(
@@ -77,10 +77,7 @@ class Chaos:
         one_way: bool = False,
         for_s: float = 0.0,
     ) -> Injected:
-        """Cut `names` off `from_` (none: everything else), or `groups` off each other.
-
-        `one_way`: only what `names` send is lost.
-        """
+        """Cut the network between `names` and `from_` (by default everything else), or between `groups`."""
         parts = [list(group) for group in groups] or [list(names), *([list(from_)] if from_ else [])]
         if groups and (names or from_):
             raise FaultError("either names or groups")
@@ -89,51 +86,58 @@ class Chaos:
     def loss(
         self, *names: str, percent: float, with_: Sequence[str] = (), one_way: bool = False, for_s: float = 0.0
     ) -> Injected:
-        """Frames are lost at random."""
+        """Drop `percent` of the targets' packets at random, optionally only those exchanged with `with_`."""
         return self._inject("loss", names, for_s, percent=percent, others=list(with_), one_way=one_way)
 
     def delay(
         self, *names: str, delay_ms: float, jitter_ms: float = 0.0, one_way: bool = False, for_s: float = 0.0
     ) -> Injected:
-        """What they send and get takes longer."""
+        """Add latency to the packets that the targets send and receive."""
         return self._inject("delay", names, for_s, delay_ms=delay_ms, jitter_ms=jitter_ms, one_way=one_way)
 
     def rate(self, *names: str, bits_per_s: int, one_way: bool = False, for_s: float = 0.0) -> Injected:
-        """Their links are narrow."""
+        """Limit the bandwidth of the targets' network links."""
         return self._inject("rate", names, for_s, bits_per_s=bits_per_s, one_way=one_way)
 
     def fill_disk(self, *names: str, percent: float = 100.0, for_s: float = 0.0) -> Injected:
-        """The disk of a store member, or of a node that has one of its own, is full."""
+        """Fill the disk of an etcd member, or of a node that has its own disk, up to `percent`."""
         return self._inject("fill-disk", names, for_s, percent=percent)
 
     def slow_disk(self, *names: str, sync_ms: float, for_s: float = 0.0) -> Injected:
-        """Each sync of a store member takes longer."""
+        """Add `sync_ms` milliseconds to each disk sync of an etcd member."""
         return self._inject("slow-disk", names, for_s, sync_ms=sync_ms)
 
     def skew_clock(self, *names: str, skew_s: float, for_s: float = 0.0) -> Injected:
-        """The wall clock of processes is wrong."""
+        """Shift the wall clock of the target processes by `skew_s` seconds."""
         return self._inject("skew-clock", names, for_s, skew_s=skew_s)
 
     def plan(self, *, seed: int, duration_s: float = 60.0, **options: Any) -> list[Step]:
-        """The schedule of `random`; options are those of `argosy.deploy.chaos.schedule.Options`."""
+        """Return the schedule that `random` would run, without injecting anything.
+
+        The options are `faults` (how many; by default one per six seconds), `kinds` (which kinds of fault), `exclude`
+        (targets to leave alone) and `keep_quorum` (true by default).
+        """
         cluster = self._cluster()
         cluster.check_supports_faults()
         return schedule.plan(seed, list(cluster.components.values()), Options(duration_s, **options))
 
     @contextmanager
     def random(self, *, seed: int, duration_s: float = 60.0, **options: Any) -> Iterator[list[Step]]:
-        """Random faults beside the block, printed; the same for the same seed. What is left is healed at its end."""
+        """Inject random faults in the background during a `with` block, and heal the remaining ones on exit.
+
+        The schedule is printed, and the same seed gives the same schedule. The options are those of `plan`.
+        """
         steps = self.plan(seed=seed, duration_s=duration_s, **options)
         print(f"chaos seed {seed}:", *(runner.line(step) for step in steps), sep="\n")
         with runner.beside(self._cluster(), steps, lambda text: print(text, flush=True)):
             yield steps
 
     def active(self) -> list[Fault]:
-        """What is in force."""
+        """Return the faults that are currently active."""
         return inject.active(self._layout)
 
     def heal(self, *ids: str) -> None:
-        """Undo the faults of these numbers or components, or everything."""
+        """Heal the faults with these IDs or targets, or all faults if none is given."""
         inject.heal(self._cluster(), ids)
 
     def _cluster(self) -> LocalCluster:

@@ -48,6 +48,7 @@ class Step:
 
     @property
     def end_s(self) -> float:
+        """The time at which the fault ends, in seconds from the start of the schedule."""
         return self.at_s + self.for_s
 
 
