@@ -74,6 +74,7 @@ spike: deps ## Measure how fast autoscaling follows a load spike.
 
 docs: deps ## Regenerate the reference pages in docs/reference/.
 	$(BIN)/python deploy/tools/commands.py
+	$(BIN)/python deploy/tools/python_api.py
 	$(BIN)/python -m argosy.deploy.config.reference docs/reference/configuration.md
 
 page: ## Build the web UI into argosy/ui/built/ (needs Node.js).
