@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from argosy.former_names import MOVED
 from tests.root import ROOT
 
 FILE = re.compile(r"(?<![\w./:-])((?:argosy|control_plane|deploy|etcd|node_agent|tests)/[\w./-]+\.(?:py|sh))\b")
@@ -35,6 +36,8 @@ def test_what_is_named_exists(names: re.Pattern[str], is_there) -> None:
         (file, name) for file, text in texts("*.md", "*.py", "*.toml", "Makefile") for name in names.findall(text)
     ]
     assert len(found) > 100
+    aliases = [(ROOT / "argosy/former_names.py", name.removeprefix("argosy.")) for name in MOVED]
+    found = [each for each in found if each not in aliases]
     assert not [f"{file.relative_to(ROOT)}: {name}" for file, name in found if not is_there(name)]
 
 
