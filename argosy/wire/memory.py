@@ -1,8 +1,7 @@
 """The in-memory twin of `argosy.wire.rpc`: the network of the simulator and of tests.
 
-One `MemoryNetwork` is a LAN; `.host(name)` is what a process on that host gets as its Network. Links have
-latency, can be cut and healed, and hosts can crash. Everything runs on the running event loop's own time, with
-no threads and no iterated sets, so that the same seed gives the same run.
+`MemoryNetwork` is a LAN with latency, partitions and crashes; `.host(name)` returns one host's Network. It uses the
+event loop's time, with no threads and no iteration over sets, so the same seed gives the same run.
 
 It behaves as GrpcNetwork does (tests/unit/argosy/wire/test_rpc.py runs one suite on both) with two simplifications:
 certificates are not verified, a client is trusted when both sides name the same CA bytes and it shows a
