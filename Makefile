@@ -4,7 +4,7 @@ PYTHON ?= /usr/bin/python3
 VENV := .venv
 BIN := $(VENV)/bin
 
-.PHONY: help up down test test-host test-versions check lint types imports unit soak proto docs page picture bench spike deps clean
+.PHONY: help up down test test-host test-versions check lint types imports unit soak proto docs site page picture bench spike deps clean
 
 deps: ## Install everything that the tests need (the default target).
 	@PYTHON=$(PYTHON) deploy/install.sh test
@@ -77,6 +77,10 @@ docs: deps ## Regenerate the reference pages in docs/reference/.
 	$(BIN)/python deploy/tools/python_api.py
 	$(BIN)/python -m argosy.deploy.config.reference docs/reference/configuration.md
 
+site: deps ## Build the manual into site/. Broken links are errors.
+	$(BIN)/zensical build --clean --strict
+	@echo "To read it at http://127.0.0.1:8000, run: $(BIN)/python -m http.server --bind 127.0.0.1 --directory site"
+
 page: ## Build the web UI into argosy/ui/built/ (needs Node.js).
 	cd argosy/ui/web && npm ci --ignore-scripts --no-audit --no-fund && npm run build
 
@@ -87,4 +91,4 @@ proto: deps ## Regenerate the protobuf code.
 	$(BIN)/python deploy/tools/protos.py
 
 clean: ## Remove the virtual environment and the tools' caches.
-	rm -rf $(VENV) .mypy_cache .ruff_cache .pytest_cache
+	rm -rf $(VENV) .mypy_cache .ruff_cache .pytest_cache .cache site

@@ -8,7 +8,7 @@ python=${PYTHON:-/usr/bin/python3}
 extras=cluster
 packages=()
 if [ "$purpose" = test ]; then
-  extras=cluster,keda,dev
+  extras=cluster,keda,dev,site
   packages=(--tests)
 fi
 
