@@ -10,6 +10,8 @@ Without root it runs `argosy up --api-only`, whose nodes only simulate container
 then fail, or are skipped with `--argosy-containers=skip`.
 """
 
+import sys as _sys
+
 from argosy.base import lazy_names as _lazy_names
 
 TYPE_CHECKING = False  # The typing module is slow to import.
@@ -20,6 +22,9 @@ if TYPE_CHECKING:
     from argosy.testing.fixtures import _containers, cluster, cluster_flags, cluster_kubectl, heal_faults
     from argosy.testing.options import pytest_addoption, pytest_load_initial_conftests
     from argosy.testing.reports import pytest_configure
+elif "pytest" in _sys.modules:
+    # This hook cannot be lazy: pluggy reads its `wrapper=True` without calling the module's __getattr__.
+    from argosy.testing.options import pytest_load_initial_conftests
 
 __all__ = [
     "BRIEF",
