@@ -14,10 +14,7 @@ def main() -> None:
     """Run the `argosy` console script."""
     import gc
 
-    from argosy.daemon import deferred_methods
-
     # A command spends most of its time importing modules, which creates no garbage worth collecting, even at exit.
-    deferred_methods.begin()
     gc.set_threshold(NEW_OBJECTS)
     try:
         from argosy.cli.app import run

@@ -7,8 +7,6 @@ import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from argosy.daemon import deferred_methods
-
 
 @contextmanager
 def without_authorities() -> Iterator[None]:
@@ -28,7 +26,6 @@ def without_authorities() -> Iterator[None]:
 @contextmanager
 def quickly() -> Iterator[None]:
     """Modules have no cycles that are garbage: nobody searches them for any."""
-    deferred_methods.begin()
     gc.disable()
     try:
         with without_authorities():

@@ -26,7 +26,6 @@ from typing import Final, NoReturn
 
 from argosy.base import syscalls
 from argosy.daemon import fork as forked
-from argosy.daemon import shared_pages
 from argosy.daemon.loading import without_authorities
 from argosy.deploy.linux import children, time_limits
 from argosy.deploy.linux.children import Running, SpawnError
@@ -115,6 +114,14 @@ class Zygote:
             os.waitpid(self._pid, 0)
 
 
+def _clear_attribute_cache() -> None:
+    """Empty Python's attribute cache before a fork. A child that evicts its entries would copy many shared pages."""
+    clear = (
+        getattr(sys, "_clear_internal_caches", None) or sys._clear_type_cache
+    )  # The first exists from Python 3.13.
+    clear()
+
+
 def serve(link: socket.socket, modules: Sequence[str]) -> list[str] | None:
     """Fork for each order. Returns in what was forked, with its command line; and None when nobody will ask again."""
     waiting, pause_s, prepared = deque(modules), 0.0, 0
@@ -136,7 +143,7 @@ def serve(link: socket.socket, modules: Sequence[str]) -> list[str] | None:
             sys.modules.pop(_load(module), None)
         gc.freeze()
         if len(sys.modules) != prepared:
-            shared_pages.prepare()
+            _clear_attribute_cache()
             prepared = len(sys.modules)
         sockets = fds[3:] if order["enters"] else fds[2:]
         pid = _fork_orphan()
