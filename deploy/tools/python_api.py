@@ -75,7 +75,8 @@ def entries(module: str) -> Iterator[Entry]:
         elif isinstance(node, _Function):
             yield Entry(name, _signature(node), _docstring(node))
         else:
-            yield Entry(name, ast.unparse(node), _text_after(node, body))
+            # Ruff formats complete statements in Markdown too, and wants double quotes.
+            yield Entry(name, ast.unparse(node).replace("'", '"'), _text_after(node, body))
 
 
 def _class(node: ast.ClassDef) -> Iterator[Entry]:
