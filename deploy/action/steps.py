@@ -1,7 +1,7 @@
 """The two steps of the GitHub Action (action.yml): `main` installs Argosy and starts a cluster, `post` removes it.
 
-This runs before anything is installed, on whatever Python 3.8 or newer a job has chosen: standard library only.
-Inputs come as variables and go on as arguments, never through a shell.
+This runs before anything is installed, on the job's own Python (3.8 or newer), so it uses only the standard library.
+Inputs arrive as environment variables and are passed on as arguments, never through a shell.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ REFUSED = {
     "registry_name": "the registry is localhost, for the job and for nodes",
     "registry_enable_delete": "images can always be deleted from the registry",
 }
-"""Inputs of helm/kind-action that mean nothing here. Of those that neither has, the runner itself warns."""
+"""The inputs of helm/kind-action that do not apply here. The runner itself warns about unknown inputs."""
 SHOWN_LINES = 60
 SHOWN_FILES = 200
 SHOWN_BYTES = 1 << 16
@@ -32,7 +32,7 @@ WRAPPER = """#!/bin/sh
 exec {sudo}env PATH="$PATH" ARGOSY_KUBECONFIG="${{ARGOSY_KUBECONFIG:-${{KUBECONFIG%%:*}}}}" \\
   ${{ARGOSY_CLUSTER:+ARGOSY_CLUSTER="$ARGOSY_CLUSTER"}} {argosy} "$@"
 """
-"""`argosy` of later steps: they type it without sudo, as they did `kind`, and their variables count."""
+"""The `argosy` script for later steps. Like `kind`, it needs no sudo, and it honours the step's environment."""
 
 
 class Failure(Exception):
@@ -44,7 +44,7 @@ def given(name: str) -> str:
 
 
 def is_on(name: str) -> bool:
-    """Raises Failure."""
+    """Return a boolean input. Raises Failure unless it is true, false or empty."""
     value = given(name).lower()
     if value not in ("true", "false", ""):
         raise Failure(f"{name}: true or false is wanted, not {given(name)!r}")
@@ -52,7 +52,7 @@ def is_on(name: str) -> bool:
 
 
 def tell(variable: str, line: str) -> None:
-    """Add a line to one of the runner's files. Raises Failure: a second line would be a second setting."""
+    """Append a line to one of the runner's files. Raises Failure on a newline, which would add a second setting."""
     if "\n" in line or "\r" in line:
         raise Failure(f"{line!r}: one line is wanted")
     with open(os.environ[variable], "a", encoding="utf-8") as file:
@@ -60,14 +60,14 @@ def tell(variable: str, line: str) -> None:
 
 
 def run(*line: str | Path, problem: str) -> None:
-    """Raises Failure."""
+    """Run a command. Raises Failure with `problem` if it fails."""
     sys.stdout.flush()
     if subprocess.run(line, check=False).returncode:
         raise Failure(problem)
 
 
 def up_flags() -> list[str]:
-    """Raises Failure naming the inputs that cannot be."""
+    """Convert the inputs to flags of `argosy up`. Raises Failure naming any unsupported inputs."""
     refused = [f"{name}: {why}" for name, why in REFUSED.items() if given(name)]
     if refused:
         raise Failure("\n".join(["Leave out these inputs of helm/kind-action:", *refused]))
@@ -88,7 +88,7 @@ def cluster_flags() -> list[str]:
 
 
 def home() -> Path:
-    """Of the version that is asked for. The runner empties it after each job."""
+    """Return the install directory of the requested version. The runner empties it after each job."""
     version = given("version")
     if not re.fullmatch(r"(\w[\w./+-]*)?", version, re.ASCII):
         raise Failure(f"version: a tag, branch or commit of Argosy is wanted, not {version!r}")
@@ -96,7 +96,7 @@ def home() -> Path:
 
 
 def requirement() -> str:
-    """What pip installs. Raises Failure."""
+    """Return the requirement for pip to install. Raises Failure if a local action is given a version."""
     version, repository = given("version"), os.environ.get("GITHUB_ACTION_REPOSITORY", "")
     if not version:
         return f"argosy[cluster] @ {SOURCE.as_uri()}"
@@ -106,7 +106,7 @@ def requirement() -> str:
 
 
 def python() -> str:
-    """Raises Failure."""
+    """Return a Python interpreter that can run Argosy. Raises Failure if there is none."""
     for name in PYTHONS:
         line = [name, "-c", "import ensurepip, sys; sys.exit(not (3, 11) <= sys.version_info < (3, 15))"]
         try:
@@ -118,7 +118,7 @@ def python() -> str:
 
 
 def install() -> Path:
-    """The `argosy` of later steps; a job's second cluster finds it installed. Raises Failure."""
+    """Install Argosy unless the job already has, and return the wrapper script. Raises Failure on error."""
     environment, wrapper = home() / "environment", home() / "bin" / "argosy"
     if not (environment / "bin" / "argosy").exists():
         wanted = requirement()
@@ -136,7 +136,7 @@ def install() -> Path:
 
 
 def main() -> None:
-    """Raises Failure."""
+    """Install Argosy and start the cluster. Raises Failure on error."""
     flags, name = up_flags(), given("cluster_name")
     is_on("ignore_failed_clean")
     is_install_only, argosy = is_on("install_only"), install()
@@ -153,7 +153,7 @@ def main() -> None:
 
 
 def post() -> None:
-    """Raises Failure."""
+    """Print the logs if the job failed, then remove the cluster. Raises Failure if removal fails."""
     if not os.environ.get("STATE_started"):  # noqa: SIM112  # as the runner spells it
         return
     argosy = home() / "bin" / "argosy"
@@ -171,15 +171,15 @@ def post() -> None:
 
 
 def show(folder: Path) -> None:
-    """Put the end of each file into the job's log, which outlives the runner: artifacts are uploaded before this."""
+    """Print the tail of each file to the job's log, because it is too late to upload artifacts."""
     files = [file for file in folder.rglob("*") if file.is_file() and file.stat().st_size]
-    files = [file for file in files if file.suffix not in (".yaml", ".json")]  # whole objects, whose end says little
+    files = [file for file in files if file.suffix not in (".yaml", ".json")]  # the tail of an object dump is useless
     files.sort(key=lambda file: (file.relative_to(folder).parts[0] == "processes", file))
     for file in files[:SHOWN_FILES]:
         with open(file, "rb") as opened:
             opened.seek(max(0, file.stat().st_size - SHOWN_BYTES))
             lines = opened.read().decode(errors="replace").splitlines()[-SHOWN_LINES:]
-        resume = secrets.token_hex(16)  # what pods wrote is no command for the runner
+        resume = secrets.token_hex(16)  # the runner must not treat pod output as workflow commands
         title = escaped(str(file.relative_to(folder)))
         print(f"::group::{title}", f"::stop-commands::{resume}", *lines, f"::{resume}::", "::endgroup::", sep="\n")
     if len(files) > SHOWN_FILES:
@@ -187,7 +187,7 @@ def show(folder: Path) -> None:
 
 
 def escaped(text: str) -> str:
-    """As the data of a workflow command."""
+    """Escape text for use as the data of a workflow command."""
     return text.replace("%", "%25").replace("\r", "%0D").replace("\n", "%0A")
 
 

@@ -1,8 +1,7 @@
-"""Faults: breaks something of a cluster on purpose and mends it again.
+"""Fault injection: breaks parts of a cluster on purpose and heals them again.
 
-`inject` is the way in, for `argosy chaos` and for `cluster.chaos` in tests. What is injected is written down before
-it is done (`journal`), in the cluster's run folder, so that whoever comes later can heal it: the command itself, a
-process that waits for the fault's end (`healer`), `argosy chaos heal`, `argosy down`. One kind of fault is one file
-of `kinds/`. Where faults act on shared things (rules on links, a process's clock), what is to be is made from all
-faults in force, so that each mends only its own.
+`inject` is the entry point for `argosy chaos` and for `cluster.chaos` in tests. Each fault is recorded in the
+cluster's run directory (`journal`) before it is applied, so any later process can heal it: the command itself, the
+background `healer`, `argosy chaos heal` or `argosy down`. Each kind of fault is one file in `kinds/`. Shared state
+(link rules, a process's clock) is computed from all active faults, so healing one leaves the others in place.
 """

@@ -1,6 +1,6 @@
-"""What faults act on: the components of one cluster by the names that `argosy status` shows, and their processes.
+"""Finds the targets of faults: a cluster's components, named as in `argosy status`, and their processes.
 
-Nothing here asks the supervisor, which may be the one that is paused or dead: it reads what is on disk.
+It reads files on disk and never queries the supervisor, which may itself be paused or dead.
 """
 
 from __future__ import annotations
@@ -32,23 +32,23 @@ class Component:
 
     name: str
     kind: str
-    """What it is of: `etcd`, `apiserver`, …; `node`; `agent`, `containerd`, `proxy`."""
+    """The type of component, such as `etcd`, `apiserver`, `node`, `agent`, `containerd` or `proxy`."""
     make: str
     """PROCESS, NODE or SERVICE."""
     member: str = ""
-    """What of the LAN it is in; empty: in the machine's own network."""
+    """The LAN member that it runs in, or empty if it uses the host's network."""
     own: bool = False
-    """One of our own processes, with a clock and a disk that faults reach."""
+    """Whether it is an Argosy process, whose clock and disk can be faulted."""
 
     @property
     def node(self) -> str:
-        """The node that it is, or that it is on; empty for others."""
+        """The node that this component is or runs on, or empty for other components."""
         return self.name.partition("/")[0] if self.make in (NODE, SERVICE) else ""
 
 
 @dataclass(frozen=True)
 class LocalCluster:
-    """One cluster, as far as it is on this machine."""
+    """The part of a cluster that runs on this machine."""
 
     layout: Layout
     config: ClusterConfig
@@ -78,7 +78,7 @@ class LocalCluster:
             raise FaultError(f"cluster {name!r} is not running; start it with `argosy start{which(name)}`")
 
     def component(self, name: str) -> Component:
-        """Raises FaultError naming those that there are."""
+        """Look up a component. Raises FaultError, listing the valid names, if it is unknown."""
         found = self.components.get(_ALIASES.get(name, name))
         if found is None:
             names = ", ".join(sorted(self.components))
@@ -94,11 +94,11 @@ class LocalCluster:
         return tuple(self.component(target).name for target in targets)
 
     def members(self) -> list[str]:
-        """What is on the LAN, in a fixed order: store members, control-plane groups, nodes."""
+        """Return the LAN members in a fixed order: etcd members, control-plane groups, nodes."""
         return list(dict.fromkeys(item.member for item in self.components.values() if item.member))
 
     def member(self, name: str) -> str:
-        """The LAN member that a component is in; its own name does too (`cp-1`). Raises FaultError."""
+        """Return the LAN member for a component or member name (`cp-1`). Raises FaultError if there is none."""
         if not self.config.is_on_lan:
             raise FaultError(
                 f"the parts of cluster {self.config.name!r} are in this machine's own network (argosy server, argosy "
@@ -112,11 +112,11 @@ class LocalCluster:
         return found.member
 
     def in_member(self, member: str) -> list[str]:
-        """The components that share a member's link."""
+        """Return the components that share a member's link."""
         return [item.name for item in self.components.values() if item.member == member and item.make != SERVICE]
 
     def process(self, name: str) -> tuple[int, int]:
-        """Pid and start time of a component's own process, a node's PID 1. Raises FaultError when it is down."""
+        """Return the PID and start time of a component (a node's PID 1). Raises FaultError if it is down."""
         found = self.component(name)
         if found.name == SUPERVISOR:
             pid = supervisor_pid(self.layout)
@@ -132,13 +132,13 @@ class LocalCluster:
         return pid, ticks
 
     def all_processes(self, name: str) -> list[tuple[int, int]]:
-        """A process and its descendants; of a node everything in it."""
+        """Return the PID and start time of a process and its descendants, or of every process in a node."""
         found = self.component(name)
         pid, ticks = self.process(name)
         if found.make == NODE:
             pids = [*cgroups.pids(self.layout.node_cgroup(found.name)), pid]
         elif found.kind == "containerd" or found.name == SUPERVISOR:
-            # What they started has a life of its own: containers, and the cluster.
+            # Their children (containers, or the cluster) are independent of them.
             return [(pid, ticks)]
         else:
             pids = [pid, *descendants(pid)]
@@ -147,7 +147,7 @@ class LocalCluster:
 
 
 def descendants(pid: int) -> list[int]:
-    """Children of a process, theirs, and so on."""
+    """Return the PIDs of all descendants of a process."""
     result: list[int] = []
     waiting = [pid]
     while waiting:
@@ -180,7 +180,7 @@ def _components(layout: Layout, config: ClusterConfig) -> list[Component]:
 
 
 def supervisor_pid(layout: Layout) -> int:
-    """0: none runs. The file outlives one that was killed, and its pid may be another's by now."""
+    """Return the supervisor's PID, or 0. The command line is checked, as a stale file may name a reused PID."""
     try:
         with open(layout.supervisor_lock, encoding="ascii") as file:
             pid = int(file.read())

@@ -1,7 +1,7 @@
-"""Faults that a configuration file asks for.
+"""Injects the faults listed in a configuration file.
 
-`argosy up` checks them, and then starts `python -m argosy.deploy.chaos.configured_faults --name NAME --steps FILE`,
-which is detached from it. Each begins at its time; what is to end has a healer of its own.
+`argosy up` validates them and starts this module as a detached process, which injects each at its scheduled time.
+Each fault with a duration gets its own healer.
 """
 
 from __future__ import annotations
@@ -43,7 +43,9 @@ def fault_of(step: Mapping[str, Any]) -> Fault:
 
 
 def begin(layout: Layout, steps: Sequence[Mapping[str, Any]]) -> None:
-    """Raises FaultError for the first that cannot be, and begins none then."""
+    """Validate the steps and start the process that injects them. Raises FaultError, starting none, if one is
+    invalid.
+    """
     cluster = inject.cluster_of(layout)
     for at, step in enumerate(steps):
         try:

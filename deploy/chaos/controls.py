@@ -1,4 +1,4 @@
-"""Brings the control files of processes (argosy.daemon.fault_controls) to what the faults in force say."""
+"""Updates the processes' control files (argosy.daemon.fault_controls) to match the active faults."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from argosy.deploy.chaos.fault import Fault, FaultError
 
 SKEW_CLOCK, SLOW_DISK, FILL_DISK = "skew-clock", "slow-disk", "fill-disk"
 DISKED: Final = ("etcd",)
-"""What keeps its data by the Disk seam."""
+"""The kinds of component that write their data through the Disk seam."""
 
 
 def of(name: str, faults: Iterable[Fault]) -> Controls:
-    """Those of one process: skews and syncs add up. Pure."""
+    """Compute one process's controls from the faults. Clock skews and sync delays add up."""
     mine = [fault for fault in faults if name in fault.settings.get("controlled", ())]
     return Controls(
         skew_s=sum(fault.settings["skew_s"] for fault in mine if fault.kind == SKEW_CLOCK),
@@ -27,14 +27,14 @@ def of(name: str, faults: Iterable[Fault]) -> Controls:
 
 
 def sync(cluster: LocalCluster, names: Iterable[str]) -> None:
-    """Make it so for these processes. Raises OSError, FaultError."""
+    """Rewrite the control files of these processes. Raises OSError or FaultError."""
     faults = journal.in_force(cluster.layout)
     for name in names:
         fault_controls.write(cluster.layout.controls_file(name), of(name, faults))
 
 
 def clock_components(cluster: LocalCluster, targets: Sequence[str]) -> list[str]:
-    """The processes whose clock is meant: a node's are its agent's and its proxy's. Raises FaultError."""
+    """Return the processes whose clocks to skew: for a node, its kubelet and proxy. Raises FaultError if none."""
     result: list[str] = []
     for target in targets:
         found = cluster.component(target)
@@ -49,7 +49,7 @@ def clock_components(cluster: LocalCluster, targets: Sequence[str]) -> list[str]
 
 
 def store_member(cluster: LocalCluster, target: str) -> Component:
-    """A store member. Raises FaultError."""
+    """Look up an etcd member. Raises FaultError if the target is anything else."""
     found = cluster.component(target)
     if found.kind not in DISKED:
         raise FaultError(f"{target} does not keep its data by itself; store members do: etcd-1, …")

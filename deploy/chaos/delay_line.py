@@ -1,4 +1,4 @@
-"""Frames on their way over a slow link: each comes out after its delay, in the order in which it went in. Pure."""
+"""A pure queue that simulates a slow link: frames leave in order, each after its delay."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from typing import Final
 from argosy.host import Rng
 
 MAX_BYTES: Final = 32 << 20
-"""Under way at once in one direction; beyond that frames are lost, as on a link whose buffers are full."""
+"""The most bytes in flight per direction. Further frames are dropped, as on a link with full buffers."""
 
 
 class DelayLine:
-    """One direction of a link. Times are seconds of whatever clock the caller has."""
+    """One direction of a link. Times are in seconds on the caller's clock."""
 
     def __init__(self, delay_s: float, jitter_s: float, rng: Rng, max_bytes: int = MAX_BYTES) -> None:
         self._delay_s = delay_s
@@ -26,7 +26,7 @@ class DelayLine:
         self.lost = 0
 
     def push(self, frame: bytes, now_s: float) -> None:
-        """A frame goes in. Its delay is `delay_s`, give or take up to `jitter_s`, and never overtakes."""
+        """Queue a frame for `delay_s` plus or minus `jitter_s`, without overtaking earlier frames."""
         if self.held_bytes + len(frame) > self._max_bytes:
             self.lost += 1
             return
@@ -36,12 +36,12 @@ class DelayLine:
         self.held_bytes += len(frame)
 
     def pop_due(self, now_s: float) -> Iterator[bytes]:
-        """Those that come out by now."""
+        """Remove and yield the frames that are due."""
         while self._frames and self._frames[0][0] <= now_s:
             _, frame = self._frames.popleft()
             self.held_bytes -= len(frame)
             yield frame
 
     def next_s(self) -> float | None:
-        """When the next one comes out; None when nothing is under way."""
+        """Return when the next frame is due, or None if the queue is empty."""
         return self._frames[0][0] if self._frames else None

@@ -1,9 +1,9 @@
-"""`python -m argosy.deploy.chaos.delay_relay`: delays one member's link, for kernels without netem.
+"""A process that delays one LAN member's link on kernels without netem.
 
-Runs in the LAN's namespace. It takes the member's cable off the bridge and puts a port of its own (a TAP) there; each
-frame that comes in at one of the two goes out at the other after its delay. Frames carry their virtio header along,
-so that large ones and those whose checksum the receiver's hardware was to fill in pass as they are. It ends, and
-plugs the cable back in, on SIGTERM; when its port or the cable goes, it ends too.
+It runs in the LAN's namespace, detaches the member's veth (its "cable") from the bridge and attaches a TAP device
+instead. It copies frames between the two after a delay. Frames keep their virtio header, so large frames and those
+with offloaded checksums pass unchanged. It reattaches the veth and exits on SIGTERM, or when either device
+disappears.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ class Config:
 
 
 def open_port(name: str) -> int:
-    """A TAP; it is gone when the descriptor is closed. Raises OSError."""
+    """Create a TAP device that lasts until the returned descriptor is closed. Raises OSError."""
     fd = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK | os.O_CLOEXEC)
     fcntl.ioctl(fd, _TUNSETIFF, struct.pack("16sH22x", name.encode(), _IFF_TAP | _IFF_NO_PI | _IFF_VNET_HDR))
     fcntl.ioctl(fd, _TUNSETOFFLOAD, _ANY_OFFLOAD)
@@ -60,7 +60,7 @@ def open_port(name: str) -> int:
 
 
 def open_cable(name: str) -> socket.socket:
-    """A socket that gets every frame from the cable and sends into it. Raises OSError."""
+    """Open a raw socket that sends and receives all frames on a veth. Raises OSError."""
     sock = socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_NONBLOCK, 0)
     sock.setsockopt(_SOL_PACKET, _PACKET_VNET_HDR, 1)
     sock.setsockopt(_SOL_PACKET, _PACKET_IGNORE_OUTGOING, 1)
@@ -80,7 +80,7 @@ class Relay:
         self._into = DelayLine(config.into_ms / 1000, config.into_jitter_ms / 1000, host.rng)
 
     def run(self, stop: int) -> None:
-        """Until `stop`, a descriptor, is readable. Raises OSError when a side is gone."""
+        """Relay frames until the descriptor `stop` is readable. Raises OSError if a device disappears."""
         ways = ((self._cable, self._port, self._out), (self._port, self._cable, self._into))
         while True:
             due = [when for _, _, line in ways if (when := line.next_s()) is not None]

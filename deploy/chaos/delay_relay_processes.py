@@ -1,4 +1,4 @@
-"""Starts and ends the processes that delay a member's link where the kernel has no netem (`delay_relay`)."""
+"""Starts and stops the `delay_relay` processes, which delay links on kernels without netem."""
 
 from __future__ import annotations
 
@@ -22,12 +22,15 @@ END_S: Final = 5.0
 
 
 def port(member: str) -> str:
-    """The relay's own port of the bridge, in the cable's place."""
+    """Return the name of the relay's bridge port, which replaces the member's veth."""
     return f"d-{member}" if len(member) <= 13 else "d-" + hashlib.sha256(member.encode()).hexdigest()[:12]
 
 
 def ensure(layout: Layout, member: str, flags: Mapping[str, float]) -> None:
-    """One runs with these flags, and the member's frames go through it. Raises FaultError, CommandError, OSError."""
+    """Ensure that a relay with these flags carries the member's frames.
+
+    Raises FaultError, CommandError or OSError.
+    """
     lan = layout.namespace("lan")
     wanted = {"flags": dict(flags), "index": _index(lan, cable(member))}
     note = _note(layout, member)
@@ -61,7 +64,7 @@ def ensure(layout: Layout, member: str, flags: Mapping[str, float]) -> None:
 
 
 def end(layout: Layout, member: str) -> None:
-    """None runs, and the member's cable is in the bridge again. Raises CommandError."""
+    """Stop the member's relay and reattach its veth to the bridge. Raises CommandError."""
     note = _note(layout, member)
     if note is not None and _lives(note):
         with contextlib.suppress(ProcessLookupError):
@@ -70,7 +73,7 @@ def end(layout: Layout, member: str) -> None:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(note["pid"], signal.SIGKILL)
     lan = layout.namespace("lan")
-    # Also where nobody noted the process: without its port it ends.
+    # This also stops an unrecorded relay, which exits when its port is deleted.
     netns.batch([f"link del {port(member)}", f"link set {cable(member)} master {BRIDGE} up"], lan, force=True)
     with contextlib.suppress(FileNotFoundError):
         os.unlink(_file(layout, member))
@@ -81,7 +84,7 @@ def _file(layout: Layout, member: str) -> str:
 
 
 def _note(layout: Layout, member: str) -> dict[str, Any] | None:
-    """What `ensure` wrote down of the running relay."""
+    """Return the record that `ensure` wrote for the relay, or None."""
     try:
         with open(_file(layout, member), encoding="utf-8") as file:
             read: dict[str, Any] = json.load(file)
@@ -95,7 +98,7 @@ def _lives(note: Mapping[str, Any]) -> bool:
 
 
 def _index(namespace: str, device: str) -> int:
-    """A device that was made anew has another; 0: there is none."""
+    """Return a device's ifindex, which changes when it is recreated, or 0 if it does not exist."""
     try:
         return int(json.loads(netns.tool(["ip", "-n", namespace, "-j", "link", "show", device]))[0]["ifindex"])
     except netns.CommandError:

@@ -1,4 +1,4 @@
-"""A fault, as data; and what every kind of fault can do."""
+"""The record that describes a fault, and the interface that every kind of fault implements."""
 
 from __future__ import annotations
 
@@ -18,52 +18,52 @@ class FaultError(UserError):
 
 @dataclass(frozen=True)
 class Fault:
-    """One fault, to be injected or in force."""
+    """A requested or active fault."""
 
     kind: str
     targets: tuple[str, ...] = ()
     """Components or members, as the user named them."""
     settings: Mapping[str, Any] = field(default_factory=dict)
-    """Of its kind; JSON."""
+    """The parameters specific to its kind, which must be JSON-serializable."""
     id: str = ""
     begun_s: float = 0.0
-    """Unix seconds."""
+    """When the fault was injected, in Unix seconds."""
     until_s: float = 0.0
-    """Heals itself then, in seconds of the machine's monotonic clock; 0: when somebody heals it."""
+    """When it heals automatically, in seconds on the machine's monotonic clock. 0 means never."""
     healing: bool = False
-    """It is being healed: not in force any more, but not yet known to be undone."""
+    """Whether healing has started: the fault is no longer active, but may not be fully undone."""
 
     def as_json(self) -> dict[str, Any]:
         return asdict(self)
 
     @staticmethod
     def from_json(read: Mapping[str, Any]) -> Fault:
-        """Raises TypeError, KeyError."""
+        """Decode a fault. Raises TypeError or KeyError if it is malformed."""
         return Fault(**{**read, "targets": tuple(read["targets"])})
 
 
 class Kind(Protocol):
-    """One kind of fault. Everything raises FaultError, CommandError, OSError."""
+    """One kind of fault. Any method may raise FaultError, CommandError or OSError."""
 
     name: str
 
     def check(self, cluster: LocalCluster, fault: Fault) -> Fault:
-        """The fault with all that is to be remembered of it; refuses what cannot be. Changes nothing."""
+        """Validate the fault and return it with everything that must be recorded. Changes nothing."""
 
     def lasts(self, fault: Fault) -> bool:
-        """Whether there is anything to heal later."""
+        """Return whether the fault leaves anything to heal."""
 
     def describe(self, fault: Fault) -> str:
-        """What is broken, in a few words."""
+        """Describe the fault in a few words."""
 
     def steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
-        """What `apply` would do, for a dry run."""
+        """List what `apply` would do, for a dry run."""
 
     def apply(self, cluster: LocalCluster, fault: Fault) -> None:
-        """Break it; it is in the journal already."""
+        """Apply the fault. If it needs healing, it is already in the journal."""
 
     def heal(self, cluster: LocalCluster, fault: Fault) -> None:
-        """Undo it, as far as it was done; no harm when called again."""
+        """Undo the fault, even if only partly applied. Must be idempotent."""
 
 
 def words(names: Sequence[str]) -> str:

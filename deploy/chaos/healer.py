@@ -1,6 +1,6 @@
-"""`python -m argosy.deploy.chaos.healer --name NAME --fault ID`: waits for a fault's end and heals it.
+"""A process that waits until a fault expires and then heals it.
 
-Detached from the command that injected the fault, and independent of the supervisor, which may be what is broken.
+It is detached from the command that injected the fault, and independent of the supervisor, which may be the target.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Injects and heals: the journal first, then the deed; for a fault with an end, a process that waits for it.
+"""Injects and heals faults. Each is journaled before it is applied, and one with a duration gets a healer process.
 
-Called by `argosy chaos`, by `cluster.chaos` in tests (`api`), by `healer` and by `argosy down`. Needs root.
+Used by `argosy chaos`, `cluster.chaos` in tests (`api`), `healer` and `argosy down`. Requires root.
 """
 
 from __future__ import annotations
@@ -31,14 +31,14 @@ log = logs.get("deploy.chaos.inject")
 
 
 def cluster_of(layout: Layout) -> LocalCluster:
-    """Raises FaultError without root, ConfigError when there is no such cluster."""
+    """Load the cluster. Raises FaultError without root, and ConfigError if it does not exist."""
     if os.geteuid() != 0:
         raise FaultError("faults need root: run it with sudo")
     return LocalCluster.of(layout, current(layout))
 
 
 def check(cluster: LocalCluster, fault: Fault, for_s: float = FOREVER) -> Fault:
-    """The fault as it would be injected. Changes nothing. Raises FaultError."""
+    """Return the fault as it would be injected, changing nothing. Raises FaultError if it is invalid."""
     if for_s < 0 or for_s > LONGEST_S:
         raise FaultError(f"for {for_s:g} s: up to a week")
     until_s = real_host().clock.monotonic() + for_s if for_s else FOREVER
@@ -49,14 +49,14 @@ def check(cluster: LocalCluster, fault: Fault, for_s: float = FOREVER) -> Fault:
 
 
 def steps(cluster: LocalCluster, fault: Fault) -> list[str]:
-    """What `inject` would do, for a dry run. Raises FaultError."""
+    """List what `inject` would do, for a dry run. Raises FaultError if the fault is invalid."""
     return kind_of(fault.kind).steps(cluster, check(cluster, fault))
 
 
 def inject(cluster: LocalCluster, fault: Fault, for_s: float = FOREVER) -> Fault:
-    """Break it; gives the fault as it is in force. What fails half-way is undone.
+    """Inject a fault and return it as recorded. A partly applied fault is undone.
 
-    Raises FaultError, CommandError, OSError.
+    Raises FaultError, CommandError or OSError.
     """
     kind = kind_of(fault.kind)
     with journal.lock(cluster.layout):
@@ -80,7 +80,7 @@ def inject(cluster: LocalCluster, fault: Fault, for_s: float = FOREVER) -> Fault
 
 
 def _undo_interrupted(cluster: LocalCluster, wanted: Fault) -> None:
-    """Heal what an interrupted command has left of a fault of this kind, so that running it again adds no second."""
+    """Heal faults of this kind left by an interrupted command, so that a retry does not add a duplicate."""
 
     def is_possible() -> bool:
         with contextlib.suppress(FaultError):
@@ -96,9 +96,9 @@ def _undo_interrupted(cluster: LocalCluster, wanted: Fault) -> None:
 
 
 def heal(cluster: LocalCluster, ids: Sequence[str] = ()) -> list[Fault]:
-    """Undo the faults that have these numbers or were aimed at these components, or all; gives them.
+    """Heal and return the faults with these IDs or targets, or all faults if `ids` is empty.
 
-    Raises FaultError naming what cannot be undone.
+    Raises FaultError naming those that cannot be healed.
     """
     if not os.path.isdir(cluster.layout.chaos):
         if ids:
@@ -111,7 +111,7 @@ def heal(cluster: LocalCluster, ids: Sequence[str] = ()) -> list[Fault]:
             if not any(id_ in (fault.id, *fault.targets) for fault in faults.values()):
                 there = ", ".join(faults) or "none"
                 raise FaultError(f"no fault {id_} is in force; there are: {there}")
-        # The latest first, as they were piled up.
+        # Undo faults in reverse order of injection.
         for fault in reversed([item for item in faults.values() if not ids or {item.id, *item.targets} & {*ids}]):
             try:
                 _heal(cluster, fault)
@@ -124,7 +124,7 @@ def heal(cluster: LocalCluster, ids: Sequence[str] = ()) -> list[Fault]:
 
 
 def heal_leftovers(layout: Layout) -> None:
-    """Before a cluster is taken down: whatever can be undone is; the rest goes with the cluster."""
+    """Heal what can be healed before a cluster is deleted, and only log failures."""
     try:
         heal(cluster_of(layout))
     except Exception as error:
@@ -132,12 +132,12 @@ def heal_leftovers(layout: Layout) -> None:
 
 
 def active(layout: Layout) -> list[Fault]:
-    """What is in force, oldest first. Raises FaultError."""
+    """Return the active faults, oldest first. Raises FaultError if the journal is unreadable."""
     return journal.in_force(layout)
 
 
 def _heal(cluster: LocalCluster, fault: Fault) -> None:
-    """With the journal held. A fault whose healing was cut off is healed again."""
+    """Heal one fault, resuming an interrupted attempt. The caller holds the journal's lock."""
     fault = next((item for item in journal.faults(cluster.layout) if item.id == fault.id), fault)
     journal.put(cluster.layout, replace(fault, healing=True))
     journal.settle(cluster.layout, fault)
@@ -148,7 +148,7 @@ def _heal(cluster: LocalCluster, fault: Fault) -> None:
 
 
 def _start_healer(layout: Layout, fault: Fault) -> None:
-    """It survives whoever started it. Raises SpawnError."""
+    """Start the fault's healer, which outlives this process. Raises SpawnError."""
     running = children.spawn(
         [
             *(sys.executable, "-m", "argosy.deploy.chaos.healer", "--name", layout.name, "--fault", fault.id),

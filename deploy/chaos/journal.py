@@ -1,4 +1,4 @@
-"""Which faults are in force: a file per fault in the cluster's run folder, written before anything is broken."""
+"""Records active faults, one file each in the cluster's run directory, written before the fault is applied."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from argosy.deploy.spec.layout import Layout
 
 @contextlib.contextmanager
 def lock(layout: Layout) -> Iterator[None]:
-    """One at a time changes what is in force. Raises FaultError when there is no cluster."""
+    """Hold the lock for changing faults. Raises FaultError if the cluster has no run directory."""
     if not os.path.isdir(layout.run):
         raise FaultError(f"cluster {layout.name!r} has nothing that runs")
     os.makedirs(layout.chaos, mode=0o700, exist_ok=True)
@@ -26,7 +26,7 @@ def lock(layout: Layout) -> Iterator[None]:
 
 
 def faults(layout: Layout) -> list[Fault]:
-    """All that are written down, oldest first, also those that are being healed. Raises FaultError."""
+    """Return all recorded faults, oldest first, including those being healed. Raises FaultError on a bad file."""
     result = []
     for path in _files(layout):
         try:

@@ -1,8 +1,8 @@
-"""Rules on the links of a LAN, as nftables text, from what is to be cut and lost. Pure.
+"""Generates the nftables rules for partitions and packet loss on a LAN. Does no I/O.
 
-Every member hangs on a port of the bridge. What comes in at a member's port is marked with the member's number, and
-what goes out at another's is dropped by that mark: so a cut is between two members whatever addresses they use (a
-pod's, a service's, one reached through the LAN's router, ARP), in one direction or both.
+Each member has a bridge port. Frames are marked with the sender's number on ingress and dropped by that mark on
+egress. A cut, in one or both directions, therefore applies whatever addresses are used: pod IPs, Service IPs, routed
+traffic or ARP.
 """
 
 from __future__ import annotations
@@ -13,13 +13,13 @@ from typing import Final
 
 TABLE: Final = "argosy_chaos"
 MARK: Final = 0x00C4A000
-"""A member's number is added to it."""
+"""The base of the packet mark, to which a member's number is added."""
 LOSS_STEPS: Final = 10_000
 
 
 @dataclass(frozen=True)
 class LostFrames:
-    """Frames from `source` to `target` that are lost; an empty one stands for all."""
+    """A loss rate for frames from `source` to `target`. An empty name matches every member."""
 
     source: str
     target: str
@@ -28,18 +28,18 @@ class LostFrames:
 
 @dataclass(frozen=True)
 class Wires:
-    """What is wrong with the links of a LAN."""
+    """The cuts and losses to apply to a LAN's links."""
 
     cuts: frozenset[tuple[str, str]] = frozenset()
-    """(from, to)."""
+    """The (source, target) pairs whose frames are all dropped."""
     losses: tuple[LostFrames, ...] = ()
     away: Mapping[str, str] | None = None
-    """Cables that a relay reads, so that the bridge's machine is not to hear them: member to device."""
+    """The veths that a delay relay reads, by member. The LAN namespace itself must ignore their frames."""
 
 
 def script(ports: Mapping[str, str], numbers: Mapping[str, int], wires: Wires) -> str:
-    """Replaces, at once, all rules there were. `ports`: member to its port, as far as plugged in."""
-    # Made before it is deleted: nft has no "delete if it exists" before 1.0.8.
+    """Return an nft script that atomically replaces all rules. `ports` maps each attached member to its port."""
+    # Create the table before deleting it: nft has no "delete if it exists" before 1.0.8.
     lines = [f"table netdev {TABLE}", f"delete table netdev {TABLE}"]
     chains = []
     for member in sorted(ports, key=lambda item: numbers[item]):
@@ -64,7 +64,7 @@ def _chain(name: str, hook: str, device: str, rules: Sequence[str]) -> list[str]
 
 
 def _from_member(member: str, wires: Wires) -> list[str] | None:
-    """None: nobody asks where frames come from."""
+    """Return the ingress rules for a member, or None if its frames need neither dropping nor marking."""
     lost = [_lose(item.percent) for item in wires.losses if item.source == member and not item.target]
     asked = any(source == member for source, _ in wires.cuts)
     asked = asked or any(item.source == member and item.target for item in wires.losses)

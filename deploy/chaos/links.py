@@ -1,10 +1,8 @@
-"""Brings the links of a LAN to what the faults in force say: rules, rates and delays, in the LAN's namespace.
+"""Reconciles a LAN's links with the active faults, without touching the host's network.
 
-Called when a fault of a link begins or ends, and by the supervisor when a member is plugged in anew. It always makes
-the whole of what is to be, so it is no harm to call it again; the host's own network is never touched.
-
-Loss and cuts are nftables rules (`link_rules`). Delay is netem where the kernel has it, else a process that holds
-frames back (`delay_relay`); a rate is netem's or tbf's.
+It runs when a link fault starts or ends, and when the supervisor reattaches a member. It always applies the full
+desired state, so it is idempotent. Loss and partitions use nftables (`link_rules`). Delay uses netem if the kernel
+has it, and otherwise `delay_relay`. Rate limits use netem or tbf.
 """
 
 from __future__ import annotations
@@ -28,7 +26,7 @@ PARTITION, LOSS, DELAY, RATE = "partition", "loss", "delay", "rate"
 KINDS: Final = (PARTITION, LOSS, DELAY, RATE)
 TBF_LATENCY_MS: Final = 400
 LEAST_BURST_BYTES: Final = 64 << 10
-"""A tbf never lets a larger packet pass, and a veth has some of 64 KiB."""
+"""The minimum tbf burst. tbf drops packets larger than its burst, and a veth carries packets of 64 KiB."""
 
 
 @dataclass(frozen=True)
@@ -38,19 +36,19 @@ class Way:
     delay_ms: float = 0.0
     jitter_ms: float = 0.0
     bits_per_s: int = 0
-    """0: as it is."""
+    """The rate limit, or 0 for none."""
 
 
 @dataclass(frozen=True)
 class Shape:
-    """A member's link: what comes from the member, and what goes to it."""
+    """The traffic shaping of a member's link, outbound and inbound."""
 
     out: Way = field(default_factory=Way)
     into: Way = field(default_factory=Way)
 
 
 def wires_of(faults: Iterable[Fault]) -> Wires:
-    """What is cut and lost; the names in `settings` are members. Pure."""
+    """Compute the cuts and losses for these faults, whose settings name LAN members."""
     cuts: set[tuple[str, str]] = set()
     losses: list[LostFrames] = []
     for fault in faults:
@@ -71,7 +69,7 @@ def wires_of(faults: Iterable[Fault]) -> Wires:
 
 
 def shapes_of(faults: Iterable[Fault]) -> dict[str, Shape]:
-    """How slow links are: delays add up, the lowest rate counts. Pure."""
+    """Compute each member's traffic shaping. Delays add up, and the lowest rate wins."""
     result: dict[str, Shape] = {}
     for fault in faults:
         if fault.kind not in (DELAY, RATE):
@@ -95,16 +93,16 @@ def _slower(way: Way, fault: Fault) -> Way:
 
 
 def reassert(layout: Layout, config: ClusterConfig) -> None:
-    """The supervisor plugged members in anew. Raises CommandError, OSError, FaultError."""
+    """Reapply link faults after the supervisor reattaches members. Raises CommandError, OSError or FaultError."""
     if config.is_on_lan and any(fault.kind in KINDS for fault in journal.in_force(layout)):
         with journal.lock(layout):
             sync(LocalCluster.of(layout, config), ())
 
 
 def sync(cluster: LocalCluster, changed: Iterable[str]) -> None:
-    """Make it so; `changed` are members whose link was slow and may not be any more.
+    """Apply the active link faults. `changed` lists members whose shaping may have to be removed.
 
-    Raises CommandError, OSError, FaultError.
+    Raises CommandError, OSError or FaultError.
     """
     lan = cluster.layout.namespace("lan")
     if lan not in netns.names():
@@ -133,13 +131,13 @@ def sync(cluster: LocalCluster, changed: Iterable[str]) -> None:
 
 
 def devices(namespace: str) -> set[str]:
-    """Names of the links in a namespace. Raises CommandError."""
+    """Return the names of the links in a namespace. Raises CommandError."""
     read: list[dict[str, Any]] = json.loads(netns.tool(["ip", "-n", namespace, "-j", "link", "show"]))
     return {str(item["ifname"]) for item in read}
 
 
 def has_netem(namespace: str) -> bool:
-    """Whether this kernel delays packets itself."""
+    """Return whether the kernel supports netem."""
     probe = ["tc", "-n", namespace, "qdisc", "add", "dev", "lo", "root", "netem", "delay", "1ms"]
     try:
         netns.tool(probe)
@@ -150,7 +148,7 @@ def has_netem(namespace: str) -> bool:
 
 
 def _shape(cluster: LocalCluster, member: str, shape: Shape) -> bool:
-    """Gives whether a relay has the member's cable now."""
+    """Apply a member's traffic shaping, and return whether a relay now carries its frames."""
     lan, own = cluster.layout.namespace("lan"), cluster.layout.namespace(member)
     netem = has_netem(lan)
     for namespace, device, way in ((lan, cable(member), shape.into), (own, "eth0", shape.out)):
@@ -168,7 +166,7 @@ def _shape(cluster: LocalCluster, member: str, shape: Shape) -> bool:
 
 
 def qdisc(way: Way, *, netem: bool) -> list[str]:
-    """The queueing discipline of a device for one direction; empty: none. Pure."""
+    """Return the tc qdisc arguments for one direction, or an empty list if none is needed."""
     if netem and (way.delay_ms or way.jitter_ms or way.bits_per_s):
         delay = ["delay", f"{way.delay_ms:g}ms", *([f"{way.jitter_ms:g}ms"] if way.jitter_ms else [])]
         rate = ["rate", f"{way.bits_per_s}bit"] if way.bits_per_s else []

@@ -1,4 +1,4 @@
-"""Faults in a recording. Commands, tests and healers inject and heal them, and tell the supervisor, which writes."""
+"""Adds faults to the cluster's recording by reporting them to the supervisor, which writes it."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def line(fault: Fault, state: str) -> Line:
 
 
 def tell(layout: Layout, fault: Fault, state: str) -> None:
-    """`state` is `begun`, `healed` or `struck`. Nothing that is wrong with a recording keeps a fault from healing."""
+    """Record that a fault is `begun`, `healed` or `struck`. Errors are ignored so that they cannot block healing."""
     with contextlib.suppress(RecordingError, OSError):
         if folder.in_force(layout.recording) is not None:
             switch.call(layout.recording, folder.MACHINE, encode(line(fault, state)), TELL_S)

@@ -1,4 +1,4 @@
-"""Runs a schedule of faults against a cluster: each at its time, each healed at its end or when it is cut short."""
+"""Runs a schedule of faults against a cluster, healing each when it expires or the run is stopped."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ Say = Callable[[str], None]
 
 
 def line(step: Step) -> str:
-    """One step of a schedule, as it is printed."""
+    """Format one step of a schedule for printing."""
     how_long = f"for {step.for_s:g} s" if step.for_s else "at once"
     settings = " ".join(f"{key}={_text(value)}" for key, value in step.fault.settings.items() if value)
     targets = " ".join(step.fault.targets)
@@ -33,7 +33,7 @@ def _text(value: object) -> str:
 
 
 def run(cluster: LocalCluster, steps: Sequence[Step], say: Say, stop: threading.Event | None = None) -> None:
-    """Until the last one is healed, or `stop`. A step whose target is not there at its time is said and left out.
+    """Run the steps until the last is healed or `stop` is set. A step that fails is reported and skipped.
 
     Raises FaultError if every step that was due failed, because the schedule then tested nothing.
     """
@@ -50,7 +50,7 @@ def run(cluster: LocalCluster, steps: Sequence[Step], say: Say, stop: threading.
             if wait_until(step.at_s):
                 break
             try:
-                # Its healer ends it in time whatever becomes of this process.
+                # The healer ends the fault on time even if this process dies.
                 fault = inject.inject(cluster, step.fault, step.for_s)
             except (FaultError, netns.CommandError, OSError) as error:
                 say(f"{step.at_s:7.2f} s  not {step.fault.kind} {' '.join(step.fault.targets)}: {error}")

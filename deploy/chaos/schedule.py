@@ -1,7 +1,7 @@
-"""A schedule of random faults from a seed: the same for the same seed, cluster and options. Pure.
+"""Generates a random schedule of faults, deterministic for a given seed, cluster and options.
 
-Unless asked, it leaves a cluster able to heal by itself: at any time a majority of the store's members is untouched,
-and so are one API server and half of the nodes.
+By default the cluster can always recover: a majority of etcd members, one API server and half of the nodes are
+untouched at any time.
 """
 
 from __future__ import annotations
@@ -15,11 +15,11 @@ from argosy.deploy.chaos.fault import Fault, FaultError
 from argosy.host import Rng, SeededRng
 
 LONGEST_PART: Final = 0.4
-"""Of the schedule's duration that one fault lasts at most."""
+"""The longest that one fault lasts, as a fraction of the schedule's duration."""
 LEAST_S: Final = 2.0
 TRIES: Final = 40
 LATEST_PART: Final = 0.8
-"""Of the duration by which the last fault begins."""
+"""The latest that a fault starts, as a fraction of the schedule's duration."""
 KINDS: Final = (
     "kill",
     "pause",
@@ -34,7 +34,7 @@ KINDS: Final = (
 )
 
 USUAL: Final = tuple(kind for kind in KINDS if kind != "fill-disk")
-"""Without being asked. A store refuses all writes while the disk of one of its members is full, as etcd does."""
+"""The default kinds. `fill-disk` is left out because etcd rejects all writes while one member's disk is full."""
 
 
 @dataclass(frozen=True)
@@ -43,7 +43,7 @@ class Step:
 
     at_s: float
     for_s: float
-    """0: over at once."""
+    """The duration, or 0 for an instantaneous fault."""
     fault: Fault
 
     @property
@@ -56,16 +56,16 @@ class Step:
 class Options:
     duration_s: float
     faults: int = 0
-    """How many; 0: one in 6 seconds."""
+    """The number of faults, or 0 for one per 6 seconds."""
     kinds: tuple[str, ...] = USUAL
     exclude: tuple[str, ...] = ()
-    """Components, nodes or members that nothing is done to."""
+    """The components, nodes or members that are never targeted."""
     keep_quorum: bool = True
 
 
 @dataclass
 class _Ground:
-    """What there is to break, and what is broken when."""
+    """The cluster's components and the steps planned so far."""
 
     components: Sequence[Component]
     options: Options
@@ -73,12 +73,12 @@ class _Ground:
     steps: list[Step] = field(default_factory=list)
 
     def may(self, step: Step, hurt: Sequence[str]) -> bool:
-        """Whether enough stays whole while `hurt` (store members, API servers, nodes) are."""
+        """Return whether enough etcd members, API servers and nodes stay healthy if this step breaks `hurt`."""
         if not self.options.keep_quorum:
             return True
         broken = set(hurt)
         for other in self.steps:
-            # What was hurt may take a little to be back.
+            # Allow time for an earlier target to recover.
             if other.at_s < step.end_s + LEAST_S * 2 and step.at_s < other.end_s + LEAST_S * 2:
                 broken |= set(other.fault.targets)
         for kind, spare in (("etcd", _minority), ("apiserver", _all_but_one), (NODE, _half)):
@@ -89,7 +89,7 @@ class _Ground:
 
 
 def plan(seed: int, components: Sequence[Component], options: Options) -> list[Step]:
-    """The schedule, in the order of its beginnings. Raises FaultError."""
+    """Return a schedule sorted by start time. Raises FaultError if the options are invalid or allow no fault."""
     for kind in options.kinds:
         if kind not in KINDS:
             raise FaultError(f"--kinds {kind}: there are {', '.join(KINDS)}")
@@ -118,7 +118,7 @@ def plan(seed: int, components: Sequence[Component], options: Options) -> list[S
 
 
 def _step(rng: Rng, usable: Sequence[Component], ground: _Ground) -> Step | None:
-    """A candidate; None when what was drawn finds nothing here."""
+    """Draw a candidate step, or return None if the drawn kind has no target."""
     duration_s = ground.options.duration_s
     kind = rng.choice(ground.options.kinds)
     at_s = round(LATEST_PART * duration_s * rng.random(), 2)
@@ -142,7 +142,7 @@ def _any_process(rng: Rng, usable: Sequence[Component], ground: _Ground) -> Made
 
 
 def _members(usable: Sequence[Component]) -> list[str]:
-    """One component for each link: a link that is broken is broken for all that share it."""
+    """Return one component per link, because a link fault affects all components that share the link."""
     first: dict[str, str] = {}
     for item in usable:
         if item.member and item.make in (PROCESS, NODE):
@@ -197,7 +197,7 @@ _MAKERS: Final[dict[str, Callable[[Rng, Sequence[Component], _Ground], Made]]] =
 
 
 def _names_of(item: Component) -> set[str]:
-    """What it can be excluded by."""
+    """Return the names by which a component can be excluded."""
     return {item.name, item.node, item.member, item.kind} - {""}
 
 
@@ -206,7 +206,7 @@ def _is_excluded(item: Component, exclude: Sequence[str]) -> bool:
 
 
 def _is_hurt(item: Component, broken: set[str]) -> bool:
-    """Itself, or what shares its link, or a part of it: a node without its agent is none."""
+    """Return whether a component or one of its parts, such as a node's kubelet, is in `broken`."""
     if item.name in broken:
         return True
     return any(name.partition("/")[0] == item.name for name in broken)

@@ -1,1 +1,1 @@
-"""Configuration files: kind's, with kubeadm's patches, and Argosy's own; registries."""
+"""Reads cluster configuration files (kind's, with kubeadm patches, and Argosy's own) and registry settings."""

@@ -1,5 +1,7 @@
-"""Argosy's own configuration format (`argosy.dev/v1`): everything that `argosy up` has as flags, and what needs more
-room than a flag has. The fields are data, of which docs/reference/configuration.md's table is made."""
+"""Argosy's own configuration format (`argosy.dev/v1`): the flags of `argosy up`, plus settings too big for a flag.
+
+The schema is data, from which the table in docs/reference/configuration.md is generated.
+"""
 
 from __future__ import annotations
 
@@ -125,7 +127,7 @@ CLUSTER: Final = Record(
 
 
 def read(document: Document, name: str = "", *, skip: bool = False) -> FileSettings:
-    """Raises Mistake naming everything that cannot be."""
+    """Convert a document to cluster settings. Raises Mistake listing every problem."""
     found = Findings(document)
     data = check(found, CLUSTER, document.data) or {}
     found.close(skip)
@@ -216,7 +218,7 @@ def _nodes(found: Findings, data: dict[str, Any]) -> tuple[NodeSettings, ...] | 
 
 
 def _group(group: dict[str, Any]) -> str:
-    """As `argosy up --node-group` takes it."""
+    """Format a node group as a value for `argosy up --node-group`."""
     labels = ";".join(f"{key}={value}" for key, value in group.get("labels", {}).items())
     parts = [f"{group['name']}={group['min']}:{group['max']}"]
     parts += [f"{key}={group[key]}" for key in ("cpus", "memory") if key in group]

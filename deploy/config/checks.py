@@ -1,5 +1,7 @@
-"""What single values of a configuration may be, for files and flags alike. Each raises ValueError saying what is
-wrong with the value, without naming where it stands."""
+"""Validators for single configuration values, shared by files and flags.
+
+Each raises ValueError saying what is wrong with the value. The caller adds its location.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +20,7 @@ _SELF_GIVEN: Final = re.compile(
 
 
 def label(text: str) -> str:
-    """`KEY=VALUE`, as a node's Node has it."""
+    """Validate a node label of the form `KEY=VALUE`."""
     key, equals, value = text.partition("=")
     if not equals:
         raise ValueError(f"label {text!r}: KEY=VALUE")
@@ -37,7 +39,7 @@ def label_value(text: str) -> str:
 
 
 def own_label(text: str) -> str:
-    """One that a node may give itself when it registers."""
+    """Validate a label that a node sets on itself when it registers."""
     label(text)
     if not is_self_given(text):
         raise ValueError(f"label {text!r}: a node may not give itself labels of {text.split('/')[0]}")
@@ -45,12 +47,12 @@ def own_label(text: str) -> str:
 
 
 def is_self_given(text: str) -> bool:
-    """Whether the API server lets a node have this label by its own word (NodeRestriction)."""
+    """Return whether NodeRestriction lets a node set this label on itself."""
     return not _OWN.match(text) or _SELF_GIVEN.match(text) is not None
 
 
 def taint(text: str) -> str:
-    """`KEY=VALUE:EFFECT`."""
+    """Validate a taint of the form `KEY=VALUE:EFFECT`."""
     pair, colon, effect = text.rpartition(":")
     key, _, value = pair.partition("=")
     if not colon or effect not in EFFECTS:
@@ -60,7 +62,7 @@ def taint(text: str) -> str:
 
 
 def size(text: str) -> int:
-    """Bytes, of `4Gi`."""
+    """Parse a positive quantity such as `4Gi` into bytes."""
     try:
         found = quantity.value(text)
     except ValueError:
@@ -81,7 +83,7 @@ def seconds(text: str) -> float:
 
 
 def address(text: str) -> str:
-    """Of IPv4 or IPv6."""
+    """Validate an IPv4 or IPv6 address."""
     try:
         ipaddress.ip_address(text)
     except ValueError:
@@ -90,7 +92,7 @@ def address(text: str) -> str:
 
 
 def subnets(text: str) -> tuple[ipaddress.IPv4Network | ipaddress.IPv6Network, ...]:
-    """`10.244.0.0/16`, `fd00:10:244::/56`, or one of each with a comma between."""
+    """Parse an IPv4 CIDR, an IPv6 CIDR, or one of each separated by a comma."""
     try:
         found = tuple(ipaddress.ip_network(part.strip(), strict=False) for part in text.split(","))
     except ValueError:

@@ -1,7 +1,8 @@
-"""Patches of containerd's configuration, as kind's users have them, in TOML.
+"""Reads kind-style TOML patches for containerd's configuration.
 
-Registries' part becomes what `argosy.deploy.config.registries` reads, as containerd refuses mirrors beside a folder
-of hosts, and as passwords have a file of their own. The rest is merged into each node's configuration as it is.
+Registry settings are moved into the format of `argosy.deploy.config.registries`, because containerd rejects mirrors
+alongside a hosts directory, and passwords are kept in their own file. The rest is merged unchanged into each node's
+configuration.
 """
 
 from __future__ import annotations
@@ -16,12 +17,12 @@ from argosy.deploy.config.registries import REGISTRIES
 from argosy.deploy.config.registry_hosts import CERTS
 
 VERSION: Final = 2
-"""Of the configuration that nodes have (`argosy.deploy.nodes.containerd`)."""
+"""The version of the nodes' containerd configuration (`argosy.deploy.nodes.containerd`)."""
 _CRI: Final = "io.containerd.grpc.v1.cri"
 
 
 def read(found: Findings, path: Path, text: str, registries: dict[str, Any]) -> str:
-    """What is left of a patch to be merged; registries go to `registries`. What cannot be goes to `found`."""
+    """Move a patch's registry settings into `registries` and return the rest. Problems go to `found`."""
     try:
         return _read(found, path, text, registries)
     except RecursionError:
@@ -63,7 +64,7 @@ def _read(found: Findings, path: Path, text: str, registries: dict[str, Any]) ->
 
 
 def _table(tree: dict[str, Any], *keys: str) -> dict[str, Any]:
-    """What is there below these keys; empty where nothing is. Raises ValueError."""
+    """Return the nested table at these keys, or an empty one. Raises ValueError if a value is not a table."""
     for key in keys:
         inner = tree.get(key, {})
         if not isinstance(inner, dict):
@@ -73,5 +74,5 @@ def _table(tree: dict[str, Any], *keys: str) -> dict[str, Any]:
 
 
 def _leaves(tree: Any) -> bool:
-    """Whether anything is set."""
+    """Return whether the tree holds any value other than empty tables."""
     return any(map(_leaves, tree.values())) if isinstance(tree, dict) else True

@@ -1,7 +1,7 @@
-"""Feature gates, API groups and admission plug-ins that files switch on: which of them Argosy has.
+"""Checks requested feature gates, API groups and admission plugins against what Argosy implements.
 
-Argosy has no gates: a feature is there or it is not. So a gate that asks for what is there is fine, and any other is
-refused by name. The names are upstream's (pkg/features/kube_features.go, pkg/kubeapiserver/options/plugins.go).
+Argosy's features cannot be toggled, so a gate is accepted only if it matches what Argosy does anyway. The names are
+upstream's (pkg/features/kube_features.go, pkg/kubeapiserver/options/plugins.go).
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ KubeletEnsureSecretPulledImages KubeletServiceAccountTokenForCredentialProviders
 ProcMountType ServiceAccountNodeAudienceRestriction UserNamespacesSupport
 """
 GATES: Final = frozenset(_GATES.split())
-"""Features that are there."""
+"""The feature gates that Argosy implements."""
 WHOLE: Final = ("AllAlpha", "AllBeta")
 _PLUGINS: Final = """
 CertificateApproval CertificateSigning CertificateSubjectRestriction DefaultIngressClass DefaultStorageClass
@@ -39,16 +39,16 @@ NodeRestriction PersistentVolumeClaimResize PodSecurity Priority ResourceQuota R
 StorageObjectInUseProtection TaintNodesByCondition ValidatingAdmissionPolicy ValidatingAdmissionWebhook
 """
 PLUGINS: Final = frozenset(_PLUGINS.split())
-"""Admission plug-ins that are there, and always on."""
+"""The admission plugins that are always enabled."""
 
 ON_REQUEST: Final = frozenset({"OwnerReferencesPermissionEnforcement"})
-"""Those that run where they are asked for."""
+"""The admission plugins that run only when enabled explicitly."""
 MODES: Final = frozenset({"AlwaysAllow", "AlwaysDeny", "Node", "RBAC"})
-"""Of `--authorization-mode`."""
+"""The supported values of `--authorization-mode`."""
 
 
 def gate(name: str, is_on: bool) -> str:
-    """Why a gate cannot be as it is asked for; empty when it is so."""
+    """Return why a feature gate cannot be set this way, or an empty string if it can."""
     if name in WHOLE:
         return ""
     if name in GATES:
@@ -57,7 +57,7 @@ def gate(name: str, is_on: bool) -> str:
 
 
 def listed(flag: str, value: str) -> str:
-    """Why `feature-gates` or `runtime-config`, NAME=VALUE,…, cannot be as it is asked for; empty when it is so."""
+    """Return why a `feature-gates` or `runtime-config` list is unsupported, or an empty string."""
     reasons = []
     for item in filter(None, value.split(",")):
         key, _, wanted = item.strip().partition("=")
@@ -67,14 +67,12 @@ def listed(flag: str, value: str) -> str:
 
 
 def plugin(name: str) -> str:
-    """Why an admission plug-in cannot be switched on; empty when it is."""
+    """Return why an admission plugin cannot be enabled, or an empty string if it can."""
     return "" if name in PLUGINS | ON_REQUEST else f"there is no admission plug-in {name} in Argosy"
 
 
 def api(name: str, value: str) -> str:
-    """Why an entry of `--runtime-config` cannot be as it is asked for; empty when it is so.
-
-    What the API serves, it serves always."""
+    """Return why a `--runtime-config` entry is unsupported, or an empty string. Served APIs cannot be disabled."""
     is_on = value.strip().lower() not in ("false", "0")
     if name.startswith("api/"):
         return ""
@@ -86,7 +84,7 @@ def api(name: str, value: str) -> str:
 
 
 def served_apis() -> frozenset[str]:
-    """`apps/v1`, `v1` and so on."""
+    """Return the served group versions, such as `apps/v1` and `v1`."""
     from argosy.kinds import KINDS
 
     return frozenset(

@@ -1,4 +1,4 @@
-"""Reads what `argosy up --config FILE` names, in whichever of the two formats it is."""
+"""Reads the file for `argosy up --config FILE`, in either Argosy's or kind's format."""
 
 from __future__ import annotations
 
@@ -13,15 +13,16 @@ FORMATS = {argosy_format.VERSION: argosy_format.read, kind.VERSION: kind.read}
 
 
 def load(file: str, name: str = "", *, skip: bool = False) -> FileSettings:
-    """`-`: standard input. `name`: the cluster's, where a flag says it. With `skip`, what Argosy lacks is left out.
+    """Load a configuration file, or standard input for `-`.
 
-    Raises Mistake naming file, line and field; OSError.
+    `name` is the cluster name from the command line, if any. With `skip`, unsupported settings are left out. Raises
+    OSError, or Mistake naming the file, line and field.
     """
     return settings_of(single(file), name, skip=skip)
 
 
 def settings_of(document: Document, name: str = "", *, skip: bool = False) -> FileSettings:
-    """Raises Mistake."""
+    """Convert a document to settings according to its apiVersion. Raises Mistake if it is invalid."""
     data = document.data
     version = str(data.get("apiVersion") or "") if isinstance(data, dict) else ""
     if version not in FORMATS:
@@ -38,7 +39,7 @@ def settings_of(document: Document, name: str = "", *, skip: bool = False) -> Fi
 
 
 def single(file: str) -> Document:
-    """The one document of a file. Raises Mistake, OSError."""
+    """Return a file's only YAML document. Raises OSError, or Mistake unless there is exactly one."""
     found = documents(file, read_text(file))
     if not found:
         raise Mistake(f"{shown(file)}: is empty")

@@ -1,4 +1,4 @@
-"""What a configuration file says, whichever format it is in: the one thing that `argosy up` reads of it. Pure."""
+"""The format-independent contents of a configuration file, which is all that `argosy up` uses of it."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from argosy.deploy.spec.cluster import Mount
 
 @dataclass(frozen=True)
 class NodeSettings:
-    """One node; what is empty was not said."""
+    """The settings of one node. Empty fields were not specified."""
 
     name: str = ""
     cpus: float = 0.0
@@ -21,25 +21,25 @@ class NodeSettings:
     taints: tuple[str, ...] = ()
     mounts: tuple[Mount, ...] = ()
     flags: tuple[str, ...] = ()
-    """Of its agent."""
+    """Extra flags for the node's kubelet."""
 
 
 @dataclass(frozen=True)
 class FileSettings:
-    """Everything that a file says."""
+    """All settings from one configuration file."""
 
     file: str = ""
     name: str = ""
     flags: Mapping[str, Any] = field(default_factory=dict)
-    """What `argosy up` has as flags, by the names of their fields, as one types them."""
+    """Values for the flags of `argosy up`, by field name, written as on the command line."""
     nodes: tuple[NodeSettings, ...] | None = None
     cluster: Mapping[str, Any] = field(default_factory=dict)
-    """Fields of ClusterConfig that no flag is for."""
+    """The fields of ClusterConfig that have no flag."""
     registries: Mapping[str, Any] | None = None
-    """As k3s' registries.yaml has them; of a file that was loaded, what nodes are given."""
+    """Registry settings in the format of k3s' registries.yaml. Loading converts them to the nodes' files."""
     faults: tuple[Mapping[str, Any], ...] = ()
-    """Steps of a schedule, to begin once the cluster is up."""
+    """The fault schedule to start once the cluster is up."""
     notes: Sequence[str] = ()
-    """What the user is told of it once."""
+    """Warnings to show the user once."""
     storage_class: str = ""
-    """The default one, where it is not `local-path`."""
+    """The name of the default StorageClass, if it is not `local-path`."""

@@ -1,6 +1,6 @@
-"""kind's configuration (`kind.x-k8s.io/v1alpha4`) as its users have it.
+"""Reads kind's configuration format (`kind.x-k8s.io/v1alpha4`).
 
-Fields, defaults and rules are those of its pkg/apis/config/v1alpha4 and pkg/internal/apis/config/validate.go.
+Fields, defaults and rules follow kind's pkg/apis/config/v1alpha4 and pkg/internal/apis/config/validate.go.
 """
 
 from __future__ import annotations
@@ -28,12 +28,12 @@ MAX_API_SERVERS: Final = 5
 STORAGE_CLASS: Final = "standard"
 
 _PORT: Final = Number(-1, 65535)
-"""kind takes 0 and -1 for a port that is left to chance."""
+"""A port number. kind accepts 0 and -1 to mean a random port."""
 _JSON_PATCH: Final = "JSON patches are not taken; kubeadmConfigPatches and containerdConfigPatches are"
 
 
 def _only(reason: str, *fine: Any) -> Any:
-    """Refuses every other value."""
+    """Return a check that rejects every value except `fine`, giving `reason`."""
     return lambda value: "" if value in fine else reason
 
 
@@ -119,8 +119,10 @@ CLUSTER: Final = Record(
 
 
 def read(document: Document, name: str = "", *, skip: bool = False) -> FileSettings:
-    """`name`: the cluster's, where it is said elsewhere. Raises Mistake naming everything that cannot be, and
-    ValueError for that name, which is not the file's mistake."""
+    """Convert a kind document to cluster settings. `name`, if set, overrides the cluster name.
+
+    Raises Mistake listing every problem in the file, or ValueError if `name` is invalid.
+    """
     check_cluster_name(name or DEFAULT_NAME)
     found = Findings(document)
     given = kind_scalars.typed(CLUSTER, document.as_written(), document.data)
@@ -135,12 +137,12 @@ def read(document: Document, name: str = "", *, skip: bool = False) -> FileSetti
 
 
 def without_file(name: str = "") -> FileSettings:
-    """The cluster that kind makes when it is given no file. Raises Mistake."""
+    """Return the settings of kind's default cluster. Raises Mistake if they are invalid for this name."""
     return read(Document("--like-kind", {"kind": "Cluster", "apiVersion": VERSION}), name)
 
 
 def image_note(image: str) -> str:
-    """What to tell somebody who names a node image; nothing where they get the Kubernetes that its tag says."""
+    """Return a warning about a node image, or an empty string if its tag matches Argosy's Kubernetes version."""
     version = re.search(r"kindest/node:v(\d+)\.(\d+)", image)
     if version is not None and (int(version[1]), int(version[2])) == RELEASE:
         return ""
@@ -148,7 +150,7 @@ def image_note(image: str) -> str:
 
 
 class _Reader:
-    """From checked data to what is wanted."""
+    """Converts a validated kind document to FileSettings."""
 
     def __init__(self, found: Findings, data: dict[str, Any], name: str) -> None:
         self._found = found

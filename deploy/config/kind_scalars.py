@@ -1,7 +1,7 @@
-"""Values of a kind file as kind reads them: by the type of their field, not by what they look like.
+"""Decodes the scalars of a kind file as kind does: by the type of their field, not by their appearance.
 
-kind decodes with yaml.v3 (pkg/internal/apis/config/encoding/load.go), which gives a text field any scalar as it is
-written: `1.10` stays 1.10, `yes` stays yes. An empty text is a field that was not said, and gets its default.
+kind uses yaml.v3 (pkg/internal/apis/config/encoding/load.go), which passes any scalar to a string field verbatim:
+`1.10` stays 1.10 and `yes` stays yes. An empty string counts as unset and gets the default.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from argosy.config_file.schema import Boolean, Many, Number, Record, Table, Text
 from argosy.yaml_io import scalars
 
 _BOOLEANS: Final = {"y": True, "yes": True, "on": True, "n": False, "no": False, "off": False}
-"""YAML 1.1's words, which yaml.v3 takes, also in quotes, where the field is a boolean."""
+"""The YAML 1.1 words that yaml.v3 accepts for a boolean field, even in quotes."""
 
 
 def typed(kind: Type, written: Any, resolved: Any = None) -> Any:
@@ -51,7 +51,7 @@ def _field(record: Record, name: str, written: Any, resolved: Any) -> Any:
 
 
 def _entry(kind: Type, written: Any, resolved: Any) -> Any:
-    """A name without a value has Go's zero value."""
+    """Convert a map value. A key without a value gets Go's zero value."""
     value = typed(kind, written, resolved)
     if value is None:
         return False if isinstance(kind, Boolean) else ""

@@ -1,7 +1,7 @@
-"""kubeadm's configuration, as kind's users patch it: what of it Argosy can do becomes flags of its own processes.
+"""Translates the kubeadm patches in a kind file into flags for Argosy's processes.
 
-Each patch is YAML in a text. Its fields are looked up in the tables here; one that is in none of them is refused by
-name, and one that is about how upstream's programs run is said to have no effect.
+Each patch is a YAML string whose fields are looked up in the tables here. An unknown field is rejected by name. One
+that only tunes upstream's programs produces a warning that it has no effect.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _TUNING: Final = {
     "controllerManager": "bind-address profiling vmodule kube-api-qps kube-api-burst namespace-sync-period",
     "scheduler": "bind-address profiling vmodule kube-api-qps kube-api-burst",
 }
-"""Flags that say how upstream's programs are run, which is another matter here."""
+"""The flags that only tune upstream's programs and have no effect here."""
 _FILES: Final = {
     "apiServer": ("audit-policy-file", "encryption-provider-config", "token-auth-file"),
     "scheduler": ("config",),
@@ -36,10 +36,10 @@ _WITHOUT_EFFECT: Final = """kubernetesVersion clusterName imageRepository certif
 
 @dataclass
 class ClusterPatch:
-    """What patches make of the whole cluster."""
+    """The cluster-wide settings collected from the patches."""
 
     flags: dict[str, list[str]] = field(default_factory=dict)
-    """By process, as `argosy up --flag` takes them."""
+    """Extra flags by process, as `argosy up --flag` takes them."""
     networking: dict[str, str] = field(default_factory=dict)
     api_names: list[str] = field(default_factory=list)
     audit_policy: str = ""
@@ -47,16 +47,16 @@ class ClusterPatch:
 
 
 class Patches:
-    """Reads the patches of one file; `found` gets what cannot be."""
+    """Reads the patches of one file and reports problems to `found`."""
 
     def __init__(self, found: Findings, mounts: tuple[Mount, ...]) -> None:
-        """`mounts`: of the first control-plane node, whose files some flags name."""
+        """Take the `mounts` of the first control-plane node, which resolve the file paths in flags."""
         self._found = found
         self._mounts = list(mounts)
         self.cluster = ClusterPatch()
 
     def apply(self, path: Path, text: str, node: NodePatch | None, *, is_first: bool) -> None:
-        """One patch, for one node; without `node`, what it says of the cluster."""
+        """Apply a patch's settings to `node`, or its cluster-wide settings if `node` is None."""
         for kind, body in self._read(path, text):
             inner = (*path, kind)
             if node is None:
@@ -130,7 +130,7 @@ class Patches:
                 self._lack((*path, key), value)
 
     def _arguments(self, path: Path, value: Any) -> Iterator[tuple[str, str]]:
-        """A table (until v1beta3), or a list of names and values (since v1beta4)."""
+        """Yield extra arguments from a map (up to v1beta3) or a list of names and values (since v1beta4)."""
         if isinstance(value, dict):
             yield from ((str(name), written(item)) for name, item in value.items())
         elif isinstance(value, list) and all(isinstance(item, dict) and "name" in item for item in value):
@@ -162,7 +162,7 @@ class Patches:
             self._found.lack(path, f"Argosy's {process} has no flag --{name} with {value!r}")
 
     def _file(self, path: Path, name: str, value: str) -> None:
-        """A file within the node, which is one of this machine by a mount."""
+        """Apply a flag that names a file in the node, translating it to a host path through the mounts."""
         there = value
         for mount in self._mounts:
             if there == mount.target or there.startswith(mount.target.rstrip("/") + "/"):
@@ -197,7 +197,7 @@ class Patches:
                 self._lack((*path, key), value)
 
     def listed(self, path: Path, name: str, value: str) -> None:
-        """`--feature-gates` and `--runtime-config`: NAME=VALUE,…"""
+        """Report unsupported entries of `--feature-gates` or `--runtime-config`."""
         if why := features.listed(name, value):
             self._found.lack(path, why)
 
@@ -240,7 +240,7 @@ class Patches:
 
 
 def own_flag(process: str, name: str, value: str) -> str:
-    """Our flag for one of upstream's, with its value as ours has it; empty where there is none."""
+    """Translate an upstream flag and value into Argosy's, or return an empty string if there is no equivalent."""
     for suffix in ("", "_s"):
         kind = _flags(process).get(name.replace("-", "_") + suffix)
         if kind is None:
@@ -283,11 +283,11 @@ _OWN_WORK: Final = (
     ),
     *("cluster_signing_c", "cluster_signing_k", "log_file", "load_balancer", "local_path", "encryption", "audit"),
 )
-"""What the beginnings of flags say that Argosy gives its processes itself."""
+"""The prefixes of the flags that Argosy sets itself, which patches cannot override."""
 
 
 def _flags(process: str) -> dict[str, str]:
-    """The names of a process's flags, with their types."""
+    """Return the types of a process's configurable flags, by name."""
     if process == "apiserver":
         from argosy.control_plane.apiserver.config import Config as found
     elif process == "controllers":

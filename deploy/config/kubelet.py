@@ -1,7 +1,7 @@
-"""A node's settings as a kubelet takes them: fields of a KubeletConfiguration and flags become flags of the agent.
+"""Translates KubeletConfiguration fields and upstream kubelet flags into flags for Argosy's kubelet.
 
-They come from kind's patches, from the field `kubelet` of Argosy's own file, and from `--kubelet-config FILE`. A
-setting that the agent lacks is refused by name; one that only tunes upstream's program is said to have no effect.
+They come from kind's patches, the `kubelet` field of Argosy's own file, and `--kubelet-config FILE`. An unsupported
+setting is rejected by name. One that only tunes upstream's kubelet produces a warning.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ KIND: Final = "KubeletConfiguration"
 VERSION: Final = "kubelet.config.k8s.io/v1beta1"
 NO_EFFECT: Final = "has no effect on Argosy"
 DEBUG_FROM: Final = 4
-"""Upstream's verbosity from which on logs tell details."""
+"""The lowest upstream verbosity that maps to debug logging."""
 FIELDS: Final = {
     "maxPods": "max-pods",
     "evictionHard": "eviction-hard",
@@ -52,9 +52,9 @@ FIELDS: Final = {
     "topologyManagerPolicyOptions": "topology-manager-policy-options",
     "featureGates": "feature-gates",
 }
-"""Each with its flag, which the kubelet and the agent call by the same name."""
+"""The supported fields and their flags, which have the same names upstream and in Argosy."""
 FLAGS_ONLY: Final = ("image-credential-provider-config", "image-credential-provider-bin-dir")
-"""Those of both that no field is for."""
+"""The supported flags that have no KubeletConfiguration field."""
 _RESERVED_MEMORY: Final = Many(
     Record((Field("numaNode", Number(0, 1023), ""), Field("limits", Table(Anything()), "", needed=True)))
 )
@@ -74,19 +74,19 @@ _TUNING_FLAGS: Final = """
 
 @dataclass
 class NodePatch:
-    """What settings make of one node."""
+    """The settings collected for one node."""
 
     labels: dict[str, str] = field(default_factory=dict)
     taints: list[str] | None = None
-    """None: those that it has anyway."""
+    """The node's taints, or None to keep the defaults."""
     flags: list[str] = field(default_factory=list)
 
 
 def of_file(document: Document) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """The flags for a file that holds a KubeletConfiguration, and what is to be said of it. Raises Mistake."""
+    """Return the flags and warnings for a KubeletConfiguration file. Raises Mistake if it is invalid."""
     found = Findings(document)
     flags = of_fields(found, (), document.data)
-    # There is no starting without a part of such a file.
+    # Unsupported settings in this file cannot be skipped.
     found.mistakes += found.lacking
     found.lacking = []
     found.close()
@@ -94,7 +94,7 @@ def of_file(document: Document) -> tuple[tuple[str, ...], tuple[str, ...]]:
 
 
 def of_fields(found: Findings, path: Path, body: object) -> tuple[str, ...]:
-    """The flags for a KubeletConfiguration, which need not say that it is one; `found` gets what cannot be."""
+    """Return the flags for a KubeletConfiguration, whose `kind` is optional. Problems go to `found`."""
     if not isinstance(body, dict):
         found.mistake(path, f"the fields of a {KIND} are wanted, such as maxPods")
         return ()
@@ -139,7 +139,7 @@ def _as_flag_value(key: str, value: object) -> str:
 
 
 def take_flag(found: Findings, path: Path, name: str, value: str, node: NodePatch) -> None:
-    """One of the kubelet's, without its dashes."""
+    """Apply one upstream kubelet flag, named without its leading dashes, to `node`."""
     items = [item for item in value.split(",") if item]
     try:
         if name == "node-labels":

@@ -1,8 +1,8 @@
-"""Registries on this machine's loopback, as containerd on a node is told of them.
+"""Configures a node's containerd to reach registries on the host's loopback address.
 
-containerd looks a registry up in `FOLDER` before its usual one. There each `hosts.toml` that names loopback is
-rewritten to ask `argosy.deploy.network.registry_gateway`. Registries that only an image names get `ANY`, which the
-node agent links before it pulls: containerd has no patterns for hosts.
+containerd looks in `FOLDER` before its usual hosts directory. There, each `hosts.toml` that names loopback is
+rewritten to use `argosy.deploy.network.registry_gateway`. containerd has no host patterns, so for a registry named
+only in an image, the kubelet creates a link to `ANY` before pulling.
 """
 
 from __future__ import annotations
@@ -29,27 +29,30 @@ _GATEWAY: Final = f"http://{LOOPBACK}:{REGISTRY_GATEWAY_PORT}"
 
 
 def ensure_key(layout: Layout) -> str:
-    """What containerd shows to the gateway. Nodes outlive a supervisor, so the next one keeps it. Raises OSError."""
+    """Return containerd's key for the gateway, creating it only once as nodes outlive a supervisor.
+
+    Raises OSError.
+    """
     if not key(layout):
         write_private(layout.registry_key, os.urandom(24).hex())
     return key(layout)
 
 
 def key(layout: Layout) -> str:
-    """Empty where the cluster has no gateway. Raises OSError."""
+    """Return the gateway's key, or an empty string if the cluster has no gateway. Raises OSError."""
     with contextlib.suppress(FileNotFoundError), open(layout.registry_key, encoding="ascii") as file:
         return file.read()
     return ""
 
 
 def by_registry(files: Mapping[str, str]) -> dict[str, str]:
-    """The texts of `hosts.toml` among a node's files."""
+    """Return the contents of each `hosts.toml` among a node's files, by registry."""
     named = ((re.fullmatch(rf"{CERTS}/([^/]+)/hosts\.toml", path), text) for path, text in files.items())
     return {re.sub(r"_(\d+)_$", r":\1", found[1]): text for found, text in named if found}
 
 
 def mounted(mounts: Iterable[Mount]) -> dict[str, str]:
-    """Each `hosts.toml` that a node gets by a mount, as kind's users give them, by its path there."""
+    """Return each `hosts.toml` that is mounted into a node, as is usual with kind, by its path in the node."""
     found = {}
     for mount in mounts:
         target = os.path.normpath(mount.target)
@@ -63,16 +66,16 @@ def mounted(mounts: Iterable[Mount]) -> dict[str, str]:
 
 
 def is_local(registry: str) -> bool:
-    """Whether an image's registry is a port of loopback."""
+    """Return whether an image's registry is a loopback address with a port."""
     host, _, port = registry.rpartition(":")
     return port.isdigit() and is_loopback(host.strip("[]"))
 
 
 def files(hosts: Mapping[str, str], auth: Mapping[str, Mapping[str, str]], secret: str) -> dict[str, str]:
-    """What is in `FOLDER`, by path. `hosts` has the texts of `hosts.toml`, and `auth` passwords, by registry."""
+    """Return the files for `FOLDER` by path, given each registry's `hosts.toml` and credentials."""
     led = {}
     for registry, text in {**dict.fromkeys(filter(is_local, auth), ""), **hosts}.items():
-        # Of a mounted file, containerd's log says what is wrong with it.
+        # Skip an invalid mounted file: containerd logs what is wrong with it.
         with contextlib.suppress(ValueError, TypeError, AttributeError):
             led[registry] = _led(registry, tomllib.loads(text), auth, secret)
     hides_others = _GATEWAY in led.get(DEFAULT_FOLDER, "")
@@ -86,16 +89,16 @@ def files(hosts: Mapping[str, str], auth: Mapping[str, Mapping[str, str]], secre
 
 
 def _led(registry: str, tree: dict[str, Any], auth: Mapping[str, Mapping[str, str]], secret: str) -> str:
-    """One `hosts.toml` with the gateway in the place of loopback. Raises ValueError."""
+    """Rewrite one `hosts.toml` to use the gateway instead of loopback. Raises ValueError."""
 
     def through_gateway(url: str, settings: dict[str, Any]) -> tuple[str, dict[str, Any]]:
         parts = _parts(url)
         login = auth.get(parts.netloc, {})
-        # The gateway can show no certificate, check none, and fetch no token.
+        # The gateway cannot present or verify certificates, or fetch tokens.
         if not is_loopback(parts.hostname or "") or {"ca", "client", "identitytoken"} & {*settings, *login}:
             return url, settings
         port = "" if parts.port else f":{80 if parts.scheme == 'http' else 443}"
-        # containerd finds passwords by the host that it asks, which is the gateway for them all.
+        # containerd looks up passwords by host, and all these registries share the gateway's host.
         header = {**settings.get("header", {}), **registry_passwords.header(login), REGISTRY_KEY_HEADER: secret}
         kept = {name: value for name, value in settings.items() if name != "skip_verify"}
         return f"{_GATEWAY}/{parts.netloc}{port}{parts.path}", {**kept, "header": header}
@@ -114,7 +117,7 @@ def _led(registry: str, tree: dict[str, Any], auth: Mapping[str, Mapping[str, st
 
 
 def _absolute(paths: Any, registry: str) -> Any:
-    """Certificates stay in the usual folder, which a relative path means. Lists of them may be nested."""
+    """Resolve certificate paths, possibly in nested lists, against the registry's usual directory."""
     if isinstance(paths, list):
         return [_absolute(item, registry) for item in paths]
     return paths and os.path.join(CERTS, registry, paths)
@@ -125,5 +128,5 @@ def _parts(url: str) -> SplitResult:
 
 
 def _is_container(url: str) -> bool:
-    """Such as `kind-registry:5000`: the same registry by its name in Docker's network, where kind's nodes are."""
+    """Return whether a URL looks like a registry container on kind's Docker network, such as `kind-registry:5000`."""
     return re.fullmatch(r"[\w-]*registry[\w-]*", _parts(url).hostname or "") is not None

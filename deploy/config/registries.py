@@ -1,7 +1,7 @@
-"""Registries as k3s' `registries.yaml` has them, and as containerd takes them.
+"""Converts k3s' `registries.yaml` format into containerd's configuration.
 
-Mirrors and TLS become a `hosts.toml` for each registry, credentials a part of containerd's own configuration. Both
-are kept in one file that only root reads, from which nodes are given theirs when they boot.
+Mirrors and TLS settings become a `hosts.toml` per registry, and credentials go into containerd's own configuration.
+Both are saved in one root-only file, from which nodes are configured at boot.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from argosy.deploy.config.registry_hosts import CERTS, DEFAULT_FOLDER, DOCKER, e
 from argosy.deploy.config.registry_hosts import host as host_lines
 
 WHOLE_NAME: Final = re.compile(r"\^?(\(\.[*+]\)|\.[*+])\$?")
-"""What a rewrite must match to be a path put in front of each name."""
+"""Matches the rewrite patterns that capture the whole image name, which can be implemented as a path prefix."""
 
 
 _URL: Final = Text(check=endpoint, example="URL")
@@ -53,7 +53,7 @@ REGISTRIES: Final = Record(
 
 
 def read(document: Document) -> dict[str, Any]:
-    """A registries.yaml. Raises Mistake."""
+    """Validate a registries.yaml and return its data. Raises Mistake if it is invalid."""
     found = Findings(document)
     data = check(found, REGISTRIES, document.data) or {}
     found.close()
@@ -61,7 +61,7 @@ def read(document: Document) -> dict[str, Any]:
 
 
 def files(document: Document, data: Mapping[str, Any], at: Path = ()) -> dict[str, Any]:
-    """What nodes are given: `files` by path, and `auth` by host. Raises Mistake naming what containerd cannot do."""
+    """Return the nodes' `files` by path and `auth` by host. Raises Mistake for what containerd cannot do."""
     found = Findings(document)
     result: dict[str, str] = {}
     mirrors, configs = data.get("mirrors", {}), data.get("configs", {})
@@ -85,7 +85,7 @@ def files(document: Document, data: Mapping[str, Any], at: Path = ()) -> dict[st
 
 
 def _tls(found: Findings, path: Path, host: str, given: Mapping[str, Any], result: dict[str, str]) -> dict[str, Any]:
-    """As `hosts.toml` has it; the files' contents go to `result`."""
+    """Return a host's TLS settings for `hosts.toml`, and add the files that they name to `result`."""
 
     def copied(key: str) -> str:
         try:
@@ -112,7 +112,7 @@ def _tls(found: Findings, path: Path, host: str, given: Mapping[str, Any], resul
 
 
 def _rewrite(found: Findings, path: Path, rules: Mapping[str, str]) -> str:
-    """The path that is put in front of each name: what containerd can do of rewriting."""
+    """Return the path prefix for a rewrite rule. containerd supports no other kind of rewrite."""
     if not rules:
         return ""
     pattern, target = next(iter(rules.items()))
@@ -126,7 +126,7 @@ def _rewrite(found: Findings, path: Path, rules: Mapping[str, str]) -> str:
 
 
 def _auth(given: Mapping[str, str]) -> dict[str, str]:
-    """As containerd's configuration has it."""
+    """Convert credentials to the format of containerd's configuration."""
     token = given.get("identity_token") or given.get("token")
     known = {key: given[key] for key in ("username", "password", "auth") if given.get(key)}
     return {**known, **({"identitytoken": token} if token else {})}

@@ -1,6 +1,6 @@
-"""How containerd is told where images come from: a `hosts.toml` for each registry, and passwords.
+"""Builds and stores containerd's registry configuration: a `hosts.toml` per registry, and passwords.
 
-`argosy up` keeps it in one file of the cluster's state, from which nodes are given theirs when they boot.
+`argosy up` saves it in one file of the cluster's state, from which nodes are configured at boot.
 """
 
 from __future__ import annotations
@@ -16,15 +16,15 @@ from argosy.deploy.linux.files import write_private
 from argosy.deploy.spec.layout import Layout
 
 CERTS: Final = "/etc/containerd/certs.d"
-"""The folder of those files on a node."""
+"""containerd's hosts directory on a node."""
 DEFAULT_FOLDER: Final = "_default"
-"""There, for registries that have none."""
+"""The subdirectory that applies to registries without one of their own."""
 DOCKER: Final = ("docker.io", "registry-1.docker.io")
-"""Docker's registry by its name in images, and by that of its server."""
+"""Docker Hub's name in image references, and the name of its server."""
 
 
 def endpoint(text: str) -> str:
-    """A mirror's URL; without a scheme it is https, or http on loopback."""
+    """Validate and normalize a mirror's URL. The default scheme is https, or http on loopback."""
     url = (
         text if "://" in text else f"{'http' if text.startswith(('localhost', '127.', '[::1')) else 'https'}://{text}"
     )
@@ -39,19 +39,19 @@ def endpoint(text: str) -> str:
 
 
 def host_name(text: str) -> str:
-    """A registry as images name it; `*`: all others."""
+    """Validate a registry name as used in image references. `*` matches all other registries."""
     if text != "*" and not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9.-]*(:\d{1,5})?|\[[0-9a-fA-F:]+\](:\d{1,5})?", text):
         raise ValueError(f"{text!r}: a registry's name is wanted, such as docker.io or registry.example:5000")
     return text
 
 
 def save(layout: Layout, given: Mapping[str, Any]) -> None:
-    """What `files` gives. It holds passwords: nobody but root reads it."""
+    """Save the result of `registries.files`. It holds passwords, so only root can read it."""
     write_private(_file(layout), json.dumps(given, indent=1, sort_keys=True))
 
 
 def load(layout: Layout) -> dict[str, Any]:
-    """What `save` wrote. Raises OSError, ValueError."""
+    """Return what `save` wrote, or empty settings. Raises OSError or ValueError."""
     try:
         with open(_file(layout), encoding="utf-8") as file:
             found: dict[str, Any] = json.load(file)
@@ -65,7 +65,7 @@ def _file(layout: Layout) -> str:
 
 
 def hosts(url: str) -> str:
-    """`hosts.toml` of a registry that is only to be had at `url`. A path there is that of the registry's API."""
+    """Return the `hosts.toml` of a registry served only at `url`, whose path locates the registry API."""
     url = endpoint(url)
     parts = urlsplit(url)
     if parts.path and "/v2" not in parts.path:

@@ -1,6 +1,6 @@
-"""Registries' passwords as headers in `hosts.toml`, for a containerd that takes none in its configuration. Pure.
+"""Puts registry passwords into `hosts.toml` headers, for containerd releases without `registry.configs`.
 
-It shows a host's headers to that host's server of tokens, too. Older ones do not, and get `registry.configs`.
+These releases also send a host's headers to its token server. Older ones do not, and get `registry.configs`.
 """
 
 from __future__ import annotations
@@ -15,10 +15,10 @@ from argosy.deploy.config import toml
 from argosy.deploy.config.registry_hosts import DEFAULT_FOLDER, DOCKER
 
 HEADERS_FROM: Final = (2, 4)
-"""The release of containerd for which the end of `registry.configs` is announced."""
+"""The containerd release that is announced to remove `registry.configs`."""
 
 Logins = Mapping[str, Mapping[str, str]]
-"""By the host that is asked."""
+"""Credentials by the host that containerd contacts."""
 
 
 def header(login: Mapping[str, str]) -> dict[str, str]:
@@ -29,7 +29,7 @@ def header(login: Mapping[str, str]) -> dict[str, str]:
 
 
 def with_headers(hosts: Mapping[str, str], logins: Logins) -> dict[str, str]:
-    """Texts of `hosts.toml` by registry; one that has only a password gets one. Raises ValueError."""
+    """Return each registry's `hosts.toml`, created if missing, with its password. Raises ValueError for a token."""
     for host, login in logins.items():
         if login.get("identitytoken"):
             release = ".".join(map(str, HEADERS_FROM))

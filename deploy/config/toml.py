@@ -8,12 +8,12 @@ from typing import Any
 
 
 def text(value: str) -> str:
-    """As a basic string: JSON's, but for what JSON would write as two halves."""
+    """Quote a TOML basic string. This is JSON's syntax, but without surrogate pairs."""
     return json.dumps(value, ensure_ascii=False).replace("\x7f", "\\u007f")
 
 
 def dumps(tree: Mapping[str, Any], above: tuple[str, ...] = ()) -> str:
-    """Tables after the values of the one that holds them."""
+    """Serialize a tree as TOML, writing each table's values before its subtables."""
     values = [f"{text(key)} = {_value(item)}\n" for key, item in tree.items() if not isinstance(item, Mapping)]
     head = f"[{'.'.join(map(text, above))}]\n" if above and (values or not tree) else ""
     tables = [dumps(item, (*above, key)) for key, item in tree.items() if isinstance(item, Mapping)]
@@ -31,7 +31,7 @@ def _value(value: Any) -> str:
 
 
 def merged(base: Mapping[str, Any], patch: Mapping[str, Any]) -> dict[str, Any]:
-    """RFC 7386, which TOML's values fit: tables are merged, everything else is replaced."""
+    """Apply an RFC 7386 merge patch: tables are merged, and everything else is replaced."""
     result = dict(base)
     for key, item in patch.items():
         there = result.get(key)

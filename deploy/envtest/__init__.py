@@ -1,1 +1,1 @@
-"""kube-apiserver and etcd as controller-runtime's envtest starts them."""
+"""Replacements for the kube-apiserver and etcd binaries that controller-runtime's envtest starts."""

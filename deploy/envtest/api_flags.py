@@ -1,6 +1,6 @@
-"""kube-apiserver's flags, and which of them Argosy does.
+"""The kube-apiserver flags that Argosy accepts.
 
-Those that are missing here would protect or change something that Argosy cannot; they are refused by name.
+Any other flag would protect or change something that Argosy cannot, so it is rejected by name.
 """
 
 from __future__ import annotations
@@ -111,7 +111,7 @@ FLAGS: Final = (
     *(Flag(name, kind, about) for name, kind, about in _DONE),
     *(Flag(name, kind, only=tuple(values.split())) for name, kind, values in _FIXED),
     *(Flag(name, kind, tunes=True) for name, _, kind in (item.partition(":") for item in _TUNING)),
-    # Of releases before 1.24, whose callers turn the port off that they had without TLS.
+    # Callers written for releases before 1.24 pass this to turn off the plain HTTP port.
     Flag("insecure-port", "int", only=("0",), hidden=True),
 )
 
@@ -152,11 +152,11 @@ OFF: Final = frozenset(
         "WorkloadWithJob",
     ]
 )
-"""Features of the API that Kubernetes 1.36 has switched off, and Argosy has not."""
+"""The API features that are off by default in Kubernetes 1.36 and that this API server cannot enable."""
 
 
 def check_gates(flags: Flags) -> None:
-    """Raises UsageError for a feature that is to be what it is not."""
+    """Raise UsageError if `--feature-gates` is malformed or tries to change a feature's fixed state."""
     for item in flags.texts("feature-gates"):
         name, _, value = item.rpartition(":")[2].partition("=")
         if value.lower() not in ("true", "false"):

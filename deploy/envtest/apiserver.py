@@ -1,6 +1,6 @@
-"""`kube-apiserver` for envtest: Argosy's API server, by kube-apiserver's flags.
+"""`kube-apiserver` for envtest: runs Argosy's API server with kube-apiserver's flags.
 
-`python -m argosy.deploy.envtest.apiserver FLAG…`; the script that `argosy envtest-assets` writes runs it.
+The script that `argosy envtest-assets` writes runs `python -m argosy.deploy.envtest.apiserver FLAG…`.
 """
 
 from __future__ import annotations
@@ -25,14 +25,14 @@ from argosy.deploy.network.machine_network import NoAddress, own_address
 from argosy.host import Host, real_host
 
 VERBOSE: Final = 4
-"""From this `--v` on upstream tells of single requests."""
+"""The lowest `--v` at which upstream logs individual requests."""
 
 
 def config_of(flags: Flags, host: Host) -> Config:
-    """Raises UsageError, and OSError for files that cannot be read."""
+    """Convert the flags to a Config. Raises UsageError, or OSError for an unreadable file."""
     if not (servers := flags.texts("etcd-servers")):
         raise UsageError("--etcd-servers must be specified")
-    # Without a key there are no tokens, as in releases before 1.20, whose suites pass none.
+    # Test suites for releases before 1.20 pass no key. No tokens are issued then.
     signing = flags.text("service-account-signing-key-file")
     issuer = flags.text("service-account-issuer")
     if bool(signing) != bool(issuer):
@@ -106,8 +106,10 @@ def _check_apis(flags: Flags) -> None:
 
 
 def _advertised(flags: Flags, bound: str) -> str:
-    """Upstream advertises the address that it listens on, and this machine's own in the place of loopback. For a
-    loopback address there are no endpoints."""
+    """Return the address to advertise: as upstream, the bind address, or the machine's own instead of loopback.
+
+    If the result is a loopback address, the `kubernetes` Service gets no endpoints.
+    """
     reconciler = flags.text("endpoint-reconciler-type", "lease")
     if reconciler not in ("lease", "none"):
         raise UsageError(f"--endpoint-reconciler-type={reconciler} is not supported, only lease or none")
@@ -133,7 +135,7 @@ def _serve(config: Config, names: Sequence[str], host: Host) -> None:
 
 
 def _controllers(environment: Mapping[str, str]) -> tuple[str, ...]:
-    """Raises UsageError."""
+    """Return the controllers that `ARGOSY_CONTROLLERS` selects. Raises UsageError for an unknown name."""
     if not environment.get("ARGOSY_CONTROLLERS"):
         return ()
     from argosy.deploy.envtest import controllers

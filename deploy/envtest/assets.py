@@ -1,4 +1,4 @@
-"""The folder for KUBEBUILDER_ASSETS: envtest's three programs, of which two are scripts that run Argosy."""
+"""Writes the KUBEBUILDER_ASSETS directory: kubectl, and two scripts that run Argosy as etcd and kube-apiserver."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ RUNS: Final = {
 
 
 def write(folder: Path, kubectl: str | None) -> None:
-    """Make the folder, or renew what is in it. Raises OSError."""
+    """Create the directory or refresh its contents. Raises OSError."""
     folder.mkdir(parents=True, exist_ok=True)
     if kubectl is not None:
         _replace(folder / "kubectl", Path(kubectl).read_bytes())
@@ -28,7 +28,7 @@ def write(folder: Path, kubectl: str | None) -> None:
 
 
 def _script(program: str, flags: Iterable[Flag]) -> str:
-    """envtest asks for the help before each start, so that is answered without Python."""
+    """Return a program's script. It prints `--help` without Python, as envtest requests that before each start."""
     python = shlex.join([sys.executable, *RUNS[program]])
     return f"""#!/bin/sh
 if [ "$1" = --help ] || [ "$1" = -h ]; then
@@ -41,7 +41,7 @@ exec {python} "$@"
 
 
 def _replace(path: Path, content: bytes) -> None:
-    """Also while a suite runs what was there."""
+    """Replace an executable atomically, so that a running test suite is unaffected."""
     new = path.with_name(f".{path.name}.{os.getpid()}")
     try:
         new.write_bytes(content)

@@ -1,7 +1,7 @@
-"""Command lines as Go's programs take them, and what becomes of each flag.
+"""Parses Go-style command lines for the envtest programs.
 
-A flag is done, only tunes (it is taken, and named once on stderr), or has values that it can be taken with, because
-the program is so anyway. Whatever else is asked for is refused by name.
+A flag is either implemented, ignored with one warning on stderr because it only tunes, or accepted only with the
+values that match Argosy's fixed behaviour. Anything else is rejected by name.
 """
 
 from __future__ import annotations
@@ -15,24 +15,24 @@ from argosy.objects.booleans import FALSE, TRUE
 
 
 class UsageError(UserError, ValueError):
-    """A command line that cannot be done; the text names the flag."""
+    """An invalid or unsupported command line. The message names the flag."""
 
 
 @dataclass(frozen=True)
 class Flag:
     name: str
     kind: str
-    """As the help shows it: string, strings (more than one value), bool, int, duration …"""
+    """The type shown in the help, such as string, strings (several values), bool, int or duration."""
     about: str = ""
     tunes: bool = False
     only: tuple[str, ...] = ()
-    """The only values that it can be taken with."""
+    """The only values that are accepted, if restricted."""
     hidden: bool = False
-    """Of older releases: taken, but not in the help, by which callers find out what they may pass."""
+    """Whether to omit this legacy flag from the help, which callers parse to decide what to pass."""
 
 
 class Flags:
-    """What a command line gave, by the flags' names."""
+    """The values on a command line, by flag name."""
 
     def __init__(self, program: str, known: Iterable[Flag]) -> None:
         self.program = program
@@ -40,9 +40,7 @@ class Flags:
         self._given: dict[str, list[str]] = {}
 
     def read(self, arguments: Sequence[str], environment: Mapping[str, str] | None = None, prefix: str = "") -> None:
-        """`environment` has values for flags that are not given, by names that begin with `prefix`.
-
-        Raises UsageError."""
+        """Parse the arguments, taking missing flags from variables that start with `prefix`. Raises UsageError."""
         waiting = list(arguments)
         while waiting:
             argument = waiting.pop(0)
@@ -84,11 +82,11 @@ class Flags:
         return name in self._given
 
     def text(self, name: str, default: str = "") -> str:
-        """The last value counts."""
+        """Return the flag's last value, or `default`."""
         return self._given[name][-1] if name in self._given else default
 
     def texts(self, name: str) -> tuple[str, ...]:
-        """All values; commas part them, too."""
+        """Return all of the flag's values, split at commas."""
         return tuple(part for value in self._given.get(name, ()) for part in value.split(",") if part)
 
     def is_on(self, name: str, default: bool = False) -> bool:
@@ -103,7 +101,7 @@ class Flags:
             raise UsageError(f"--{name} takes a whole number, not {self.text(name)!r}") from None
 
     def seconds(self, name: str, default: float) -> float:
-        """Of a duration as Go writes it, such as 1h0m0s."""
+        """Return the flag's Go duration, such as 1h0m0s, in seconds."""
         if name not in self._given:
             return default
         text = self.text(name)
@@ -116,13 +114,13 @@ class Flags:
         return found
 
     def note(self) -> str:
-        """Which flags were taken that change nothing here; empty when there are none."""
+        """Return a warning that lists the flags that had no effect, or an empty string."""
         idle = [f"--{name}" for name in self._given if self.known[name].tunes]
         return f"{self.program}: taken, but without effect in Argosy: {', '.join(idle)}" if idle else ""
 
 
 def help_text(program: str, flags: Iterable[Flag]) -> str:
-    """What `--help` prints: one flag a line."""
+    """Return the `--help` output, one flag per line."""
     shown = sorted((flag for flag in flags if not flag.hidden), key=lambda flag: flag.name)
     heads = [f"--{flag.name}" + ("" if flag.kind == "bool" else f" {flag.kind}") for flag in shown]
     width = max(map(len, heads))

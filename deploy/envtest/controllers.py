@@ -1,7 +1,7 @@
-"""Controllers beside envtest's API server, for who asks for them: `ARGOSY_CONTROLLERS`.
+"""Runs the controllers that `ARGOSY_CONTROLLERS` selects alongside envtest's API server.
 
-envtest's users are used to none: nothing collects garbage or empties a namespace there. They run in the API server's
-own process and ask it without a socket.
+They are opt-in because envtest normally has none: nothing collects garbage or empties namespaces. They run in the API
+server's process and call it over an in-memory network.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ USER: Final = "system:kube-controller-manager"
 
 
 def chosen(environment: Mapping[str, str]) -> tuple[str, ...]:
-    """Names as `--controllers` takes them; none without the variable. Raises UsageError."""
+    """Return the selected names as `--controllers` takes them. Raises UsageError for an unknown name."""
     text = environment.get(VARIABLE, "")
     if text in ("", *FALSE):
         return ()
@@ -39,7 +39,7 @@ def chosen(environment: Mapping[str, str]) -> tuple[str, ...]:
 
 
 async def run(names: Sequence[str], host: Host, server: ApiServer) -> None:
-    """Until cancelled."""
+    """Run the named controllers until cancelled."""
     network = MemoryNetwork(host.rng)
     await network.host("api").serve(ADDRESS, server.methods())
     config = Config(

@@ -1,6 +1,6 @@
-"""`etcd` for envtest: one member of Argosy's store, by etcd's flags.
+"""`etcd` for envtest: runs a single member of Argosy's etcd with upstream's flags.
 
-`python -m argosy.deploy.envtest.etcd FLAG…`; the script that `argosy envtest-assets` writes runs it.
+The script that `argosy envtest-assets` writes runs `python -m argosy.deploy.envtest.etcd FLAG…`.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _LEVELS: Final = {"warn": "warning", "panic": "critical", "fatal": "critical"}
 
 
 def config_of(flags: Flags) -> Config:
-    """Raises UsageError."""
+    """Convert the flags to a Config. Raises UsageError if they are invalid or unsupported."""
     name = flags.text("name", "default")
     if len(members := flags.texts("initial-cluster")) > 1 or any(not one.startswith(f"{name}=") for one in members):
         raise UsageError(f"--initial-cluster={','.join(members)}: Argosy's etcd for envtest is one member, {name!r}")
@@ -51,7 +51,7 @@ def config_of(flags: Flags) -> Config:
 
 
 def _address(flags: Flags) -> tuple[str, str]:
-    """Scheme, and host:port, that clients are listened to on."""
+    """Return the scheme and host:port on which to listen for clients."""
     urls = flags.texts("listen-client-urls") or ("http://localhost:2379",)
     if len(urls) > 1:
         raise UsageError(f"--listen-client-urls={','.join(urls)}: Argosy's etcd for envtest listens on one URL")
@@ -76,7 +76,7 @@ def main(arguments: Sequence[str], environment: Mapping[str, str]) -> int:
     if note := flags.note():
         print(note, file=sys.stderr)
     link = spare.start(int(config.listen_client.rpartition(":")[2]))
-    signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # nobody asks how that ended
+    signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # the spare's exit status is not needed
     try:
         return _serve(config, is_synced=not flags.is_on("unsafe-no-fsync"))
     finally:
@@ -85,7 +85,7 @@ def main(arguments: Sequence[str], environment: Mapping[str, str]) -> int:
 
 
 def _serve(config: Config, *, is_synced: bool) -> int:
-    """What this loads is loaded beside the spare API server."""
+    """Run etcd. Its modules are imported here so that they load in parallel with the spare API server's."""
     with loading.quickly():
         from argosy import logs
         from argosy.deploy.envtest.unsynced import UnsyncedDisk

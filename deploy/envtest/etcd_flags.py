@@ -1,4 +1,4 @@
-"""etcd's flags, and which of them one member of Argosy's store does."""
+"""The upstream etcd flags that Argosy's single-member etcd for envtest accepts."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The keys and certificates that kube-apiserver's flags name: looked into, and made where they are missing."""
+"""Checks the keys and certificates that kube-apiserver's flags name, and creates a missing serving certificate."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ PAIR = "apiserver"
 
 
 def serving_pair(folder: str, address: str, host: Host) -> tuple[str, str]:
-    """apiserver.crt and apiserver.key of a folder, signed by themselves where there are none. Raises OSError."""
+    """Return the paths of apiserver.crt and apiserver.key, self-signing them if missing. Raises OSError."""
     certificate, key = f"{folder}/{PAIR}.crt", f"{folder}/{PAIR}.key"
     if not os.path.exists(certificate) or not os.path.exists(key):
         authority = pki.Authority.create("argosy-envtest", host)
@@ -28,7 +28,7 @@ def serving_pair(folder: str, address: str, host: Host) -> tuple[str, str]:
 
 
 def check_verifying(signing: str, verifying: tuple[str, ...]) -> None:
-    """Raises UsageError unless tokens would be verified by the very key that signs them, and OSError."""
+    """Raise UsageError unless every verification key matches the signing key. May also raise OSError."""
     if not verifying:
         return
     own = _public(signing, "--service-account-signing-key-file")
@@ -41,7 +41,7 @@ def check_verifying(signing: str, verifying: tuple[str, ...]) -> None:
 
 
 def _public(path: str, flag: str) -> bytes:
-    """The public half of a certificate, a private or a public key."""
+    """Return the DER public key from a PEM certificate, private key or public key."""
     from cryptography import x509
     from cryptography.hazmat.primitives import serialization
 

@@ -1,6 +1,6 @@
-"""`kube-apiserver` for envtest as long as another process serves in its place: see `spare.py`.
+"""A `kube-apiserver` stand-in that hands its work to a preloaded spare process (see `spare.py`).
 
-Run by its path, without site-packages and without the rest of Argosy, which is what makes it quick.
+To start quickly, it is run by path, without site-packages or the rest of Argosy.
 """
 
 import array
@@ -16,7 +16,7 @@ KILLED = 1
 
 
 def store_port(arguments: list[str]) -> int:
-    """The port of `--etcd-servers` on this machine; 0 where there is none."""
+    """Return the port of `--etcd-servers` if that is on loopback, or else 0."""
     for number, argument in enumerate(arguments):
         name, equals, value = argument.lstrip("-").partition("=")
         if name == "etcd-servers":
@@ -28,7 +28,7 @@ def store_port(arguments: list[str]) -> int:
 
 
 def hand_over(arguments: list[str]) -> "socket.socket | None":
-    """Let a server that waits for it take these flags; None where nobody of this user waits."""
+    """Send the arguments to this user's spare server and return the connection, or None if there is no spare."""
     link = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
         link.connect(f"\0argosy-envtest-{os.getuid()}-{store_port(arguments)}")
@@ -58,7 +58,7 @@ def main() -> int:
     said = b""
 
     def end(_number: int, _frame: object) -> None:
-        """The server sees that nobody sends any more, and ends."""
+        """Close the sending side of the connection, which makes the server exit."""
         link.shutdown(socket.SHUT_WR)
 
     for number in (signal.SIGTERM, signal.SIGINT):

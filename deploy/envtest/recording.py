@@ -1,4 +1,4 @@
-"""`ARGOSY_RECORDING=FOLDER`: each API server that envtest starts leaves a recording there."""
+"""Saves a recording of each API server that envtest starts in the directory named by `ARGOSY_RECORDING`."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ VARIABLE: Final = "ARGOSY_RECORDING"
 
 @contextlib.contextmanager
 def kept(environment: Mapping[str, str], clock: Clock) -> Iterator[str]:
-    """Gives the API server's `recording_part`, which is empty without the variable. Raises OSError.
+    """Yield the API server's `recording_part`, which is empty if the variable is unset. Raises OSError.
 
-    The file is made at the end. Of a server that is killed the folder stays, which is read as a file is.
+    The file is written on exit. A killed server leaves a directory, which can be read in the same way.
     """
     if not (above := environment.get(VARIABLE, "")):
         yield ""
@@ -39,7 +39,7 @@ def kept(environment: Mapping[str, str], clock: Clock) -> Iterator[str]:
         yield f"{path}/apiserver"
     finally:
         if folder.segments(path):
-            # `go test` runs a suite in its package's folder, which tells one suite's recording from another's.
+            # `go test` runs each suite in its package's directory, so that identifies the suite.
             lines = follower.whole(path, replace(settings, ended_s=clock.now()), title=os.getcwd())
             file.write(f"{path}.jsonl.gz", lines)
             print(f"The recording is in {path}.jsonl.gz", file=sys.stderr)

@@ -1,8 +1,8 @@
-"""An API server that has loaded its modules before it is asked for: they take most of its start.
+"""A spare API server that imports its modules in advance, because imports take most of its startup time.
 
-envtest starts etcd first and waits for it. So `etcd` here starts this process beside itself, and `kube-apiserver`
-(`launcher.py`) hands it its flags, its environment and its output. It serves once and then ends; whatever
-kube-apiserver is started further loads its modules itself.
+envtest starts etcd first and waits for it. Argosy's `etcd` starts this process, and `kube-apiserver` (`launcher.py`)
+later hands it its flags, environment and output. It serves once and exits. Any further kube-apiserver starts from
+scratch.
 """
 
 from __future__ import annotations
@@ -23,11 +23,11 @@ from argosy.daemon import loading
 
 MODULE: Final = "argosy.deploy.envtest.spare"
 CREDENTIALS: Final = 12
-"""Bytes of a `struct ucred`: pid, uid, gid."""
+"""The size of a `struct ucred` (pid, uid, gid) in bytes."""
 
 
 class Order(TypedDict):
-    """What `kube-apiserver` was started with."""
+    """The arguments and process context that `kube-apiserver` was started with."""
 
     arguments: list[str]
     environment: dict[str, str]
@@ -36,13 +36,12 @@ class Order(TypedDict):
 
 
 def name(port: int) -> str:
-    """Where it listens: an abstract socket, named after its user and the clients' port of its store."""
+    """Return the spare's abstract socket address, derived from the user and etcd's client port."""
     return f"\0argosy-envtest-{os.getuid()}-{port}"
 
 
 def start(port: int) -> int | None:
-    """Start one that ends with this process. Gives the end of a pipe that is to stay open, or None where there is one
-    for this port already."""
+    """Start a spare that exits with this process. Return a pipe to keep open, or None if the port has a spare."""
     listening = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     reader, writer = os.pipe()
     try:
@@ -62,7 +61,7 @@ def start(port: int) -> int | None:
 
 
 def wait(listening: socket.socket, store: int) -> tuple[socket.socket, Order, list[int]] | None:
-    """Who asks for the server, what it hands over, and its output; None once the store has ended."""
+    """Wait for a launcher and return its connection, order and output descriptors, or None if etcd exits."""
     while True:
         if store in select.select([listening.fileno(), store], [], [])[0]:
             return None
@@ -84,20 +83,20 @@ def wait(listening: socket.socket, store: int) -> tuple[socket.socket, Order, li
 
 
 def take_over(asking: socket.socket, order: Order, fds: Sequence[int]) -> None:
-    """Be what `kube-apiserver` would be: in its folder and process group, with its variables and output."""
+    """Adopt the launcher's working directory, process group, environment and output."""
     for fd, number in zip(fds, (1, 2), strict=True):
         os.dup2(fd, number)
         os.close(fd)
     os.chdir(order["folder"])
     os.environ.clear()
     os.environ.update(order["environment"])
-    with contextlib.suppress(OSError):  # it is gone, which `_follow` sees
+    with contextlib.suppress(OSError):  # the launcher has exited, which `_follow` detects
         os.setpgid(0, order["group"])
     threading.Thread(target=_follow, args=(asking,), daemon=True).start()
 
 
 def _follow(asking: socket.socket) -> None:
-    """End with `kube-apiserver`, whichever way that ends."""
+    """Terminate this process when the launcher exits for any reason."""
     with contextlib.suppress(OSError):
         asking.recv(1)
     os.kill(os.getpid(), signal.SIGTERM)

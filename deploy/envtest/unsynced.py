@@ -1,4 +1,4 @@
-"""A disk that nobody waits for: what is written survives the process, but perhaps no power cut."""
+"""A Disk that never syncs: writes survive a process crash, but may be lost in a power failure."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from argosy.host import File, RealDisk, RealFile
 
 class _File(RealFile):
     def datasync(self) -> None:
-        """Left to the kernel."""
+        """Do nothing, leaving writeback to the kernel."""
 
 
 class UnsyncedDisk(RealDisk):
@@ -17,4 +17,4 @@ class UnsyncedDisk(RealDisk):
         return _File(os.open(path, os.O_RDWR | os.O_CLOEXEC | (os.O_CREAT if create else 0), 0o600))
 
     def sync_dir(self, path: str) -> None:
-        """Left to the kernel."""
+        """Do nothing, leaving writeback to the kernel."""

@@ -1,1 +1,1 @@
-"""The process by which control planes on several machines stand in for each other."""
+"""The process that provides failover between control planes on several machines."""

@@ -1,4 +1,4 @@
-"""`python -m argosy.deploy.failover`: on each of several control planes; holds the virtual IP, keeps endpoints."""
+"""The failover process of each control plane, which manages the virtual IP and the Services' endpoints."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
-"""The endpoints of the Services that control planes serve (`kubernetes`, `kube-dns`, metrics) are those that answer.
+"""Keeps the endpoints of `kubernetes`, `kube-dns` and the metrics Service pointed at live control planes.
 
-They are no pods, so no node tells of them. Each control plane tries the others' ports, and the first that is alive
-writes what it finds. Nobody is elected for that: a dead machine is out as soon as the store has a leader again,
-before resolvers ask a second time. One that is cut off sees itself as the first, and has no majority to write with.
+These backends are not pods, so no kubelet reports on them. Each control plane probes the others, and the first live
+one writes the result. With no election, a dead machine is removed as soon as etcd has a leader again, before
+resolvers retry. A partitioned machine considers itself first, but has no quorum to write with.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ class EndpointKeeper:
         self._probes = probes
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Update the endpoints whenever this is the first live control plane, until cancelled."""
         written: Serving | None = None
         resync_s = 0.0
         while True:
@@ -55,7 +55,7 @@ class EndpointKeeper:
                     written, resync_s = found, self._clock.monotonic() + RESYNC_S
 
     def _objects(self, found: Serving) -> list[Resource]:
-        """Where nobody serves, the last ones stay: one of them may come back."""
+        """Return the desired objects. A Service with no live backend keeps its endpoints, which may come back."""
         endpoints, slice_ = endpoint_slice.of_api(found.api, self._config.port)
         wanted = [("", "v1", "endpoints", endpoints), ("discovery.k8s.io", "v1", "endpointslices", slice_)]
         if found.dns:
@@ -66,7 +66,7 @@ class EndpointKeeper:
         return [item for item in wanted if item[2] != "services"]
 
     async def _write(self, item: Resource) -> None:
-        """DNS and metrics may be replaced by the user's own; then they are left alone. Raises ApiError."""
+        """Update one object, unless the user has replaced DNS or metrics with their own. Raises ApiError."""
         group, version, plural, wanted = item
         resource, is_api = self._client.resource(group, version, plural), meta.name(wanted) == "kubernetes"
         try:

@@ -1,4 +1,4 @@
-"""What each control plane serves, as this one finds by trying their ports."""
+"""Probes the ports of all control planes to find out what each is serving."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ Probe = Callable[[str, int, float], Awaitable[bool]]
 
 
 async def accepts(host: str, port: int, timeout_s: float) -> bool:
-    """The kernel answers, however busy the process is."""
+    """Return whether a port accepts TCP connections, which the kernel does however busy the server is."""
     with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET) as sock:
         sock.setblocking(False)
         try:
@@ -39,7 +39,7 @@ def _is_connected(sock: socket.socket) -> bool:
 
 @dataclass(frozen=True)
 class Serving:
-    """Addresses, in the order of the store's members."""
+    """The addresses that serve the API, DNS and metrics, in the order of the etcd members."""
 
     api: tuple[str, ...] = ()
     dns: tuple[str, ...] = ()
@@ -48,7 +48,7 @@ class Serving:
 
 class Probes:
     def __init__(self, config: Config, planes: Callable[[], Sequence[str]], probe: Probe = accepts) -> None:
-        """`planes` gives the control planes' addresses, in the same order on each."""
+        """Take `planes`, which must return the control planes' addresses in the same order on every machine."""
         self.serving = Serving()
         self._config = config
         self._planes = planes
@@ -60,20 +60,20 @@ class Probes:
         return address in self._tried and address not in self.serving.api
 
     async def looked(self) -> Serving:
-        """What was found since the last call; for one caller."""
+        """Wait for a result newer than the last call's and return it. Supports only one caller."""
         await self._looked.wait()
         self._looked.clear()
         return self.serving
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Probe periodically until cancelled."""
         while True:
             planes = self._planes()
-            # gRPC's port: the supervisor keeps that of REST open for an API server that is down.
+            # Probe the gRPC port, because the supervisor keeps the REST port open while an API server is down.
             ports = (ETCD_CLIENT_PORT, self._config.port + 1, MACHINE_DNS_PORT, METRICS_PORT)
             stores, servers, *others = await asyncio.gather(*(self._open(planes, port) for port in ports))
             api = tuple(ip for ip in servers if ip in stores)
-            # What runs beside an API server without a store tells ever older things.
+            # DNS and metrics serve stale data if their API server has lost its etcd member.
             dns, metrics = (tuple(ip for ip in found if ip in api) for found in others)
             self.serving, self._tried = Serving(api, dns, metrics), planes
             self._looked.set()

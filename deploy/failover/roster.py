@@ -1,4 +1,4 @@
-"""Which machines are control planes, as this one's store member knows; noted on disk for the commands."""
+"""Tracks the control-plane machines through the local etcd member, and saves the list for the CLI."""
 
 from __future__ import annotations
 
@@ -24,11 +24,11 @@ class Roster:
         self._planes: list[Plane] = []
 
     def addresses(self) -> list[str]:
-        """Of those that count; none before the store has answered."""
+        """Return the addresses of the fully joined control planes. Empty until etcd first responds."""
         return [item.address for item in self._planes if not item.is_joining]
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Poll etcd's member list until cancelled."""
         async with Store(self._layout, [host_port(self._address, ETCD_CLIENT_PORT)]) as store:
             while True:
                 try:

@@ -1,8 +1,8 @@
-"""One control plane at a time has the cluster's virtual IP: the one that holds a Lease, as with kube-vip.
+"""Assigns the cluster's virtual IP to the control plane that holds a Lease, as kube-vip does.
 
-Each asks for the Lease through its own API server, so the address is where requests are answered. The kernel keeps it
-no longer than the Lease is sure, also when this process hangs or is killed. A holder whose ports are closed is
-not waited for that long: were it alive, two machines would answer for a moment, and both with the same API.
+Each acquires the Lease through its own API server, so the address is always on a machine that can serve. The kernel
+expires the address with the Lease, even if this process hangs or is killed. If the holder's ports are closed, the
+Lease is taken over early: at worst, two machines briefly serve the same API.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ log = logs.get("deploy.failover.virtual_ip")
 
 
 class Address(Protocol):
-    """`argosy.deploy.network.virtual_ip.VirtualIp`."""
+    """The interface of `argosy.deploy.network.virtual_ip.VirtualIp`."""
 
     def hold(self, life_s: int) -> None: ...
     def drop(self) -> None: ...
@@ -46,11 +46,13 @@ class VirtualIpHolder:
         self._address = address
 
     async def run(self) -> None:
-        """Until cancelled; the next holder need not wait then."""
+        """Compete for the virtual IP until cancelled, then release the Lease so that the next holder need not
+        wait.
+        """
         await self._elector.run(self._hold)
 
     async def _hold(self) -> None:
-        """Raises CommandError: the Lease is given back, for a machine that can have the address."""
+        """Keep renewing the address. A CommandError releases the Lease so that another machine can take over."""
         try:
             while True:
                 self._address.hold(max(1, math.ceil(self._elector.leads_for_s)))

@@ -1,1 +1,1 @@
-"""Image archives: read, made of Debian's packages, and those that come with Argosy."""
+"""Reads image archives, builds images from Debian packages, and provides Argosy's built-in images."""

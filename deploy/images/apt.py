@@ -1,8 +1,7 @@
-"""Debian packages from apt, fetched and never installed: which ones a program needs, and their .deb files.
+"""Resolves and downloads Debian packages without installing them, for `argosy.deploy.images.debian`.
 
-`argosy.deploy.images.debian` makes images of them. The host's package lists are used as they are; where they are
-missing or stale (a security update removed the file they name), a private copy in the cache folder is brought up to
-date and used instead, so the host's own state is not touched and no root is needed.
+It uses the host's package lists. If they are missing or stale (a security update removed a file that they name), it
+updates a private copy in the cache directory instead, so the host is untouched and root is not needed.
 """
 
 from __future__ import annotations
@@ -38,20 +37,20 @@ INSTALLERS: Final = frozenset(
         *("systemd", "systemd-sysv", "usrmerge"),
     }
 )
-"""What only maintainer scripts and init systems need: left out, with all that nothing else needs."""
+"""Packages that only maintainer scripts and init systems need. Their dependencies are not followed either."""
 
 _NAME: Final = re.compile(r"[a-z0-9][a-z0-9+.-]+")
 _URI: Final = re.compile(r"'(?P<uri>[^']+)' (?P<file>\S+) (?P<size>\d+) (?P<hash>SHA(256|512)):(?P<digest>[0-9a-f]+)")
-"""apt names the strongest hash that the lists have: SHA512 on Ubuntu."""
+"""A line of `--print-uris`. apt prints the strongest hash in the lists, which is SHA512 on Ubuntu."""
 _RELATION: Final = re.compile(r"^ (?P<more>[ |])(?P<kind>PreDepends|Depends): (?P<name>\S+)$")
 
 
 _KEPT_INDEX: Final = Path("/var/cache/apt/pkgcache.bin")
-"""What apt made of all package lists. Images of Debian tell it to keep none, and it takes seconds to make."""
+"""apt's index of the package lists. It takes seconds to build, and Debian's images disable keeping it."""
 
 
 class AptError(UserError):
-    """apt could not do it; the text says what it said, and what helps."""
+    """An apt operation failed. The message includes apt's error and any remedy."""
 
 
 @dataclass(frozen=True)
@@ -64,11 +63,11 @@ class Deb:
 
 
 Graph = Mapping[str, Sequence[Sequence[str]]]
-"""Package → for each dependency the packages that satisfy it, best first."""
+"""Maps a package to its dependencies, each a list of alternatives with the preferred one first."""
 
 
 def parse_depends(text: str) -> Graph:
-    """The output of `apt-cache depends --recurse`. A virtual package stands as the packages that provide it."""
+    """Parse the output of `apt-cache depends --recurse`, replacing virtual packages with their providers."""
     graph: dict[str, list[list[str]]] = {}
     group: list[str] = []
     virtual = open_ = False
@@ -79,7 +78,7 @@ def parse_depends(text: str) -> Graph:
             open_ = virtual = False
             continue
         if line.startswith("    "):
-            # Providers; of another architecture only where nothing else is.
+            # These lines list providers. Skip those for other architectures.
             name = line.strip()
             if virtual and ":" not in name and name not in group:
                 group.append(name)
@@ -102,7 +101,7 @@ def parse_depends(text: str) -> Graph:
 
 
 def closure(roots: Sequence[str], graph: Graph) -> list[str]:
-    """`roots` and all that they need to run, sorted. Of alternatives, one that is taken already, else the first."""
+    """Return `roots` and their dependencies, sorted. Prefer an alternative already chosen, or else the first."""
     packages = dict.fromkeys(roots)
     waiting = list(roots)
     while waiting:
@@ -115,10 +114,10 @@ def closure(roots: Sequence[str], graph: Graph) -> list[str]:
 
 
 class Apt:
-    """apt with a cache folder of its own for package files and, when needed, package lists."""
+    """Runs apt with a private cache for package files and, when needed, package lists."""
 
     def __init__(self, cache: Path, options: Sequence[str] = ()) -> None:
-        """`options` are apt's own, `("-o", "Dir::Etc::sourcelist=…")`. Raises AptError where there is no apt."""
+        """Take extra apt `options`, such as `("-o", "Dir::Etc::sourcelist=…")`. Raises AptError without apt."""
         self._options = tuple(options)
         self._debs = cache / "debs"
         self._lists = cache / "apt-lists"
@@ -129,7 +128,7 @@ class Apt:
                 raise AptError(f"{tool} is not installed: images from packages are made on Debian and its kin only")
 
     def fetch(self, packages: Sequence[str]) -> list[Deb]:
-        """`packages` and all they need to run, by name. Raises AptError."""
+        """Download `packages` and their runtime dependencies. Raises AptError on failure."""
         for name in packages:
             if not _NAME.fullmatch(name):
                 raise AptError(f"{name!r} is not the name of a Debian package")
@@ -172,7 +171,7 @@ class Apt:
         return debs
 
     def _download(self, *arguments: str, cwd: str | None = None) -> str:
-        # As root, apt would fetch as the user _apt, who may not write into the cache folder.
+        # As root, apt would download as the user _apt, which cannot write to the cache directory.
         return self._run("apt-get", "download", "-q", "-o", "APT::Sandbox::User=root", *arguments, cwd=cwd)
 
     def _update(self) -> None:
@@ -208,7 +207,7 @@ _DEPENDS_ONLY: Final = tuple(
 
 
 def _keep(path: Path, deb: Deb) -> None:
-    """Into the cache, once it is what the lists promised. Raises AptError."""
+    """Move a download into the cache. Raises AptError if it is missing or its hash is wrong."""
     try:
         data = path.read_bytes()
     except FileNotFoundError:

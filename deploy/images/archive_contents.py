@@ -1,7 +1,7 @@
-"""Which images an archive holds, under which names, and for which platforms it has all that they are made of.
+"""Lists the images in an archive, with their names and the platforms for which they are complete.
 
-Docker's archives name every platform that an image is published for, though only one was pulled. containerd is
-therefore told which one to take; what no node can use is refused before any node is asked.
+Docker's archives list every published platform even if only one was pulled, so containerd must be told which to
+import. Unusable archives are rejected before they reach a node.
 """
 
 from __future__ import annotations
@@ -17,25 +17,25 @@ from typing import IO, Any, Final
 from argosy.host import architecture
 
 MOST_BYTES: Final = 8 << 20
-"""Of an index, a manifest or a configuration; registries take half of it."""
+"""The size limit for an index, manifest or image configuration. Registries allow half of this."""
 DEEPEST: Final = 4
-"""Indexes within indexes."""
+"""The maximum nesting depth of indexes."""
 UNKNOWN: Final = "unknown"
-"""The platform of attestations, which are no images."""
+"""The platform of attestations, which are not images."""
 
 
 @dataclass(frozen=True)
 class Held:
-    """One image."""
+    """One image in an archive."""
 
     name: str
-    """Empty where it has none."""
+    """The image's name, or empty if it has none."""
     platforms: tuple[str, ...]
-    """`linux/arm64`, … of which everything is in the archive; an empty one where the image does not say."""
+    """The platforms, such as `linux/arm64`, that are complete in the archive. An empty string means unspecified."""
 
 
 def read(path: str) -> list[Held]:
-    """The images in a plain tar file, either an OCI layout or Docker's own form. Raises ValueError, OSError."""
+    """Return the images in an uncompressed OCI or Docker archive. Raises ValueError or OSError."""
     try:
         with tarfile.open(path, "r:") as tar:
             members = {posixpath.normpath(member.name): member for member in tar}
@@ -45,7 +45,7 @@ def read(path: str) -> list[Held]:
 
 
 def check(path: str) -> list[str]:
-    """What to know of its images before they are loaded. Raises ValueError when no node could use one."""
+    """Return warnings to show before loading an archive. Raises ValueError if an image is unusable."""
     images = read(path)
     if not any(image.name for image in images):
         raise ValueError("no image in it has a name: save it by its name, as in `docker save my-app:1`")
@@ -99,9 +99,9 @@ def write_selection(path: str, wanted: Collection[str], target: IO[bytes]) -> No
 
 
 def platform(path: str) -> str:
-    """The one to take of each image: this machine's where all have it.
+    """Return the platform to import, preferring this machine's if all images have it.
 
-    Empty when they have none in common, or nobody can read the archive, which containerd is then to say.
+    The result is empty if they share none, or if the archive is unreadable, which is left for containerd to report.
     """
     try:
         images = [set(image.platforms) for image in read(path) if image.name]
@@ -152,7 +152,7 @@ class _Archive:
         return lists
 
     def _whole(self, item: dict[str, Any], depth: int) -> Iterator[str]:
-        """The platforms that an entry of an index leads to, of which no part is missing."""
+        """Yield the platforms under an index entry whose blobs are all in the archive."""
         blob = _blob(item)
         if blob not in self._members or not depth:
             return

@@ -1,6 +1,6 @@
-"""Image archives as people have them: packed, from standard input, a folder, or an image that Docker or Podman has.
+"""Accepts images as compressed archives, standard input, OCI directories, or names in Docker or Podman.
 
-Each is kept in the cluster's state as a plain tar file, for nodes that come later.
+Each is saved in the cluster's state as a plain tar file, for nodes that are added later.
 """
 
 from __future__ import annotations
@@ -32,9 +32,9 @@ _ZSTD: Final = b"\x28\xb5\x2f\xfd"
 
 
 def keep(source: str, folder: str, cluster: str = DEFAULT_NAME) -> str:
-    """The path in `folder` of what `source` is: a file, a folder in OCI layout, `-`, or an image's name.
+    """Save `source` (a file, OCI directory, `-` or image name) in `folder` as a tar file and return its path.
 
-    Raises FileNotFoundError, ValueError and OSError, all naming the source.
+    Raises FileNotFoundError, ValueError or OSError, naming the source.
     """
     os.makedirs(folder, mode=0o700, exist_ok=True)
     part = f"{folder}/.part-{os.getpid()}"
@@ -85,7 +85,7 @@ def _unpack(source: str, given: IO[bytes], file: IO[bytes]) -> None:
 
 
 class _Whole:
-    """A stream whose beginning was read already."""
+    """A stream that replays bytes already read before continuing with the rest."""
 
     def __init__(self, head: bytes, rest: IO[bytes]) -> None:
         self._head, self._rest = head, rest
@@ -101,7 +101,7 @@ class _Whole:
 
 
 def _save(image: str, file: IO[bytes], cluster: str) -> None:
-    """An image that an engine of this machine has."""
+    """Export an image from the local Docker or Podman into `file`."""
     ways = (
         f"an image gets onto nodes as an archive (`docker save IMAGE | argosy image load -{which(cluster)}`), made "
         f"of Debian packages (`argosy image from-packages{which(cluster)}`), or from a registry when a pod "

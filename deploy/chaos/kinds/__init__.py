@@ -1,4 +1,4 @@
-"""The kinds of faults: one file each, and a line in `ALL`."""
+"""The kinds of fault. Each has its own file and an entry in `ALL`."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ ALL: Final[tuple[Kind, ...]] = (
 
 
 def kind_of(name: str) -> Kind:
-    """Raises FaultError."""
+    """Look up a kind of fault by name. Raises FaultError if it is unknown."""
     for kind in ALL:
         if kind.name == name:
             return kind

@@ -1,4 +1,4 @@
-"""What a member sends and gets takes longer, give or take some jitter."""
+"""The `delay` fault: adds latency and jitter to a LAN member's link."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ MOST_MS: Final = 60_000.0
 
 
 class Delay:
-    """Settings: `delay_ms`, in each direction; `jitter_ms`; `one_way`: only what the targets send."""
+    """Delays a link by `delay_ms` ± `jitter_ms` in each direction, or only outbound with `one_way`."""
 
     name = links.DELAY
 

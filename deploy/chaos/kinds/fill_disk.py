@@ -1,8 +1,8 @@
-"""A disk without room.
+"""The `fill-disk` fault: uses up a disk's free space.
 
-A node or store member with a file system of its own (`argosy up --node-disk 4Gi --store-disk 1Gi`) gets a file there
-that takes what is free: everything that writes to that disk meets ENOSPC, and statvfs tells. A store member without
-one is told by its Disk seam that there is no room; a node without one is refused, as the disk is the machine's.
+If a node or etcd member has its own file system (`argosy up --node-disk 4Gi --store-disk 1Gi`), a file is allocated
+there, so writers get ENOSPC and statvfs shows it. For an etcd member without one, the Disk seam simulates a full
+disk. A node without one is rejected, because it shares the host's disk.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ CHUNK_BYTES: Final = 1 << 20
 
 
 class FillDisk:
-    """Settings: `percent` of the disk that is in use then."""
+    """Fills a disk until `percent` of it is in use."""
 
     name = controls.FILL_DISK
 
@@ -84,18 +84,18 @@ class FillDisk:
 
 
 def room(folder: str, percent: float) -> int:
-    """Bytes to take so that a file system is `percent` full."""
+    """Return the bytes to allocate to make a file system `percent` full."""
     stat = os.statvfs(folder)
     left = int(stat.f_blocks * (100 - percent) / 100)
     return max(0, stat.f_bavail - left) * stat.f_frsize
 
 
 def fill(path: str, size_bytes: int) -> None:
-    """A file of that size, all of it allocated, or as large as the disk lets it be. Raises OSError."""
+    """Allocate a file of this size, or as much as fits. Raises OSError."""
     fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
         done, step = 0, size_bytes
-        # A file's own bookkeeping takes room too: what does not fit in one piece is taken in smaller ones.
+        # File metadata takes space too, so retry with smaller pieces when an allocation fails.
         while done < size_bytes and step >= 4096:
             step = min(step, size_bytes - done)
             try:

@@ -1,7 +1,7 @@
-"""SIGKILL to a process, or a node's power cut: at once, and for a while not started again where that is asked for.
+"""The `kill` fault: sends SIGKILL to a process, or simulates a node's power failure.
 
-What was killed is started again by whoever keeps it, the supervisor or the node's PID 1. `hold` keeps them from it by
-a file that they look at before each start.
+The supervisor or the node's PID 1 restarts the target, unless `hold` has created the file that they check before each
+start.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ HOLD = "hold"
 
 
 class Kill:
-    """Settings: `hold`, whether it stays down until the fault is healed."""
+    """Kills the targets. With `hold`, they stay down until the fault is healed."""
 
     name = "kill"
 

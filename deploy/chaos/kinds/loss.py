@@ -1,4 +1,4 @@
-"""Some of the frames of a member's link are lost, all or those from and to some others."""
+"""The `loss` fault: drops a share of a LAN member's frames, to and from all peers or selected ones."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from argosy.deploy.chaos.fault import Fault, FaultError, words
 
 
 class Loss:
-    """Settings: `percent`; `others`, components (none: all); `one_way`: only what the targets send."""
+    """Drops `percent` of the frames exchanged with `others` (default: all), or only outbound with `one_way`."""
 
     name = links.LOSS
 

@@ -1,4 +1,4 @@
-"""No frame between members of the LAN: between groups, or between some and all others; one-way too."""
+"""The `partition` fault: drops all frames between groups of LAN members, in one or both directions."""
 
 from __future__ import annotations
 
@@ -10,8 +10,10 @@ from argosy.deploy.chaos.fault import Fault, FaultError, words
 
 
 class Partition:
-    """Settings: `groups`, lists of components, none of which reaches another group; with one, it is cut off from
-    everything else. `one_way`: only what a group sends to those after it is lost."""
+    """Isolates `groups` (lists of components) from each other. A single group is isolated from everything else.
+
+    With `one_way`, only frames from a group to later groups are dropped.
+    """
 
     name = links.PARTITION
 

@@ -1,7 +1,7 @@
-"""SIGSTOP to a process and its descendants, or to everything in a node; SIGCONT heals.
+"""The `pause` fault: sends SIGSTOP to a process and its descendants, or to a whole node. SIGCONT heals it.
 
-A paused process keeps its connections and believes, when it goes on, that no time has passed. Of a node's containerd
-only itself is paused, not the containers; of the supervisor only itself.
+A paused process keeps its connections and resumes unaware of the pause. For containerd and the supervisor, only the
+process itself is paused, not its children.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ from argosy.deploy.chaos.fault import Fault, FaultError, words
 from argosy.deploy.linux import children
 
 ROUNDS: Final = 20
-"""A process may start others while it is being stopped: looked for again until there are none."""
+"""How many times to rescan for processes that were forked while their parents were being stopped."""
 
 
 class Pause:
-    """Settings, by itself: `stopped`, pids with their start times."""
+    """Pauses the targets, recording their PIDs and start times in the setting `stopped`."""
 
     name = "pause"
 

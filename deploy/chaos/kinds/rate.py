@@ -1,4 +1,4 @@
-"""A member's link has a lower rate."""
+"""The `rate` fault: limits the bandwidth of a LAN member's link."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ LEAST_BITS_PER_S: Final = 8_000
 
 
 class Rate:
-    """Settings: `bits_per_s`, in each direction; `one_way`: only what the targets send."""
+    """Limits a link to `bits_per_s` in each direction, or only outbound with `one_way`."""
 
     name = links.RATE
 

@@ -1,4 +1,4 @@
-"""SIGTERM: a process or a node ends in order, and is started again by whoever keeps it."""
+"""The `restart` fault: sends SIGTERM, so a process or node shuts down gracefully and is restarted by its parent."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
-"""The wall clock of one process, or of a node's processes, is wrong by some seconds.
+"""The `skew-clock` fault: offsets the wall clock of a process, or of a node's processes.
 
-At the process's Clock seam, from one moment to the next and over its restarts. It is what the process stamps and
-compares: leases, heartbeats, tokens, certificates that it issues or renews, events, schedules. OpenSSL asks the
-machine itself whether a certificate is valid yet, and timers go on at their pace.
+The offset is applied at the Clock seam, takes effect at once and survives restarts. It affects the timestamps that
+the process writes and compares: leases, heartbeats, tokens, certificates it issues or renews, events and schedules.
+Timers and OpenSSL's certificate validity checks are unaffected.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from argosy.deploy.chaos.fault import Fault, FaultError, words
 
 
 class SkewClock:
-    """Settings: `skew_s`, negative for a clock that is slow."""
+    """Offsets the clock by `skew_s`, which is negative for a clock that is behind."""
 
     name = controls.SKEW_CLOCK
 

@@ -1,7 +1,7 @@
-"""Each sync of a store member to disk takes longer.
+"""The `slow-disk` fault: delays every disk sync of an etcd member.
 
-At the member's Disk seam: the thread that syncs waits. A node's disk cannot be slowed: of what it writes, most goes
-through the page cache, which control groups of version 1 do not slow down.
+The syncing thread sleeps in the member's Disk seam. A node's disk cannot be slowed, because most of its writes go
+through the page cache, which cgroup v1 does not throttle.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ MOST_MS: Final = 60_000.0
 
 
 class SlowDisk:
-    """Settings: `sync_ms`."""
+    """Adds `sync_ms` to every sync."""
 
     name = controls.SLOW_DISK
 
